@@ -10,10 +10,10 @@ use std::borrow::Cow;
 
 use engine::error::{AiRejection, Error, NamingRejection};
 
-/// Maximum length of an error message in characters; longer client input is truncated. The longest names that Nacos
-/// allows fit.
+/// Maximum length of an error message, in characters; longer client input is truncated. The limit is large enough for
+/// the longest names that Nacos allows.
 const TEXT_CHARS_MAX: usize = 1_024;
-/// Maximum length in characters of a value that is echoed twice or escaped.
+/// Maximum length in characters of a client value that an error message echoes twice or in escaped form.
 const QUOTED_CHARS_MAX: usize = 256;
 
 /// An error as plain text with a status, for API v1.
@@ -60,7 +60,7 @@ pub fn http_status(error: &Error) -> u16 {
     }
 }
 
-/// The error in the form of API v1.
+/// Converts an error to the API v1 format.
 pub fn to_v1_error(error: &Error) -> TextError {
     let text = match error {
         Error::Missing { name, kind } => {
@@ -102,7 +102,7 @@ pub fn to_v1_error(error: &Error) -> TextError {
     }
 }
 
-/// The error in the form of the naming API v1, whose messages are not prefixed with `caused:`.
+/// Converts an error to the naming API v1 format, whose messages are not prefixed with `caused:`.
 pub fn to_v1_naming_error(error: &Error) -> TextError {
     let text = match error {
         Error::Missing { name, kind: "" } => format!("Param '{name}' is required."),
@@ -122,7 +122,7 @@ pub fn to_v1_naming_error(error: &Error) -> TextError {
     TextError { status, text }
 }
 
-/// The error in the form of API v2. [`Error::Illegal`] has the same form as in v1.
+/// Converts an error to the API v2 format. [`Error::Illegal`] has the same format as in v1.
 pub fn to_v2_error(error: &Error) -> CodedError {
     let (code, message) = match error {
         Error::Missing { .. } => (10_000, "parameter missing"),
@@ -131,7 +131,7 @@ pub fn to_v2_error(error: &Error) -> CodedError {
         Error::Illegal(_) | Error::Invalid(_) => (20_002, "parameter validate error"),
         Error::NotFound(_) => (20_004, "resource not found"),
         Error::NoNamespace { .. } => (22_001, "namespace not exist"),
-        // As recorded from Nacos: an existing namespace ID is reported as illegal, not with code 22002.
+        // Nacos reports an existing namespace ID as illegal here, not with code 22002.
         Error::NamespaceTaken { .. } | Error::NamespaceIllegal(_) => (22_000, "illegal namespace"),
         Error::CasMismatch | Error::Conflict(_) => (20_005, "resource conflict"),
         Error::Gray { code, .. } => (*code, "gray version error"),
@@ -161,11 +161,11 @@ pub fn to_v2_error(error: &Error) -> CodedError {
     }
 }
 
-/// The error in the form of API v3.
+/// Converts an error to the API v3 format.
 pub fn to_v3_error(error: &Error) -> CodedError {
     let in_v2 = to_v2_error(error);
     match error {
-        // API v3 uses the message for missing form fields for more parameters than v2 does.
+        // API v3 reports these parameters as missing form fields, unlike v2.
         Error::Missing {
             name: name @ ("serviceName" | "entry" | "value"),
             ..
@@ -201,17 +201,17 @@ fn missing_field_message(name: &str, kind: &str) -> String {
     format!("Required parameter '{name}' type {kind} is not present")
 }
 
-/// Code and short message for a rejected naming request, as recorded from Nacos 3.0.3.
+/// Code and short message for a rejected naming request, matching the recorded Nacos 3.0.3 responses.
 fn naming_error_code(rejection: NamingRejection) -> (i32, &'static str) {
     match rejection {
-        // Also recorded from Nacos 2.5.1.
+        // Nacos 2.5.1 returns the same code.
         NamingRejection::Weight => (21_001, "weight error"),
         NamingRejection::Instance => (21_004, "instance error"),
         NamingRejection::Selector => (21_006, "selector error"),
         NamingRejection::ServiceExists => (21_007, "service already exist"),
         NamingRejection::NoService => (21_008, "service not exist"),
         NamingRejection::ServiceNotEmpty => (21_009, "service delete failure"),
-        // Nacos returns this code, although it defines 21011 for this case.
+        // Nacos returns 30000 here, although it defines the code 21011 for this case.
         NamingRejection::HealthCheckEnabled | NamingRejection::WrongKind | NamingRejection::Other => {
             (30_000, "server error")
         }
@@ -232,7 +232,7 @@ fn ai_error_code(rejection: AiRejection) -> (u16, i32, &'static str) {
     }
 }
 
-/// An error in the form of the gRPC API.
+/// An error in the format of the gRPC API.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GrpcError {
     /// Nacos code (nacos-protocol.md, "Errors").
@@ -244,8 +244,8 @@ pub struct GrpcError {
     pub message: String,
 }
 
-/// The error in the form of the gRPC API. If the request definitely had no effect, a retry is safe, and the error is
-/// thrown. If it may have had an effect, the error is a regular response, so that no client retries automatically.
+/// Converts an error to the gRPC API format. If the request definitely had no effect, a retry is safe, and the error is
+/// sent as an `ErrorResponse`. Otherwise it is a regular response, so that no client retries automatically.
 pub fn to_grpc_error(error: &Error) -> GrpcError {
     let (code, throws) = match error {
         Error::Missing { .. }
@@ -267,7 +267,7 @@ pub fn to_grpc_error(error: &Error) -> GrpcError {
         Error::Internal(_) => (500, true),
     };
     let message = match error {
-        // Uses the wording of Nacos, because users search the web for it.
+        // Uses the exact Nacos error message, because users search the web for it.
         Error::Illegal(text) | Error::Invalid(text) => {
             format!(
                 "Param check invalid:{}",
@@ -284,7 +284,7 @@ pub fn to_grpc_error(error: &Error) -> GrpcError {
     }
 }
 
-/// The error's own message, for APIs that prescribe none.
+/// The error's own message, for APIs that do not require a specific text.
 pub fn error_message(error: &Error) -> String {
     match truncate_with_length(&error.to_string(), TEXT_CHARS_MAX) {
         Cow::Borrowed(whole) => whole.to_owned(),

@@ -63,7 +63,7 @@ pub mod telemetry {
     pub use engine::telemetry::{Guard, dropped_lines, set_level, start};
 }
 
-// Internal, but some settings and methods above have types from these modules.
+// These modules are internal, but are exported because public settings and methods use their types.
 #[doc(hidden)]
 pub use domain::{access, model, state};
 #[doc(hidden)]

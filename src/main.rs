@@ -17,9 +17,9 @@ use rnacos::server::Server;
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-/// Options of jemalloc, which it reads before `main`. There are few arenas, since memory freed in one arena cannot be
-/// reused by another, and each thread has a cache anyway. A background thread returns free pages to the OS after ten
-/// seconds. Memory for rows that are waiting to be stored is reused sooner than that.
+/// jemalloc options, read before `main`. Few arenas are used, because memory freed in one arena cannot be reused by
+/// another, and each thread has its own cache anyway. A background thread returns free pages to the OS after ten
+/// seconds, which is long enough for the memory of unflushed rows to be reused first.
 #[cfg(all(feature = "jemalloc", target_os = "linux", not(debug_assertions)))]
 #[expect(
     unsafe_code,
@@ -50,7 +50,7 @@ fn serve(loaded: LoadedSettings, run: impl AsyncFnOnce(Settings) -> ExitCode) ->
     let LoadedSettings {
         settings, warnings, ..
     } = loaded;
-    // Dropped at the end of `main`, which writes the log lines still in the queue.
+    // Dropping this guard at the end of `main` flushes the queued log lines.
     let _logs = match telemetry::start(&settings.operation.log_filter, settings.operation.log_format) {
         Ok(guard) => guard,
         Err(error) => return report_failure(error),

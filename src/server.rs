@@ -33,7 +33,7 @@ use engine::listener::Listener;
 use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 
-/// Timeout for electing a new leader when a stopping leader transfers leadership.
+/// How long a stopping leader waits for the new leader to be elected after a leadership transfer.
 const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long [`Server::prepared`] waits for the initial setup of a new cluster.
@@ -211,8 +211,8 @@ impl Server {
         }
     }
 
-    /// Completes when members have seen a later boot (process start) of this data directory, which means that this
-    /// process runs on a stale copy of it. Returns that boot number, for [`Server::become_suspect`].
+    /// Completes when other members have seen a later boot (process start) of this data directory, which means that
+    /// this process runs on a stale copy of the directory. Returns that boot number, for [`Server::become_suspect`].
     pub async fn is_old_copy(&self) -> Boot {
         let mut seen = self.stale_data_dir.clone();
         match seen.wait_for(Option::is_some).await.map(|seen| *seen) {
@@ -248,13 +248,14 @@ impl Server {
         }
     }
 
-    /// After [`Server::failed`]: whether a corrupt table is the cause, and other voters can repair it.
+    /// Whether the failure reported by [`Server::failed`] was caused by a corrupt table that can be restored from other
+    /// voters.
     pub async fn can_be_repaired(&self) -> bool {
         let (status, verifier) = (self.handle.status(), self.verifier.clone());
         if status.failure.is_none() {
             return false;
         }
-        // A sole voter also verifies its tables, so that its log output names the corrupt file.
+        // Verify the tables even if this node is the only voter, so that its log output names the corrupt file.
         let is_damaged = run_blocking(move || !verifier.verify_now().corruption_messages().is_empty()).await;
         is_damaged.unwrap_or(false)
             && status

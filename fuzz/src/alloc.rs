@@ -71,7 +71,7 @@ unsafe impl GlobalAlloc for CountingAllocator {
     }
 
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, bytes: usize) -> *mut u8 {
-        // Both blocks exist while the content is copied.
+        // Count the new block before freeing the old one, because both exist while the content is copied.
         record_allocation(bytes as isize);
         record_allocation(-(layout.size() as isize));
         // SAFETY: the caller fulfils the contract of `realloc`.

@@ -44,7 +44,7 @@ impl FileCorruption {
         })
     }
 
-    /// Corrupts `bytes`. Has no effect if the position is past an earlier truncation.
+    /// Applies the corruption to `bytes`. Has no effect if its position is beyond the end of an already truncated file.
     pub fn apply(self, bytes: &mut Vec<u8>) {
         match self {
             FileCorruption::Flip { bit } => {

@@ -252,7 +252,7 @@ fn arbitrary_append(input: &mut FuzzInput<'_>, near: &ReceiverState, term: u64) 
     }
 }
 
-/// Generates the entry after `before`. Its checksum and its link to `before` are nearly always valid.
+/// Generates the log entry after `before`. Its checksum is nearly always valid and chained to `before`.
 fn arbitrary_entry(input: &mut FuzzInput<'_>, before: LogBase, term: u64) -> Entry {
     let odd = input.read_u8();
     let id = EntryId {

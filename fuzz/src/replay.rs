@@ -1,4 +1,4 @@
-//! Runs targets without libFuzzer: with the corpus, with mutations of it, and with single files.
+//! Runs fuzz targets without libFuzzer, on the corpus, on mutated corpus inputs, or on individual files.
 
 use std::cell::RefCell;
 use std::fmt::Write as _;
@@ -35,11 +35,11 @@ pub fn read_corpus(name: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
     Ok(inputs)
 }
 
-/// Runs the corpus of a fuzz target, then mutations of it. `FUZZ_ROUNDS` sets their number (default: the target's
-/// `rounds`) and `FUZZ_SEED` the seed (default: 1). The same values give the same inputs on every machine.
+/// Runs a fuzz target on its corpus, then on mutated inputs. `FUZZ_ROUNDS` sets the number of mutations (default: the
+/// target's `rounds`) and `FUZZ_SEED` the seed (default: 1). The same values give the same inputs on every machine.
 ///
 /// # Panics
-/// A guarantee is violated. The input is printed first.
+/// Panics if an invariant is violated, after printing the input.
 pub fn run(target: &Target) {
     let inputs = read_corpus(target.name).expect("the corpus can be read");
     assert!(!inputs.is_empty(), "{} has no corpus", target.name);

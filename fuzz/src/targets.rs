@@ -33,15 +33,16 @@ pub struct Target {
     pub name: &'static str,
     /// Checks the target's invariants on one input, and panics if one is violated.
     pub check: fn(&[u8]),
-    /// Named seed inputs that reach the interesting parts of the code.
+    /// Named seed inputs that reach the important code paths.
     pub seeds: fn() -> Vec<(String, Vec<u8>)>,
-    /// Number of mutated inputs that `cargo test` runs, chosen so that it takes a second or two in a debug build.
+    /// Number of mutated inputs that `cargo test` runs, chosen so that the test takes one or two seconds in a debug
+    /// build.
     pub rounds: u64,
 }
 
 macro_rules! targets {
     ($($name:ident $rounds:literal,)*) => {
-        /// All targets.
+        /// All fuzz targets.
         pub const TARGETS: &[Target] = &[$(Target {
             name: stringify!($name),
             check: $name::check,

@@ -17,10 +17,10 @@ use tokio::time::timeout;
 /// Group of all configs that the harness publishes.
 pub const GROUP: &str = "jepsen";
 
-/// Separates the fields of an entry in a long poll.
+/// Separates the fields of one config (Data ID, group, MD5) in a long poll.
 const WORD_SEPARATOR: &str = "\u{2}";
 
-/// Terminates an entry in a long poll.
+/// Terminates the fields of one config in a long poll.
 const LINE_SEPARATOR: &str = "\u{1}";
 
 /// Outcome of a request.
@@ -99,7 +99,7 @@ impl Client {
         }
     }
 
-    /// Connects now, so that a later request does not have to.
+    /// Opens the connection in advance, so that a later request does not have to.
     pub async fn connect(&mut self) -> anyhow::Result<()> {
         let opened = timeout(self.timeout, Connection::open(self.address))
             .await

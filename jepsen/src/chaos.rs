@@ -43,8 +43,7 @@ pub mod timeline;
 /// Number of clients that read and write the test configs (registers).
 const CLIENTS: usize = 12;
 
-/// Number of clients that write unique keys to the ledger (the record of acknowledged writes), and writes per second of
-/// each.
+/// Number of clients that write unique keys to check durability, and the writes per second of each client.
 const LEDGER_WRITERS_AND_RATE: (usize, f64) = (3, 20.0);
 
 /// A server write timeout that is longer than most faults. With it, the first attempt of a write may take effect
@@ -74,17 +73,17 @@ pub struct ChaosPlan {
     pub limits: ChaosTimeouts,
 }
 
-/// Timeouts for steps that the servers must complete eventually. They are not guarantees to users; other scenarios
-/// measure those on otherwise idle machines.
+/// Timeouts for operations that the servers must eventually complete. These are not latency guarantees; other scenarios
+/// measure those on idle machines.
 #[derive(Debug, Clone, Copy)]
 pub struct ChaosTimeouts {
     /// Maximum time from the start of a node until it accepts writes.
     pub start: Duration,
-    /// Maximum time from the end of the last fault until the nodes agree on a leader and a state. The same time applies
-    /// again until each register is written and read.
+    /// Maximum time from the end of the last fault until the nodes agree on a leader and have the same state. The final
+    /// write and read of each register have the same timeout.
     pub heal: Duration,
-    /// Maximum time from the last write until all listeners have received it. This must be shorter than a poll;
-    /// otherwise a listener that missed the notification would find the change with its next poll.
+    /// Maximum time from the last write until all listeners have received it. This must be shorter than the long poll
+    /// timeout; otherwise a listener's next poll would hide a missed notification.
     pub listeners: Duration,
     /// Maximum time from SIGTERM until the process exits.
     pub shutdown: Duration,
@@ -119,7 +118,8 @@ impl ChaosTimeouts {
     }
 }
 
-/// Performs a run, checks it, and writes `history.json`, `timeline.html` and `report.json` to `output`.
+/// Runs the chaos scenario, checks its history, and writes `history.json`, `timeline.html` and `report.json` to
+/// `output`.
 pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &ChaosPlan) -> anyhow::Result<Report> {
     let mut report = Report::new("chaos");
     report.add_measurement("seed", plan.seed);
@@ -290,8 +290,8 @@ fn final_register_value(key: u32) -> u32 {
     u32::MAX - 1 - key
 }
 
-/// After healing, reads and writes each register until both succeed. All attempts are recorded, so the checker verifies
-/// them too. All nodes must then return the same values for local reads. Returns the final values.
+/// After all faults are healed, reads and writes each register until both succeed. All attempts are recorded, so the
+/// checker verifies them too. All nodes must then return the same values for local reads. Returns the final values.
 async fn write_final_values(
     cluster: &Cluster,
     registers: &Registers,
@@ -421,6 +421,6 @@ pub fn seed_from_clock() -> u64 {
     let now = std::time::SystemTime::now()
         .duration_since(std::time::UNIX_EPOCH)
         .unwrap_or_default();
-    // The seed is short, since people type it to repeat a run.
+    // Keep the seed short, since users type it to reproduce a run.
     SeededRng::new(u64::try_from(now.as_nanos()).unwrap_or(0)).next_u64() % 1_000_000_000
 }

@@ -1,4 +1,4 @@
-//! A cluster of several nodes.
+//! A test cluster of server processes.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use crate::api::RaftStatus;
 use crate::node::{Node, NodeSpec, POLL_INTERVAL};
 
-/// Maximum time until a node accepts writes, for a first start or one under load.
+/// Maximum time until a node accepts writes, on its first start or when started under load.
 pub const START_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Maximum time until a cluster without faults has a leader and the same state on all nodes.

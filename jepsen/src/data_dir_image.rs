@@ -86,8 +86,8 @@ impl DataDirImage {
         let is_aside = |bytes: &[u8]| aside().any(|(_, copy)| copy.used.starts_with(bytes));
         let is_kept = |path: &Path, used: &[u8]| {
             let in_place = later.files.get(path).map_or(&[][..], |content| &content.used);
-            // The tail of a WAL file may have been truncated and copied to quarantine. There can be zeros on both sides
-            // of the truncation point.
+            // The tail of a WAL file may have been truncated and copied to the quarantine directory. There can be zeros
+            // on both sides of the truncation point.
             let is_end_aside = |end: &[u8]| {
                 aside().any(|(_, copy)| trim_leading_zeros(&copy.used).starts_with(trim_leading_zeros(end)))
             };
@@ -109,7 +109,7 @@ fn trim_leading_zeros(bytes: &[u8]) -> &[u8] {
     &bytes[bytes.iter().take_while(|byte| **byte == 0).count()..]
 }
 
-/// True for a table file of the log or state database.
+/// True for an SST file of the log or state database.
 #[must_use]
 pub fn is_sst_file(path: &Path) -> bool {
     !path.starts_with(QUARANTINE_DIR) && path.parent().is_some_and(|parent| parent.ends_with("tables"))

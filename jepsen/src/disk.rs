@@ -74,7 +74,8 @@ impl Disk {
             .with_context(|| format!("FS_IOC_SHUTDOWN on {}", self.mount_point.display()))
     }
 
-    /// Unmounts the disk and mounts it again, with the data that survived the cut. No process may use it.
+    /// Simulates restoring power: remounts the disk with the data that survived the power failure. No process may be
+    /// using the disk.
     pub fn power_on(&mut self) -> anyhow::Result<()> {
         self.unmount()?;
         self.mount()
@@ -191,14 +192,14 @@ pub fn run_to_completion(command: &mut Command) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// `FS_IOC_SHUTDOWN`: number 125 of group `X`. The flags are passed by reference.
+/// Calls the `FS_IOC_SHUTDOWN` ioctl (type `X`, number 125). The flags are passed by reference.
 fn shut_down_file_system(root: &File) -> io::Result<()> {
     const SHUTDOWN: rustix::ioctl::Opcode = opcode::read::<u32>(b'X', 125);
     #[expect(
         unsafe_code,
         reason = "ioctl has no safe wrapper; the opcode and argument match ext4's definition"
     )]
-    // SAFETY: the request reads one u32 through the pointer, which is valid during the call.
+    // SAFETY: the ioctl reads one u32 through the pointer, which is valid during the call.
     let done = unsafe { ioctl(root, Setter::<SHUTDOWN, u32>::new(NO_LOG_FLUSH)) };
     done.map_err(io::Error::from)
 }

@@ -110,7 +110,7 @@ impl Drop for DiskProbe {
     fn drop(&mut self) {
         self.shared.stop.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take() {
-            // The thread cannot panic.
+            // The probe thread cannot panic, so the result is ignored.
             let _ = thread.join();
         }
     }

@@ -23,8 +23,8 @@ const WRITES: usize = 20;
 /// Timeout of a request on a busy machine.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Starts `count` servers sequentially, each in an empty directory and while the load average is above `bound`. Each
-/// must return all acknowledged writes immediately, after SIGKILL, and after SIGTERM.
+/// Starts `count` servers one after another, each with an empty data directory and while the load average is above
+/// `bound`. Each must serve all acknowledged writes immediately, and again after restarts by SIGKILL and by SIGTERM.
 pub async fn run(
     server: &Path,
     scratch: &ScratchDir,

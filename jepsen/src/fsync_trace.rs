@@ -1,4 +1,5 @@
-//! Uses strace to check that a majority fsyncs before each response, and to count how many writes share an fsync.
+//! Uses strace to check that a majority of nodes fsyncs each write before it is acknowledged, and to count how many
+//! writes share an fsync.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -67,8 +68,8 @@ fn unix_time_secs() -> f64 {
         .as_secs_f64()
 }
 
-/// Counts the log fsyncs that completed within a period, excluding fsyncs of the state and of the file that records the
-/// fsync position.
+/// Counts the Raft log fsyncs that completed within a period. Fsyncs of the state database and of the log checkpoint
+/// file are excluded.
 fn count_log_fsyncs(calls: &[Syscall], from: f64, to: f64) -> usize {
     let within = |call: &&Syscall| call.entered >= from && call.returned <= to;
     calls.iter().filter(is_log_fsync).filter(within).count()

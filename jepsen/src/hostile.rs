@@ -31,7 +31,7 @@ mod sdk_probes;
 mod well_behaved;
 mod wire;
 
-/// Parameters and requirements of the scenario.
+/// Parameters and pass criteria of the hostile traffic scenario.
 #[derive(Clone, Debug)]
 pub struct HostilePlan {
     /// Seed of all random choices.
@@ -199,7 +199,7 @@ async fn run_attack_round(
         strangers.spawn(stage.run_attack(attack.name, rng.next_u64()));
     }
     memory.watch(node, until).await?;
-    // A client that is waiting for a write may need two seconds more.
+    // An attacker that is blocked in a socket write may need up to two more seconds to finish.
     while strangers.join_next().await.is_some() {}
     Ok(())
 }

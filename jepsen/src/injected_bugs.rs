@@ -26,7 +26,7 @@ pub struct InjectedBug {
     pub description: &'static str,
     /// Scenario that must find the bug.
     pub scenario: DetectingScenario,
-    /// Faults that reveal the bug. Runs are limited to these to save time; ordinary runs include them, too.
+    /// Faults that expose the bug. To save time, only these are injected; regular runs include them too.
     pub faults: &'static [FaultGroup],
 }
 
@@ -182,7 +182,7 @@ async fn detect_bug(
     Ok(())
 }
 
-/// Performs one run against a server with the bug.
+/// Runs the scenario once against a server with the bug enabled.
 async fn run_once(
     bug: &InjectedBug,
     server: &Path,

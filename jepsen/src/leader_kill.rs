@@ -14,11 +14,11 @@ use crate::ledger::{Ledger, WriteOutcome, Writers, time_to_first_acknowledged_wr
 use crate::node::POLL_INTERVAL;
 use crate::verdict::{DurationSamples, Report, log_progress};
 
-/// Guaranteed p99 of the time from the kill until the first acknowledged write.
+/// Guaranteed p99 failover time, from killing the leader until the first acknowledged write.
 pub const FAILOVER_P99_MAX: Duration = Duration::from_millis(1500);
 
-/// Longest fsync for which a failover time is still evaluated. A failover requires two persisted votes, so a slower
-/// fsync makes the time meaningless for the server. Such a failover is reported but not evaluated.
+/// If an fsync takes longer than this during a failover, the failover time is reported but not checked against the
+/// limit. A failover must persist two votes, so its time would then reflect the disk, not the server.
 const DISK_STALL_THRESHOLD: Duration = Duration::from_millis(250);
 
 /// Maximum duration of any failover.
@@ -57,7 +57,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: LeaderKillPlan) -> a
     let (mut failovers, mut on_a_sound_disk) = (DurationSamples::default(), DurationSamples::default());
     let probe = DiskProbe::start(scratch.path())?;
     for kill in 1..=plan.count {
-        // The kill happens at a random time, so that it hits every phase of a batch and of a heartbeat.
+        // Kill the leader at a random time, to cover every phase of a write batch and of the heartbeat interval.
         sleep(Duration::from_millis(rng.next_in_range(300, 1000))).await;
         wait_for_writes(&ledger, kill * WRITES_PER_KILL).await;
         let leader = match cluster.wait_for_leader(HEAL_TIMEOUT).await {

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::api::{Client, Outcome};
 use crate::verdict::Report;
 
-/// Timeout of a writer that uses all nodes round-robin. It is short, since one of them may be paused.
+/// Request timeout of a writer that uses all nodes round-robin. It is short, since one of the nodes may be paused.
 const WRITER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Timeout of a write that measures a failover.
@@ -50,7 +50,7 @@ struct LedgerEntry {
     node: usize,
 }
 
-/// All writes of a run.
+/// The record of all writes in a test run.
 #[derive(Debug, Default)]
 pub struct Ledger {
     next: AtomicU64,
@@ -277,7 +277,7 @@ impl Writers {
     pub async fn stop(self) {
         self.stop.store(true, Ordering::Relaxed);
         for task in self.tasks {
-            // The writes of a writer that panicked are recorded, so the check can continue.
+            // Ignore a writer's panic: its writes are already recorded, so they can still be verified.
             let _ = task.await;
         }
     }

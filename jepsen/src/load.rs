@@ -11,8 +11,8 @@ use loadtest::process::{Child, Program};
 use loadtest::procfs;
 use tokio::time::{Instant, sleep};
 
-/// Maximum time until the load average has reached the limit. The average follows the real load with a time constant
-/// of one minute, so twice the limit reaches it after about 45 s.
+/// Maximum time for the load average to reach the threshold. The average follows the real load with a time constant of
+/// one minute, so a load of twice the threshold needs about 45 s.
 const RAMP_UP_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Background CPU load, which stops on drop.
@@ -82,7 +82,7 @@ impl Drop for BackgroundLoad {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         for spinner in self.spinners.drain(..) {
-            // The thread cannot panic.
+            // The busy-loop threads cannot panic, so the result is ignored.
             let _ = spinner.join();
         }
     }

@@ -263,7 +263,7 @@ struct NamingArguments {
     output: PathBuf,
 }
 
-/// Parses a group of faults that can affect instances. An empty string means no faults.
+/// Parses the name of a fault group for the naming scenario. An empty string means no faults.
 fn parse_naming_fault(word: &str) -> Result<Option<FaultGroup>, String> {
     match word {
         "" => Ok(None),
@@ -538,7 +538,7 @@ async fn run_injected_bugs(
     injected_bugs::run(server, scratch, &seeded.output, &plan).await
 }
 
-/// Successive runs, each with the next seed.
+/// A series of runs with consecutive seeds.
 struct RunSeries {
     seed: u64,
     passed: u64,

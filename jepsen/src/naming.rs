@@ -72,8 +72,8 @@ pub struct NamingTestPlan {
     pub limits: ChaosTimeouts,
     /// Multiplier for the time within which nodes must return the same instance lists.
     pub timeout_multiplier: u32,
-    /// Time for which the instance lists must stay unchanged at the end. [`STABILITY_PERIOD`] is long enough
-    /// for every late effect.
+    /// Time for which the instance lists must stay unchanged at the end. [`STABILITY_PERIOD`] is long enough to detect
+    /// any delayed change.
     pub stability_period: Duration,
     /// Additional environment variables for the servers.
     pub environment: Vec<(String, String)>,
@@ -82,7 +82,7 @@ pub struct NamingTestPlan {
 /// Time after which nodes have dropped the instances owned by failed nodes, so that none may reappear.
 pub const STABILITY_PERIOD: Duration = Duration::from_micros(LOST_NODE_GRACE_PERIOD + QUIET_PERIOD);
 
-/// Performs a run, checks it, and writes `record.json` and `report.json` to `output`.
+/// Runs the naming scenario, checks its history, and writes `record.json` and `report.json` to `output`.
 pub async fn run(
     server: &Path,
     directory: &Path,
@@ -166,8 +166,8 @@ impl Drop for AbortOnDrop {
 /// The instance list of each service, as returned by one node.
 type InstanceListsByService = BTreeMap<u32, Vec<ListedInstance>>;
 
-/// After healing, all nodes must respond, then return the same lists, then list the expected instances. Subscribers
-/// must have the same lists.
+/// Checks that, after all faults are healed, all nodes respond, return the same instance lists, and list the expected
+/// instances. Subscribers must have the same lists.
 async fn check_convergence(
     world: &Arc<SharedClientState>,
     reported: &SubscriberLists,
@@ -207,8 +207,8 @@ async fn check_convergence(
             CLIENTS - settled
         )
     });
-    // Instances of dead clients must expire first. This takes their timeout, the grace period and the delay of
-    // timers.
+    // Instances of dead clients must expire first. This takes the heartbeat timeout, plus the grace period, plus any
+    // timer delay.
     let expiry = Duration::from_micros(30 * SECOND + LOST_NODE_GRACE_PERIOD + EXPIRY_SLACK + QUIET_PERIOD);
     let started = Instant::now();
     let mut wrong = first_mismatch(world, reported, &mut readers).await;
@@ -236,7 +236,7 @@ async fn check_convergence(
     check_final_timestamps(world, report);
 }
 
-/// One client for each node.
+/// Creates one HTTP client per node.
 fn node_clients(world: &SharedClientState) -> Vec<Client> {
     world
         .addresses
@@ -306,8 +306,8 @@ async fn wait_for_equal_lists(
     }
 }
 
-/// The instances that must exist according to the clients: the newest registration of each instance, unless it has
-/// ended.
+/// Returns the instances that must exist according to the clients: the latest registration of each instance, unless
+/// that registration has ended.
 fn expected_instances(world: &SharedClientState) -> BTreeMap<u32, Vec<(u32, u32)>> {
     let mut model: BTreeMap<u32, Vec<(u32, u32)>> =
         (0..SERVICES).map(|number| (number, Vec::new())).collect();
@@ -376,8 +376,8 @@ async fn first_mismatch(
     None
 }
 
-/// Checks the timestamps of the final lists: a client that saw different content earlier, on any node, must not
-/// mistake the final list for an older one.
+/// Checks the timestamps of the final instance lists. A client that previously received a different list from any node
+/// must not discard the final list as outdated.
 fn check_final_timestamps(world: &SharedClientState, report: &mut Report) {
     let wrong = world.log.read(|record| {
         let mut last: BTreeMap<(usize, u32), (i64, &[ListedInstance])> = BTreeMap::new();

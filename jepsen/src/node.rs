@@ -35,15 +35,15 @@ pub struct NodeSpec {
     pub http: u16,
     /// gRPC port.
     pub grpc: u16,
-    /// RNACOS_RAFT_NODE_ADDR: address at which other nodes connect to it.
+    /// Address at which other nodes connect to this node (`RNACOS_RAFT_NODE_ADDR`).
     pub advertised: String,
-    /// RNACOS_RAFT_JOIN_ADDR; `None` if the node bootstraps a cluster.
+    /// Address of the node to join (`RNACOS_RAFT_JOIN_ADDR`); `None` if this node bootstraps a cluster.
     pub join: Option<String>,
     /// Working directory, which also contains the log output.
     pub directory: PathBuf,
     /// Data directory (`RNACOS_CONFIG_DB_DIR`).
     pub data: PathBuf,
-    /// Additional environment variables. They override the ones above.
+    /// Additional environment variables. They override those derived from the other fields.
     pub extra: Vec<(String, String)>,
 }
 
@@ -228,7 +228,7 @@ impl Node {
         Ok(())
     }
 
-    /// Calls `work` while no thread of the process is in a system call.
+    /// Pauses the process, and calls `work` once none of its threads is in a system call.
     pub async fn while_paused(&mut self, work: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
         let was_paused = self.paused;
         self.pause()?;

@@ -1,7 +1,7 @@
 //! Kills a single node of an older version under full load, and opens its data directory with this version.
 //!
-//! Version 0.3 lets up to 100 sorted runs of the state wait for compaction while writes keep arriving. The node is
-//! killed when many are waiting.
+//! Under continuous writes, version 0.3 lets up to 100 sorted runs accumulate in the state database before compaction.
+//! The node is killed when this backlog is large.
 
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
@@ -53,12 +53,12 @@ struct WriteCount {
     times: RangeInclusive<u32>,
 }
 
-/// Fills and kills the older node. The new version must serve all data, both immediately and after it is killed itself.
+/// Writes to a node of the older version, and kills it. The new version must then serve all data, both on its first
+/// start and after it is killed too.
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &CrashUpgradePlan) -> anyhow::Result<Report> {
     let mut report = Report::new("old-crash");
     let mut spec = Cluster::node_specs(&plan.from, 1, scratch.path())?.remove(0);
-    // Raise the write timeout: a client stops at its first timeout, which a busy machine could otherwise
-    // cause.
+    // Raise the write timeout: a busy machine could otherwise cause a timeout, and a client stops at its first one.
     spec.extra
         .push(("RNACOS_WRITE_TIMEOUT_MS".into(), "60000".into()));
     let mut node = Node::new(spec);
@@ -108,7 +108,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &CrashUpgradePlan) -
     start_and_verify_twice(node, &ledger, &written, &contents, report).await
 }
 
-/// Starts the node, checks all writes, and kills it again.
+/// Starts the node, verifies all writes, and kills it; then repeats this once.
 async fn start_and_verify_twice(
     mut node: Node,
     ledger: &Arc<Ledger>,

@@ -1,8 +1,8 @@
-//! A paused leader: SIGSTOP for 9 s while requests are queued on it, then SIGCONT.
+//! Pauses the leader with SIGSTOP for 9 s while requests are queued on it, then resumes it with SIGCONT.
 //!
-//! During the pause the other nodes elect a new leader. When the old leader resumes, it briefly still believes that it
-//! is the leader, and has requests in its socket buffers. Every write that it then acknowledges must survive. Its
-//! responses to linearizable reads must not be older than the writes that the new leader acknowledged in the meantime.
+//! During the pause the other nodes elect a new leader. When the old leader resumes, it briefly still acts as the
+//! leader, and has requests in its socket buffers. Every write that it then acknowledges must survive. Its responses to
+//! linearizable reads must not be older than the writes that the new leader acknowledged in the meantime.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ struct RoundTotals {
     new_leaders: usize,
 }
 
-/// Pauses the leader `rounds` times for `pause`.
+/// Pauses the leader `rounds` times, each time for the duration `pause`.
 pub async fn run(
     server: &Path,
     scratch: &ScratchDir,
@@ -153,7 +153,7 @@ async fn run_round(
     {
         tally.new_leaders += 1;
     }
-    // The register is written through the new leader. Only then are the reads sent to the old one.
+    // Write the config through the new leader first, and only then send the reads to the old leader.
     let mut other = Client::new(survivors[0].1, QUEUED_REQUEST_TIMEOUT);
     let register = format!("round {round}");
     let set = other.publish(REGISTER, &register).await.is_success();

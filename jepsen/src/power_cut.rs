@@ -94,7 +94,7 @@ async fn cut_power(cluster: &mut Cluster, disks: &mut [Disk], processes_first: b
         node.while_paused(|| disk.cut_power()).await?;
     }
     if !processes_first {
-        // This is long enough for a server that ignores failed syncs to acknowledge a write.
+        // Wait long enough for a server that ignores fsync errors to acknowledge a write.
         sleep(Duration::from_millis(200)).await;
         for node in &mut cluster.nodes {
             node.kill()?;

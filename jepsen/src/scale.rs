@@ -1,5 +1,5 @@
-//! Changes the number of nodes while clients write: 1, 3, 5, then 3 nodes. Then a rolling restart with SIGTERM, and a
-//! node that has lost its disk and joins again. All steps use `rnacos cluster`, like an operator.
+//! Scales the cluster through 1, 3, 5 and 3 nodes while clients write. Then performs a rolling restart with SIGTERM,
+//! and rejoins a node that has lost its disk. All steps use `rnacos cluster`, as an operator would.
 
 use std::path::Path;
 use std::process::Output;
@@ -15,7 +15,7 @@ use crate::ledger::{Ledger, Writers};
 use crate::node::Node;
 use crate::verdict::{DurationSamples, Report, log_progress};
 
-/// Largest number of nodes, and the number that remains at the end.
+/// Maximum and final number of nodes in the scaling scenario.
 const NODES_MAX: usize = 5;
 const FINAL_NODES: usize = 3;
 
@@ -33,8 +33,8 @@ pub async fn run(server: &Path, scratch: &ScratchDir, writers: usize, rate: f64)
         nodes: specs.into_iter().map(Node::new).collect(),
     };
     start(&mut cluster.nodes[0]).await?;
-    // Nodes that are not started yet refuse connections. That is a definite failure, so the writers can use all
-    // addresses.
+    // A node that has not started yet refuses connections. Such a write has definitely failed, so the writers can use
+    // all addresses from the beginning.
     let addresses = cluster.addresses()[..FINAL_NODES].to_vec();
     let ledger = Arc::new(Ledger::default());
     let load = Writers::start(&ledger, &addresses, writers, rate);

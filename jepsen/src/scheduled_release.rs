@@ -22,10 +22,12 @@ use crate::verdict::{Report, log_progress};
 /// How far in the future each release is scheduled.
 const SCHEDULE_DELAY: Duration = Duration::from_millis(1_500);
 
-/// The leader is killed at most this long before or after the scheduled time. It publishes within a few milliseconds.
+/// Maximum offset of the leader kill from the scheduled time, in either direction. The leader publishes within a few
+/// milliseconds.
 const KILL_JITTER_MS: u64 = 50;
 
-/// A change that was delayed by more than this was published by the next leader, since an election takes longer.
+/// A change delayed by more than this must have been published by the next leader, since an election takes longer than
+/// this.
 const FAILOVER_THRESHOLD_MS: i64 = 200;
 
 const INITIAL_CONTENT: &str = "before";
@@ -51,7 +53,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: ScheduledReleasePlan
     let mut specs = Cluster::node_specs(server, 3, scratch.path())?;
     let offsets: Vec<Duration> = (0..3).map(|place| plan.clocks * place / 2).collect();
     for spec in &mut specs {
-        // Proposals are part of the console API.
+        // Disable console authentication, because the test schedules changes through the console API.
         let open = ("RNACOS_ENABLE_CONSOLE_AUTH".to_owned(), "false".to_owned());
         spec.extra.push(open);
     }
@@ -113,7 +115,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: ScheduledReleasePlan
     Ok(report)
 }
 
-/// Checks that some kills hit a leader before it published, and some after.
+/// Checks that some leaders were killed before publishing the change, and some after.
 async fn check_kill_timing(client: &mut Client, moments: &[i64], report: &mut Report) -> anyhow::Result<()> {
     let mut by_next = 0;
     for (at_ms, round) in moments.iter().zip(1..) {

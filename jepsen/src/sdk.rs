@@ -31,7 +31,7 @@ pub struct SdkNotification {
     pub instances: Option<usize>,
 }
 
-/// A running SDK. It is killed when this is dropped.
+/// A running SDK process. It is killed on drop.
 #[derive(Debug)]
 pub struct SdkProcess {
     /// One of [`SDKS`].
@@ -123,7 +123,7 @@ impl SdkProcess {
 
 impl Drop for SdkProcess {
     fn drop(&mut self) {
-        // Fails if the program has exited already.
+        // Ignore the error, which means that the process has already exited.
         drop(self.child.kill().and_then(|()| self.child.wait()));
     }
 }

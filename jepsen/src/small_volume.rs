@@ -96,7 +96,7 @@ async fn fill_and_empty_volume(
         let mut client = nodes[0].client(REQUEST_TIMEOUT);
         check_written_configs(&mut client, round, count).await?;
         if round == rounds {
-            // The log no longer begins with the first entry, so the new node needs a snapshot.
+            // The log has been compacted, so the new node needs a snapshot.
             nodes[1].start()?;
             sleep(Duration::from_secs(3)).await;
         }
@@ -116,8 +116,8 @@ async fn fill_and_empty_volume(
         );
         fitted.push(count);
     }
-    // History is dropped only to free space for writes. If there is no space for a snapshot, the node must report this,
-    // and continue once the volume has grown.
+    // The server drops config history only to free space for writes. If a snapshot does not fit, the node must report
+    // this, and continue once the volume has grown.
     if nodes[0].output().contains("failed to write snapshot; will retry") {
         let output = nodes[0].output();
         anyhow::ensure!(

@@ -22,7 +22,7 @@ const WRITERS: usize = 4;
 /// Writes per second per writer.
 const RATE: f64 = 50.0;
 
-/// Time within which a returning node has definitely connected to the others. It connects within a second, and gets an
+/// Time within which a restarted node has certainly contacted the other nodes. It connects within a second, and gets an
 /// immediate response.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -203,7 +203,7 @@ async fn run_duplicate_node(
     Ok(())
 }
 
-/// Writers that record the slowest acknowledgement.
+/// Writers that record the highest write latency.
 struct WriteLatencyMonitor {
     writers: Writers,
     ledger: Arc<Ledger>,

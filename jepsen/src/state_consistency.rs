@@ -12,7 +12,8 @@ use crate::verdict::Report;
 const DIFFERS_METRIC: &str = "rnacos_state_differs";
 const COMPARED_METRIC: &str = "rnacos_state_compared_timestamp_seconds";
 
-/// Seconds after which a divergence must have been reported. A node reports it when two comparisons have found it.
+/// Seconds within which a state divergence must be reported. A node reports it after two digest comparisons have found
+/// it.
 const DETECTION_SECONDS: f64 = 3.0;
 
 /// Returns the number of members whose state differs from this node's, and the Unix time of its last comparison.

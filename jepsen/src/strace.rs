@@ -30,10 +30,10 @@ pub fn is_available() -> bool {
         .is_ok_and(|status| status.success())
 }
 
-/// Returns a wrapper command that traces these calls of all server threads into `output`.
+/// Returns a wrapper command that traces these system calls of all server threads into `output`.
 ///
-/// The kernel filters out all other calls (`--seccomp-bpf`), so counting syncs hardly slows down the server.
-/// `arguments` limits the bytes of written data in the output.
+/// The kernel filters out all other calls (`--seccomp-bpf`), so counting fsyncs hardly slows down the server.
+/// `arguments` limits how many bytes of written data appear in the trace.
 #[must_use]
 pub fn tracing_wrapper(calls: &str, arguments: usize, output: &Path) -> Vec<OsString> {
     let mut words: Vec<OsString> = ["strace", "-f", "--seccomp-bpf", "-ttt", "-T", "-y", "-s"]
@@ -74,8 +74,8 @@ pub fn detached_strace_command(options: &[&str], output: &Path) -> Vec<OsString>
     words
 }
 
-/// Returns a wrapper command that makes a system call fail with `error`, such as `EIO`. In each thread, the failing
-/// call is occurrence `number` of `call` among the calls that use `path`.
+/// Returns a wrapper command that makes a system call fail with `error`, such as `EIO`. In each thread, the `number`-th
+/// invocation of `call` on `path` fails.
 #[must_use]
 pub fn fault_injection_wrapper(
     call: &str,
@@ -140,7 +140,7 @@ fn parse_call(thread: &str, text: &str, entered: f64, resumed: Option<f64>) -> O
     let duration = result
         .rsplit_once('<')
         .and_then(|(_, last)| last.strip_suffix('>')?.parse::<f64>().ok());
-    // A resumed call is logged at its return. The duration, if given, is that of the whole call.
+    // strace logs a resumed call when it returns. The duration, if present, covers the whole call.
     let returned = duration.map(|duration| entered + duration).or(resumed)?;
     let succeeded = result.starts_with(|first: char| first.is_ascii_digit());
     Some(Syscall {

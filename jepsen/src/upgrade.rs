@@ -37,8 +37,8 @@ const NODES: usize = 3;
 const WATCHED_CONFIG: &str = "upgrade.watched";
 /// Interval between two changes of the watched config.
 const CHANGE_INTERVAL: Duration = Duration::from_millis(300);
-/// Maximum time for which the server holds a poll. It is shorter than in SDKs, so that polls also begin and end
-/// during a replacement.
+/// Maximum time for which the server holds a long poll. It is shorter than in SDKs, so that polls also begin and end
+/// while a node is being upgraded.
 const POLL_HOLD_TIME: Duration = Duration::from_secs(10);
 /// Setting that pins the feature level of the cluster, so that a rollback remains possible.
 const PINNED_FEATURE_LEVEL: (&str, &str) = ("RNACOS_FEATURE_LEVEL_MAX", "1");
@@ -112,8 +112,8 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &UpgradePlan) -> any
     Ok(report)
 }
 
-/// Stops a node with SIGTERM and starts the other binary. Returns when the node accepts writes, so that the next one
-/// can be replaced.
+/// Stops a node with SIGTERM and restarts it with the other version's binary. Returns when the node accepts writes, so
+/// that the next node can be replaced.
 pub(crate) async fn replace_binary(
     node: &mut Node,
     binary: &Path,
@@ -199,7 +199,8 @@ impl RetryingClients {
         }
     }
 
-    /// Stops the changes, waits until every listener has received the last one, and adds the results to the report.
+    /// Stops changing the watched config, waits until every listener has received the last change, and adds the results
+    /// to the report.
     async fn stop(self, report: &mut Report) {
         self.stop.store(true, Ordering::Relaxed);
         if let Err(error) = self.publisher.await {
@@ -247,7 +248,7 @@ fn create_node_clients(addresses: &[SocketAddr], timeout: Duration) -> Vec<Clien
     addresses.iter().map(client).collect()
 }
 
-/// Repeatedly publishes [`WATCHED_CONFIG`] and reads it back, each on the first node that responds.
+/// Repeatedly publishes [`WATCHED_CONFIG`] and reads it back, sending each request to the first node that responds.
 struct ConfigPublisher {
     clients: Vec<Client>,
     timeout: Duration,

@@ -1,4 +1,4 @@
-//! The result of a scenario and its output.
+//! The verdict and report of a test scenario.
 
 use std::fmt;
 use std::io::{self, Write as _};

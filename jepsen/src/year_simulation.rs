@@ -1,8 +1,8 @@
 //! Simulates a year on a node with few writes, advancing its clock one day at a time (libfaketime).
 //!
 //! Each day has 200 writes, and each week a restart. On one occasion 10,000 configs are imported, and later deleted. On
-//! another, a 10 MB config is changed 50 times. The data directory must be within its [budget] each morning, and the
-//! memory usage after each start.
+//! another, a 10 MB config is changed 50 times. Disk usage must be within its [budget] each morning, and memory usage
+//! must be within its budget after each start.
 
 pub mod budget;
 
@@ -46,7 +46,7 @@ const DAY_SECONDS: u64 = 86_400;
 /// Parameters of the simulation of a year with few writes.
 #[derive(Debug, Clone, clap::Args)]
 pub struct YearSimulationPlan {
-    /// Number of days to simulate. A shorter run still has all steps; with 42 days or more, their history expires.
+    /// Number of days to simulate. Shorter runs still include every step; history expiry needs at least 42 days.
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(8..=3_650))]
     pub days: u32,
     /// Path to libfaketimeMT.so.1, from the Debian package faketime.
@@ -134,14 +134,14 @@ impl YearSimulation {
             ("FAKETIME_TIMESTAMP_FILE", &*clock.to_string_lossy()),
             ("FAKETIME_NO_CACHE", "1"),
             ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
-            // The audit log is part of the console API.
+            // Disable console authentication, because the test reads the audit log through the console API.
             ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
-            // Retention measures real time, and needs a full interval without a clock jump.
+            // The retention job measures real time, and needs a full interval without a clock jump.
             ("RNACOS_RETENTION_INTERVAL_MS", "300"),
-            // On a busy machine, a large write can take longer than the default.
+            // On a busy machine, a large write can exceed the default write timeout.
             ("RNACOS_WRITE_TIMEOUT_MS", "60000"),
-            // A simulated week lasts seconds, so a shutdown can coincide with a compaction that would really have
-            // finished days ago.
+            // A simulated week lasts only seconds, so a shutdown may have to wait for a compaction that in real time
+            // would have finished days earlier.
             ("RNACOS_SHUTDOWN_TIMEOUT_SECOND", "80"),
         ]
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
@@ -202,7 +202,7 @@ impl YearSimulation {
 
     fn set_simulated_day(&mut self, day: u32) -> io::Result<()> {
         self.day = day;
-        // The server must never read a half-written file.
+        // Write to a temporary file first, so that the server never reads a partial clock file.
         let draft = self.clock.with_extension("new");
         fs::write(&draft, format!("+{}", u64::from(day) * DAY_SECONDS))?;
         fs::rename(draft, &self.clock)
@@ -241,7 +241,7 @@ impl YearSimulation {
         Ok(())
     }
 
-    /// Publishes this version of the configs, or removes them.
+    /// Publishes this version of the configs, or deletes them if `version` is `None`.
     async fn change_configs(
         &mut self,
         configs: impl Iterator<Item = ConfigId>,

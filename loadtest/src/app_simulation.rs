@@ -103,13 +103,13 @@ pub struct PhaseResults {
     pub refusals: u64,
     /// Description of the first rejection.
     pub first_refusal: Option<String>,
-    /// Number of lists that were missing an instance contained in an earlier list. No application ever stops, so all
-    /// instances are alive.
+    /// Number of instance lists that were missing a previously listed instance. No application ever stops, so no
+    /// instance should disappear.
     pub short_lists: u64,
 }
 
-/// Runs all phases. `kill` kills the node at an index; without it, or with fewer than three nodes, no node is lost.
-/// A phase that does not converge ends the run, because later phases would measure its remaining work.
+/// Runs all phases. `kill` kills the node at an index; without it, or with fewer than three nodes, the node loss phase
+/// is skipped. A phase that does not converge ends the run, because its backlog would distort later phases.
 pub async fn run(
     plan: &SimulationPlan,
     kill: Option<impl FnOnce(usize) -> anyhow::Result<()>>,
@@ -171,7 +171,8 @@ pub async fn run(
 async fn wait_for_convergence(company: &SimulatedApplications, limit: Duration) -> Option<Duration> {
     let (started, mut from) = (Instant::now(), 0);
     while started.elapsed() < limit {
-        // Waiting for the applications sequentially is cheap. At the end, all are checked together.
+        // Resume from the first application that had not converged, which is cheap. At the end, recheck all
+        // applications in one pass.
         match company.first_unconverged_application(from) {
             None if from == 0 => return Some(started.elapsed()),
             None => from = 0,

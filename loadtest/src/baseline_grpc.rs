@@ -1,8 +1,9 @@
 //! The gRPC part of the baseline server. It uses h2 without a framework, decodes only the envelope, and returns
 //! precomputed responses.
 //!
-//! Like [`baseline_server`](crate::baseline_server), it is a fixed baseline. It handles server checks, health checks, config queries and
-//! publishes, service registrations and queries, and connection setup. Pushes are implemented in `baseline_push`.
+//! Like [`baseline_server`](crate::baseline_server), it is a fixed reference for benchmarks. It handles server checks,
+//! health checks, config queries and publishes, service registrations and queries, and connection setup. Pushes are
+//! implemented in `baseline_push`.
 
 use std::sync::{Arc, PoisonError};
 
@@ -99,7 +100,7 @@ fn fixed_service_info() -> ServiceInfo<'static> {
     }
 }
 
-/// Serves until the process exits.
+/// Serves gRPC connections until the process exits.
 pub(crate) async fn serve(listener: TcpListener, responses: Arc<EncodedResponses>) -> anyhow::Result<()> {
     loop {
         let (stream, _) = listener.accept().await?;

@@ -28,7 +28,7 @@ pub(crate) struct Services(Mutex<HashMap<String, Service>>);
 
 #[derive(Default)]
 struct Service {
-    /// The last registration of each address.
+    /// The latest registration request for each instance address.
     registrations: BTreeMap<String, Payload>,
     changes: i64,
     /// The pre-encoded response to a subscribe request.
@@ -72,7 +72,7 @@ pub(crate) fn listen_response() -> Bytes {
 }
 
 impl Service {
-    /// Re-encodes the subscription response, and returns the push.
+    /// Re-encodes the cached subscription response, and returns the encoded push for subscribers.
     fn encode(&mut self, name: &str) -> Bytes {
         self.changes += 1;
         let requests = self.registrations.values().map(Payload::read);

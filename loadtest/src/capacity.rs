@@ -78,7 +78,7 @@ pub struct CapacityPlan {
 pub struct CapacityResults {
     /// The case that was run.
     pub case: CapacityCase,
-    /// Each result with its label.
+    /// Measured values with their labels.
     pub figures: Vec<(&'static str, f64)>,
 }
 
@@ -192,8 +192,8 @@ fn subscribe_request(service: &str) -> SubscribeServiceRequest<'_> {
     }
 }
 
-/// Sets the instances of a client in a service. `described` is the value of their only metadata entry; if it is empty,
-/// they have no metadata.
+/// Replaces the instances that a client has registered in a service. `described` is the value of their only metadata
+/// entry; if it is empty, they have no metadata.
 pub(crate) async fn register(
     client: &mut SdkClient,
     service: &str,

@@ -19,7 +19,7 @@ use crate::process::{Child, Program};
 use crate::procfs;
 use crate::run::{LoadPlan, VerificationLevel, Workload, run};
 
-/// If every node uses less than this fraction of its CPU quota, the bottleneck was elsewhere.
+/// If every node uses less than this fraction of its CPU quota, the measurement was not CPU-bound.
 const SATURATION_THRESHOLD: f64 = 0.9;
 /// Duration of the load before each measurement.
 const WARM_UP: Duration = Duration::from_millis(500);
@@ -69,7 +69,7 @@ pub struct ClusterMeasurement {
     pub p50_ms: f64,
     /// Cost per node, the leader first.
     pub nodes: Vec<NodeCost>,
-    /// Fraction of its CPU quota that the busiest node used; 0 without quotas.
+    /// Fraction of the CPU quota used by the busiest node; 0 without quotas.
     pub busiest: f64,
     /// Number of wrong and missing responses.
     pub errors: u64,
@@ -217,7 +217,7 @@ impl Servers {
             size: 1_024,
             keys: 4_096,
             rate: None,
-            // Reading all contents back would be included in the cost of writes.
+            // Skip reading the contents back, since those reads would be counted in the cost of writes.
             check: VerificationLevel::Length,
             seed,
             pids: Vec::new(),

@@ -1,8 +1,8 @@
-//! Compares servers that are described in a small file. They are measured alternately (A B A B), and the result
-//! contains ratios.
+//! Compares the servers listed in a JSON file. They are measured alternately (A B A B), and the report contains their
+//! ratios.
 //!
 //! On a busy machine only two results are meaningful: the CPU time per operation, and ratios between consecutive
-//! measurements. Each round therefore measures every peer briefly for each workload. The report has the medians, and
+//! measurements. Each round therefore measures every server briefly for each workload. The report has the medians, and
 //! the range of the ratios over all rounds.
 
 use std::collections::BTreeMap;
@@ -44,7 +44,7 @@ pub struct Comparison {
     /// Number of different configs.
     #[serde(default = "default_keys")]
     pub keys: u32,
-    /// The servers to be compared. Ratios refer to the first one.
+    /// The servers to compare. Ratios are relative to the first one.
     pub peers: Vec<ServerSpec>,
 }
 

@@ -3,10 +3,10 @@
 //! Each content is a pure function of seed, key and version, so only versions need to be tracked. The
 //! contents are random, so that compression gives a server no advantage.
 
-/// Size of the random pool beyond the content size. Each content is a slice of the pool.
+/// Size of the pool of random bytes, in addition to the content size. Each config content is a slice of this pool.
 const POOL_BYTES: usize = 256 << 10;
 
-/// Characters that need no encoding in a form, which saves the generator CPU time.
+/// Characters that need no URL encoding, which saves CPU time in the load generator.
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /// A small PRNG (splitmix64). The same seed yields the same sequence on every machine.

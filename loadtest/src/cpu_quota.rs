@@ -19,7 +19,7 @@ pub struct CpuQuota {
     dir: PathBuf,
 }
 
-/// The directory in which cgroups can be created, and how their limit is written.
+/// The directory in which cgroups can be created, and its cgroup version.
 #[derive(Debug, PartialEq, Eq)]
 enum CgroupParent {
     V1(PathBuf),
@@ -130,7 +130,8 @@ fn find_cgroup_parent(
         return Some(CgroupParent::V1(root.join(own)));
     }
     let (root, own) = (mount("cgroup2", "")?, path(&|kind| kind.is_empty())?);
-    // A cgroup with processes cannot enable controllers for its children, so the new one is usually a sibling.
+    // A cgroup that contains processes cannot enable controllers for its children, so the new cgroup is usually a
+    // sibling of the current one.
     let own = root.join(own);
     own.ancestors()
         .take_while(|dir| dir.starts_with(&root))

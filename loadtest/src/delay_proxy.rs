@@ -20,7 +20,7 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// A TCP proxy that forwards data with a delay. It stops on drop.
 #[derive(Debug)]
 pub struct DelayProxy {
-    /// Port on which the relay listens.
+    /// Port on which the proxy listens.
     pub port: u16,
     task: AbortHandle,
 }
@@ -37,7 +37,7 @@ impl DelayProxy {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let port = listener.local_addr()?.port();
         let task = tokio::spawn(async move {
-            // Connections are closed when the relay is dropped.
+            // Connections are closed when the proxy is dropped.
             let mut connections = JoinSet::new();
             while let Ok((near, _)) = listener.accept().await {
                 connections.spawn(relay_connection(near, to, delay));

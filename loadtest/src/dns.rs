@@ -39,8 +39,8 @@ pub async fn run_echo_server(port: u16) -> anyhow::Result<()> {
     task.await?
 }
 
-/// Registers services with `each` instances on the node with this HTTP address. They stay registered while the returned
-/// connections are open.
+/// Registers services with `each` instances per service on the node with this HTTP address. They stay registered while
+/// the returned connections are open.
 pub async fn register_services(
     address: SocketAddr,
     services: usize,

@@ -54,7 +54,7 @@ pub(super) struct EchoArguments {
     pub(super) port: u16,
 }
 
-/// A running server. The fields are dropped in this order.
+/// A running server and its DNS client. The fields are dropped in declaration order.
 struct MeasuredServer {
     title: String,
     client: DnsLoadClient,

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-/// Pages with commands of `loadtest` and `jepsen`.
+/// Documentation pages that contain `loadtest` and `jepsen` commands.
 const PAGES: [&str; 4] = [
     "docs/internals/testing.md",
     "docs/internals/fault-injection.md",
@@ -20,7 +20,7 @@ pub fn documented_commands(program: &str, unnamed: &[&str]) -> Vec<Vec<String>> 
     let mut found = Vec::new();
     for page in PAGES {
         let text = std::fs::read_to_string(root.join(page)).unwrap_or_else(|error| panic!("{page}: {error}"));
-        // Every second part is between backticks, including in code blocks.
+        // After splitting at backticks, every second part is inline code or a code block.
         let lines = text.split('`').skip(1).step_by(2).flat_map(str::lines);
         for line in lines {
             let command = line.split(" #").next().unwrap_or_default();

@@ -85,7 +85,8 @@ pub(crate) trait FanoutTarget {
     /// Makes a client listen to changes from now on.
     async fn join(&self, client: &mut SdkClient) -> anyhow::Result<()>;
 
-    /// Applies a change, and returns when it is acknowledged. Change numbers start at 1 and increase.
+    /// Changes the config or service, and returns when the change is acknowledged. Change numbers start at 1 and
+    /// increase.
     async fn change(&mut self, number: u32) -> anyhow::Result<()>;
 }
 
@@ -126,7 +127,7 @@ impl PushTracker {
     }
 
     fn record_push(&self, slot: &LastNotification, push: &Payload) {
-        // The time is taken first, so that it does not include reading the push.
+        // Take the timestamp first, so that the latency excludes parsing the push.
         let now_us = self.now_us();
         let round = self.round.load(Ordering::Acquire);
         if !(self.matcher)(push, round) {
@@ -255,7 +256,7 @@ impl FanoutSamples {
         let sent_us = board.now_us();
         subject.change(number).await?;
         record_latency(&mut self.changed, Duration::from_micros(board.now_us() - sent_us));
-        // After a timeout the missing clients are counted below.
+        // Ignore a timeout: the clients that were not notified are counted below.
         let _ = timeout(NOTIFICATION_TIMEOUT, board.all_notified.notified()).await;
         let mut last_us = 0;
         for slot in slots {

@@ -271,7 +271,7 @@ async fn wait_for_initial_sync(plan: &RegistrySyncPlan, console: &mut RegistryCl
     loop {
         let status = console.sync_status().await?;
         let count = |name: &str| status.get(name).and_then(Value::as_u64).unwrap_or_default();
-        // The readiness probe of each server also counts as a config.
+        // The count may be higher than planned, since the readiness probe of each server also publishes a config.
         let has_all = count("configs") >= u64::from(plan.configs)
             && count("copiesHere") >= half
             && count("copiesThere") >= rest;

@@ -1,4 +1,4 @@
-//! Measures what a node needs to store many configs: memory, disk space, and the time of a restart.
+//! Measures the memory usage, disk usage and restart time of a node that stores many configs.
 //!
 //! Every config is published once, so it has one row in the history. The contents are random, so compression has no
 //! effect. After the last write the node is left idle for a while, so that the measurement shows its steady-state cost.
@@ -64,8 +64,9 @@ pub struct StartupStats {
     pub unreadable: u64,
 }
 
-/// Fills the node at `plan.addresses`, waits, and measures it. `plan.pids` and `dir` are its processes and data
-/// directory. Fails if the node cannot be filled. Configs that it does not return are counted.
+/// Publishes the configs to the node at `plan.addresses`, waits, and measures its memory and disk usage. `plan.pids`
+/// and `dir` are its processes and data directory. Fails if publishing fails. Configs that cannot be read back are only
+/// counted.
 pub async fn fill_and_measure(plan: &LoadPlan, dir: &Path, settle: Duration) -> anyhow::Result<Footprint> {
     let addresses = resolve_addresses(&plan.addresses)?;
     let contents = ContentGenerator::new(plan.seed, plan.size);
@@ -126,7 +127,7 @@ async fn count_unreadable_configs(plan: &LoadPlan, contents: &ContentGenerator) 
 }
 
 impl Footprint {
-    /// Number of configs that were not returned, in all checks.
+    /// Total number of configs that could not be read back, over all checks.
     #[must_use]
     pub fn unreadable_config_count(&self) -> u64 {
         self.unreadable + self.again.map_or(0, |start| start.unreadable)

@@ -2,7 +2,8 @@
 //!
 //! The costs should not rise between 100,000 and a million configs. Even the CPU time of a request can double within
 //! minutes on a shared machine, so a node cannot be compared with its own earlier results. Instead, a large node and a
-//! small reference node receive the same requests in short alternating slices, and only their ratio counts.
+//! small reference node receive the same requests in short alternating batches (slices), and only the ratio of their
+//! costs is evaluated.
 
 mod server;
 mod verdict;
@@ -13,13 +14,13 @@ pub use self::verdict::{Cost, GROWTH_MAX, HISTORY_GROWTH_MAX, Step, excessive_gr
 use crate::procfs;
 use crate::statistics::alternating_order;
 
-/// Number of measured steps, at the end of the fill. Their median ignores one step with a full compaction.
+/// Number of final growth steps that are measured. Their median is not affected by one step with a full compaction.
 pub const MEASURED_STEPS: u32 = 3;
 
-/// Number of writes in a slice.
+/// Number of writes in one slice, the batch sent to a node before switching to the other node.
 const WRITES_PER_SLICE: u32 = 1_000;
 
-/// Number of slices per node and step, for updates and for each query.
+/// Number of request batches (slices) per node and growth step, for updates and for each query type.
 const UPDATE_SLICES: usize = 30;
 const QUERY_SLICES: usize = 20;
 
@@ -42,12 +43,13 @@ pub async fn grow_and_compare(mut nodes: NodePair<'_>, count: u32) -> anyhow::Re
     Ok(step)
 }
 
-/// Compares a restored node with a filled reference node. This single step has as many query samples as the fill.
+/// Compares a node restored from a backup with a populated reference node. This one step takes as many query samples as
+/// all measured growth steps together.
 pub async fn compare_restored(nodes: NodePair<'_>) -> anyhow::Result<Step> {
     compare_filled(nodes, QUERY_SLICES * MEASURED_STEPS as usize).await
 }
 
-/// Compares the total CPU time of all slices, because their median would exclude flushes and compactions.
+/// Compares the cost of inserts by total CPU time, because a median over batches would exclude flushes and compactions.
 async fn compare_inserts(nodes: &mut NodePair<'_>, count: u32) -> anyhow::Result<Cost> {
     let cpu_us =
         |node: &GrowingServer| procfs::usage(&node.plan.pids).map(|usage| usage.cpu.as_secs_f64() * 1e6);
@@ -71,7 +73,7 @@ async fn compare_inserts(nodes: &mut NodePair<'_>, count: u32) -> anyhow::Result
 async fn compare_filled(nodes: NodePair<'_>, query_slices: usize) -> anyhow::Result<Step> {
     wait_until_idle(&nodes).await?;
     let memory = [nodes[0].bytes_per_config()?, nodes[1].bytes_per_config()?];
-    // Limit the updates, so that they do not make a small reference node large.
+    // Limit the number of updates, so that the reference node stays small.
     let writes = WRITES_PER_SLICE.min(nodes[1].filled.div_ceil(100));
     let mut updates = [[0.0; 2]; UPDATE_SLICES];
     for (slice, pair) in updates.iter_mut().enumerate() {
@@ -80,7 +82,7 @@ async fn compare_filled(nodes: NodePair<'_>, query_slices: usize) -> anyhow::Res
         }
     }
     wait_until_idle(&nodes).await?;
-    // The queries are interleaved too, so that a few busy seconds do not affect all samples of one query.
+    // Interleave the query types too, so that a short load spike does not affect all samples of one type.
     let mut queries = QUERIES.map(|(query, name)| (query, name, vec![[0.0; 2]; query_slices]));
     for slice in 0..query_slices {
         for (query, _, pairs) in &mut queries {

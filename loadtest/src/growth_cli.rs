@@ -53,7 +53,7 @@ pub(super) async fn run_growth(arguments: GrowthArguments) -> anyhow::Result<()>
     let scratch = ScratchDir::new(arguments.scratch.as_deref(), "loadtest-growth")?;
     let mut preloads = Vec::new();
     for cores in &arguments.cores {
-        // Do this first, so that a missing compiler is reported immediately.
+        // Build the preload libraries first, so that a missing compiler is reported immediately.
         preloads.push((*cores, build_fake_cores_library(*cores, scratch.path())?));
     }
     let mut failures = Vec::new();
@@ -88,7 +88,8 @@ pub(super) async fn run_growth(arguments: GrowthArguments) -> anyhow::Result<()>
     )?)
 }
 
-/// Fills a node, then restores its backup. Returns a description of each cost that exceeds its limit.
+/// Populates a node with configs, then restores its backup, and measures both. Returns a description of each cost that
+/// exceeds its limit.
 async fn check(
     arguments: &GrowthArguments,
     binary: &Path,
@@ -202,7 +203,7 @@ async fn start_server(
 }
 
 /// Builds a preload library that fakes the number of available cores, so that limits derived from the core count match
-/// those on such a machine. Returns `None` for 0.
+/// those on such a machine. Returns `None` if `cores` is 0.
 fn build_fake_cores_library(cores: u32, dir: &Path) -> anyhow::Result<Option<PathBuf>> {
     if cores == 0 {
         return Ok(None);

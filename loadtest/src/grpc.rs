@@ -97,7 +97,7 @@ struct ConnectionState {
     ended: Notify,
     /// Number of pushed instance lists.
     lists: AtomicU64,
-    /// Bytes received on the stream.
+    /// Bytes received on the bidirectional stream.
     pushed_bytes: AtomicU64,
 }
 
@@ -134,7 +134,7 @@ impl From<h2::Error> for CallError {
     }
 }
 
-/// A registered connection. It is closed when this is dropped.
+/// A gRPC connection that the server has registered. It is closed on drop.
 pub struct SdkClient {
     requests: SendRequest<Bytes>,
     unary: Uri,
@@ -212,7 +212,8 @@ impl SdkClient {
         Self::register(socket, own_ip, address, manner, on_push).await
     }
 
-    /// Like [`SdkClient::open`], over a stream from `source` that is connected already, for example with TLS. Pushes are ignored.
+    /// Like [`SdkClient::open`], but over an already connected stream from `source`, such as a TLS stream. Pushes are
+    /// ignored.
     pub async fn open_with_stream(
         stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         source: IpAddr,
@@ -515,8 +516,8 @@ async fn handle_pushes(
 
 /// Returns an SDK's response to a push; `None` for unknown types and for the acknowledgement of the connection setup.
 fn ack_for_push(push: &Payload) -> Option<Bytes> {
-    // Read the ID without parsing the entire message. With lists of a thousand instances, parsing would be most of the
-    // load generator's work.
+    // Read the request ID without parsing the entire message. With lists of a thousand instances, parsing would
+    // dominate the load generator's CPU time.
     let id = match leading_request_id(push.json()) {
         Some(id) => Some(id.into()),
         None => push.read::<remote::Ack<'_>>().ok()?.request_id,

@@ -67,7 +67,7 @@ impl HttpResponse<'_> {
         find_header(self.head, name)
     }
 
-    /// Body as text. Bytes that are not UTF-8 are replaced.
+    /// The body as text. Invalid UTF-8 is replaced.
     #[must_use]
     pub fn text(&self) -> String {
         String::from_utf8_lossy(self.body).into_owned()
@@ -83,7 +83,7 @@ pub struct Connection {
     stream: TcpStream,
     /// Bytes of the current response. The next request clears the buffer but keeps its capacity.
     inbound: Vec<u8>,
-    /// Joined chunks of the last chunked response.
+    /// Reassembled body of the last chunked response.
     joined: Vec<u8>,
     usable: bool,
 }
@@ -226,7 +226,7 @@ impl Connection {
             };
             let size = parse_chunk_size(&self.inbound[at..line_end])?;
             let from = line_end + 2;
-            // After the last chunk come trailers, which the tested servers never send, and an empty line.
+            // The last chunk is followed by optional trailers, which the tested servers never send, and an empty line.
             while self.inbound.len() < from + size + 2 {
                 self.read_more().await?;
             }
@@ -351,7 +351,7 @@ pub fn encode_form(pairs: &[(&str, &str)]) -> String {
 mod tests {
     use super::*;
 
-    /// Responds to every connection with the given bytes in pieces of `piece` bytes, then closes it.
+    /// Starts a mock server that sends `response` in pieces of `piece` bytes, and then closes the connection.
     async fn start_mock_server(response: &'static [u8], piece: usize) -> SocketAddr {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
             .await

@@ -24,7 +24,7 @@ use crate::run::resolve_addresses;
 /// Number of connections that are opened concurrently. It is below the listen backlog of every server.
 const CONCURRENT_CONNECTS_MAX: usize = 64;
 
-/// Timeout to open a connection, and of a heartbeat.
+/// Timeout for opening a connection and for each heartbeat.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Number of file descriptors that this process needs in addition to its connections.

@@ -145,7 +145,7 @@ async fn start_all_applications(
             started.context("request timed out")?
         });
     }
-    // The applications stay connected until all have started.
+    // Keep the applications connected until all have started.
     let mut open = Vec::with_capacity(plan.clients);
     while let Some(started) = starting.join_next().await {
         open.push(started.context("a task")??);
@@ -182,7 +182,8 @@ fn spawn_reader(
     })
 }
 
-/// Reads at a constant rate until all applications have started. A late response counts for each read that it delays.
+/// Reads at a constant rate until all applications have started. A slow response adds to the latency of every read that
+/// it delays.
 async fn read_at_constant_rate(
     address: SocketAddr,
     request: Vec<u8>,

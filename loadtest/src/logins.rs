@@ -94,7 +94,8 @@ pub struct LoginFloodResult {
 pub struct LoginResults {
     /// Costs by kind of token.
     pub costs: Vec<TokenValidationCost>,
-    /// Read latencies with no failed logins, with failed logins for one user name, and for many.
+    /// Read latencies in three cases: no failed logins, failed logins for one username, and failed logins for many
+    /// usernames.
     pub floods: Vec<LoginFloodResult>,
 }
 

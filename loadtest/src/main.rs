@@ -1,5 +1,5 @@
-//! `loadtest`: load over HTTP and gRPC, listeners, subscribers, idle connections, the baseline server, and comparisons
-//! of servers.
+//! The `loadtest` CLI: HTTP and gRPC load tests, listener, subscriber and idle connection tests, the baseline server,
+//! and server comparisons.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Clients that subscribe to MCP servers: each polls for its server every ten seconds.
+//! Simulates clients that subscribe to MCP servers. Each client polls for its MCP server every ten seconds.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;

@@ -15,7 +15,7 @@ pub async fn fetch_metric(address: SocketAddr, name: &str) -> Option<f64> {
     metric_sum(&metrics_text(address).await?, name)
 }
 
-/// The server's `/metrics` as text; `None` if it has none.
+/// Fetches the server's `/metrics` as text; `None` if it is unavailable.
 pub async fn metrics_text(address: SocketAddr) -> Option<String> {
     let mut request = Vec::new();
     write_request(&mut request, "GET", &address.to_string(), "/metrics");
@@ -33,7 +33,7 @@ pub async fn metrics_text(address: SocketAddr) -> Option<String> {
     Some(response.text())
 }
 
-/// Sum of a metric over all its labels in a text.
+/// Sums a metric over all its label sets in Prometheus exposition text.
 #[must_use]
 pub fn metric_sum(text: &str, name: &str) -> Option<f64> {
     text.lines()

@@ -1,7 +1,7 @@
-//! Instances and services for load tests, and the requests for them.
+//! Test instances and services for naming load tests, and builders for their requests.
 //!
-//! Every instance has a numeric ID, from which its address is derived. A response can therefore be checked
-//! without stored data: the address determines the service to which an instance belongs.
+//! Every instance has a numeric ID, from which its address is derived. A response can therefore be checked without
+//! stored data: the address determines the service to which an instance belongs.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ pub mod propagation;
 pub mod rolling_restart;
 pub(crate) mod workload;
 
-/// Path of register and deregister on every Nacos-compatible server.
+/// HTTP path for registering and deregistering instances on every Nacos-compatible server.
 pub const INSTANCE_PATH: &str = "/nacos/v1/ns/instance";
 
 /// Group of all services in load tests, which distinguishes them from real ones.
@@ -30,7 +30,7 @@ pub const NAMESPACE: &str = "public";
 /// Port of every instance.
 pub const PORT: u16 = 8000;
 
-/// Upper limit of instance IDs: three bytes of an address in 10.0.0.0/8.
+/// Upper limit of instance IDs. An ID must fit into the last three bytes of an address in 10.0.0.0/8.
 pub const INSTANCES_MAX: u32 = 1 << 24;
 
 /// `type` of a registration over gRPC.
@@ -86,7 +86,7 @@ impl<'a> InstanceList<'a> {
         serde_json::from_slice(body)
     }
 
-    /// Converts the service in a gRPC response or push.
+    /// Converts the `ServiceInfo` of a gRPC response or push to an instance list.
     #[must_use]
     pub fn from_service_info(info: ServiceInfo<'a>) -> Self {
         let hosts = info.hosts.into_iter().map(|host| Host {

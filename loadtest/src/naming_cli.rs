@@ -1,5 +1,5 @@
-//! The naming subcommands. They use running servers, given by address, or start those of a comparison file and measure
-//! them alternately.
+//! The naming subcommands. They test running servers, given by address, or start the servers in a comparison file and
+//! measure them alternately.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -53,13 +53,12 @@ struct TestedServer {
 }
 
 impl ServerArguments {
-    /// The servers to be started; none if running servers were given.
+    /// Loads the comparison file with the servers to start. Returns `None` if addresses of running servers were given.
     fn load_comparison(&self) -> anyhow::Result<Option<Comparison>> {
         let Some(file) = &self.peers else { return Ok(None) };
         let mut comparison = Comparison::load(file)?;
         comparison.retain_servers(&self.peer)?;
-        // A baseline server is included only if it is named, because most baseline servers store no
-        // instances.
+        // Include a baseline server only if `--peer` selects it, because most baseline servers store no instances.
         if self.peer.is_empty() {
             comparison
                 .peers

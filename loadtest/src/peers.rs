@@ -13,7 +13,7 @@ use crate::ports::{self, GRPC_OFFSET};
 use crate::process::{Child, Program};
 use crate::run::{CONFIGS_PATH, VerificationLevel};
 
-/// Maximum time from a server's start until it returns acknowledged data. Java needs up to a minute.
+/// Maximum time from a server's start until it serves an acknowledged write. Java Nacos needs up to a minute.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Time after which a server that acknowledges writes but does not return them counts as failed. r-nacos 0.8.8 is
@@ -85,8 +85,8 @@ impl std::fmt::Display for ReadBackFailed {
 impl std::error::Error for ReadBackFailed {}
 
 impl RunningServer {
-    /// Starts the nodes one after the other, each after the previous one returns acknowledged data. If a node does
-    /// not, all nodes are started again, up to a limited number of attempts.
+    /// Starts the nodes one at a time, each after the previous one passes its readiness probe. If a node fails to
+    /// return an acknowledged write, all nodes are restarted, up to a limited number of attempts.
     pub async fn start(peer: &ServerSpec, directory: &Path) -> anyhow::Result<Self> {
         let mut starts = 0;
         loop {
@@ -205,8 +205,8 @@ fn expand_placeholders(text: &str, number: usize, http: &[u16], spare: u16, dire
     out
 }
 
-/// Waits until the server at this address returns acknowledged data. Fails after two minutes, or as soon as `alive`
-/// fails, which is called before each attempt.
+/// Waits until the server at this address returns a write that it has acknowledged. Fails after two minutes, or as soon
+/// as `alive` returns an error. `alive` is called before each attempt.
 pub async fn wait_until_serving(
     address: &str,
     check: VerificationLevel,

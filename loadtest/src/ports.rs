@@ -1,4 +1,4 @@
-//! Free pairs of ports: one for HTTP, and the one 1,000 above it for gRPC.
+//! Finds free port pairs: an HTTP port, and the gRPC port 1,000 above it.
 
 use std::io;
 use std::net::{Ipv4Addr, TcpListener};
@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 /// Difference between the gRPC port and the HTTP port, as in Nacos clients.
 pub const GRPC_OFFSET: u16 = 1000;
 
-/// Ranges of the HTTP ports, in thousands; the gRPC ports are in the odd thousands between them. All are below 32768,
-/// where the kernel's ephemeral port range begins, so no client connection takes them.
+/// First port of each HTTP port range, in thousands (20 means 20000 to 20999). The gRPC ports use the odd thousands.
+/// All are below the kernel's ephemeral port range, which begins at 32768, so no client connection takes them.
 const PORT_RANGE_THOUSANDS: [u16; 5] = [20, 22, 24, 26, 28];
 
 /// Number of ports that were tried in this process.

@@ -27,13 +27,13 @@ pub struct Program {
     /// The complete environment, except for `PATH`, `HOME` and `TMPDIR`, which are inherited. Other variables of the
     /// caller must not influence a server.
     pub environment: Vec<(String, String)>,
-    /// Working directory, which must exist. It should contain nothing else, since a server reads a file `.env` there.
+    /// Working directory, which must exist. It should be otherwise empty, since a server loads any `.env` file in it.
     pub directory: PathBuf,
     /// File to which stdout and stderr are appended.
     pub output: PathBuf,
 }
 
-/// A child in its own process group, running or exited. It is killed on drop.
+/// A child process in its own process group, running or exited. It is killed on drop.
 #[derive(Debug)]
 pub struct Child {
     inner: std::process::Child,
@@ -149,7 +149,7 @@ impl Child {
         }
     }
 
-    /// Output since this start; empty if there is none yet. Invalid UTF-8 is replaced.
+    /// Output of the process since it was last started; empty if there is none yet. Invalid UTF-8 is replaced.
     #[must_use]
     pub fn output(&self) -> String {
         let bytes = fs::read(&self.output).unwrap_or_default();
@@ -261,7 +261,7 @@ mod tests {
             std::thread::yield_now();
         };
         drop(child);
-        // The child remains a zombie until init reaps it. Both states mean that it has exited.
+        // The killed process remains a zombie until init reaps it. The states `Z` and `X` both mean that it has exited.
         while let Ok(stat) = fs::read_to_string(format!("/proc/{grandchild}/stat")) {
             if stat
                 .rsplit_once(')')

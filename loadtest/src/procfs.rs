@@ -21,7 +21,7 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// Returns the difference from an earlier measurement. Memory values are not subtracted.
+    /// Returns the usage since an earlier measurement. Memory values are returned unchanged.
     #[must_use]
     pub fn since(self, before: Self) -> Self {
         Self {
@@ -68,13 +68,13 @@ pub fn anonymous_rss_bytes(pids: &[u32]) -> io::Result<u64> {
     pids.iter().map(of).sum()
 }
 
-/// CPU time of the existing threads of a process by name. Threads whose names differ only by a numeric suffix
-/// are added up.
+/// CPU time of a process's live threads, by thread name. Threads whose names differ only by a numeric suffix are
+/// summed.
 pub fn cpu_by_thread_name(pid: u32) -> io::Result<BTreeMap<String, Duration>> {
     let mut found = BTreeMap::<String, Duration>::new();
     for task in fs::read_dir(format!("/proc/{pid}/task"))? {
         let path = task?.path();
-        // A thread may exit while it is being read.
+        // A thread may exit while its `/proc` files are being read.
         let (Ok(name), Ok(spent)) = (
             fs::read_to_string(path.join("comm")),
             fs::read_to_string(path.join("schedstat")),
@@ -115,7 +115,7 @@ fn unreadable_file_error(file: &str) -> io::Error {
     )
 }
 
-/// Parses the CPU time from fields 14 and 15 of `/proc/<pid>/stat`. They are counted after the command name, which may
+/// Parses the CPU time from fields 14 and 15 of `/proc/<pid>/stat`. Parsing starts after the command name, which may
 /// contain spaces and parentheses.
 fn parse_cpu_time(stat: &str) -> Option<Duration> {
     let (_, rest) = stat.rsplit_once(')')?;

@@ -62,7 +62,7 @@ pub struct ErrorCounts {
     pub wrong: u64,
     /// Requests without a response: connection refused or broken, or timeout.
     pub broken: u64,
-    /// Acknowledged writes that a later read did not find at some address.
+    /// Number of acknowledged writes that a later read did not find on some node.
     pub lost: u64,
     /// Description of the first error.
     pub first: Option<String>,
@@ -137,7 +137,7 @@ pub struct ResourceUsage {
 }
 
 impl RunResults {
-    /// Computes the results per operation.
+    /// Computes the resource usage per operation.
     pub fn compute_per_operation(&mut self, spent: ResourceUsage) {
         #[expect(
             clippy::cast_precision_loss,

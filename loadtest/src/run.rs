@@ -20,7 +20,7 @@ use crate::results::{ErrorCounts, Latency, ResourceUsage, RunResults, latency_hi
 use crate::stored_configs::{publish_all, read_back};
 pub use crate::workload::{VerificationLevel, Workload};
 
-/// Path of config publish and get on every Nacos-compatible server.
+/// HTTP path for publishing and reading configs on every Nacos-compatible server.
 pub const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
 
 /// Timeout of a request.
@@ -59,7 +59,7 @@ pub struct LoadPlan {
     pub seed: u64,
     /// Server processes whose CPU time and memory are reported; may be empty.
     pub pids: Vec<u32>,
-    /// Name of the servers' metric with the number of fsyncs.
+    /// Name of the server metric that counts fsyncs.
     pub sync_metric: String,
 }
 
@@ -87,7 +87,7 @@ struct ConnectionStats {
     grpc: Option<GrpcConnection>,
 }
 
-/// Performs the run and returns its results. Fails only if the run is not possible at all. Wrong and missing responses
+/// Runs the load test and returns its results. Fails only if the test cannot run at all. Wrong and missing responses
 /// are counted in [`RunResults::errors`].
 pub async fn run(plan: LoadPlan) -> anyhow::Result<RunResults> {
     let addresses = resolve_addresses(&plan.addresses)?;
@@ -98,7 +98,8 @@ pub async fn run(plan: LoadPlan) -> anyhow::Result<RunResults> {
     if plan.workload.is_grpc() {
         grpc::wait_for_grpc_ports(&addresses).await?;
     }
-    // The prefilled instances exist only as long as their connections, so those are kept until the end.
+    // Keep the connections open until the end, since the instances registered before the run exist only as long as
+    // their connections.
     let _prepared = match plan.workload.is_naming() {
         true => naming::prefill_instances(&plan, &addresses).await?,
         false => naming::PrefilledInstances::default(),

@@ -3,7 +3,7 @@
 /// Number of samples in each of the two windows that [`is_steady`] compares.
 const STEADY_WINDOW: usize = 3;
 
-/// Maximum relative difference between the median rates of two consecutive windows for a steady rate.
+/// The rate counts as steady if the median rates of two consecutive windows differ by at most this fraction.
 const STEADY_TOLERANCE: f64 = 0.1;
 
 /// The median and range of a series of measurements.

@@ -15,7 +15,7 @@ use crate::run::{
 /// Number of connections that publish or verify the configs.
 const SETUP_CONNECTIONS: usize = 32;
 
-/// Publishes version 0 of every key, and waits until every address returns the last published configs.
+/// Publishes version 0 of every key, and waits until every node returns the last published configs.
 pub(crate) async fn publish_all(
     plan: &LoadPlan,
     addresses: &[SocketAddr],
@@ -84,8 +84,7 @@ pub async fn publish(
     join_all(publish).await.map(drop)
 }
 
-/// Checks that every address returns the last acknowledged version of every key. `versions` contains (key, version)
-/// pairs.
+/// Checks that every node returns the last acknowledged version of every key. `versions` contains (key, version) pairs.
 pub(crate) async fn read_back(
     plan: &LoadPlan,
     addresses: &[SocketAddr],
@@ -119,7 +118,7 @@ pub(crate) async fn read_back(
     Ok(errors)
 }
 
-/// True if the address returns this version of this key within [`CATCH_UP_TIMEOUT`].
+/// True if the node at this address returns this version of the key within [`CATCH_UP_TIMEOUT`].
 async fn wait_for_version(
     plan: &LoadPlan,
     contents: &ContentGenerator,

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::process::Command;
 
-/// Bytes sent so far over each end of a connection, by its local and remote address.
+/// Bytes sent so far from each socket, keyed by local and remote address.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Traffic(HashMap<(SocketAddr, SocketAddr), u64>);
 
@@ -67,7 +67,7 @@ fn parse_socket_line(line: &str, pids: &[u32]) -> Option<((SocketAddr, SocketAdd
     let sent = line
         .split_ascii_whitespace()
         .find_map(|word| word.strip_prefix("bytes_sent:"));
-    // `ss` omits this field until data has been sent.
+    // `ss` omits the count of sent bytes until data has been sent.
     Some(((own, other), sent.map_or(Some(0), |sent| sent.parse().ok())?))
 }
 

@@ -18,10 +18,10 @@ const PREALLOCATION_BYTES_MAX: usize = 64 * 1024;
 /// A received message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Frame {
-    /// True if the message is compressed with the stream's `grpc-encoding`. The caller decompresses it and must limit
-    /// the result, since the decoder only limits the compressed size.
+    /// True if the message is compressed with the stream's `grpc-encoding`. The caller must decompress it and limit the
+    /// decompressed size, since the decoder limits only the compressed size.
     pub compressed: bool,
-    /// The message. It shares the memory of the received chunk if it arrived in one piece.
+    /// The message bytes. If the message arrived in a single chunk, they share that chunk's memory.
     pub message: Bytes,
 }
 
@@ -116,14 +116,14 @@ impl FrameDecoder {
         frame
     }
 
-    /// True if the stream may end here, because no message is incomplete.
+    /// True if no partial message is buffered, so the stream may end here.
     #[must_use]
     pub fn is_between_messages(&self) -> bool {
         self.failed.is_none() && self.partial.is_empty() && self.rest.is_empty()
     }
 
-    /// Memory used for an incomplete message and the received bytes after it. It can be larger than what has arrived,
-    /// since memory is reserved for the announced length, up to 64 KiB at a time.
+    /// Memory used for a partial message and the bytes received after it. This can exceed the received bytes, since
+    /// memory is reserved for the declared length, up to 64 KiB at a time.
     #[must_use]
     pub fn buffered_bytes(&self) -> usize {
         self.partial.capacity() + self.rest.len()

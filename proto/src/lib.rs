@@ -29,7 +29,7 @@ pub mod cluster {
     include!("generated/cluster.rs");
 }
 
-/// Messages between the registries of the nodes: `naming.proto`.
+/// Messages that replicate the service registry between nodes: `naming.proto`.
 #[expect(missing_docs, reason = "generated; documented in naming.proto")]
 pub mod naming {
     include!("generated/naming.rs");

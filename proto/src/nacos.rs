@@ -49,16 +49,16 @@ pub use payload::{
 };
 pub use value::{Json, LIST_ITEMS_MAX, MAP_ENTRIES_MAX};
 
-/// `resultCode` of a success.
+/// `resultCode` of a successful response.
 pub const SUCCESS: i32 = 200;
-/// `resultCode` of a failure.
+/// `resultCode` of a failed response.
 pub const FAILURE: i32 = 500;
 
 /// Error codes in gRPC responses.
 pub mod code {
     /// The node is starting. In the response to a config query it means "config not found".
     pub const STARTING: i32 = 300;
-    /// The same number as [`STARTING`], with another meaning in `ConfigQueryResponse`.
+    /// The config does not exist. Used in `ConfigQueryResponse`; the number is the same as [`STARTING`].
     pub const CONFIG_NOT_FOUND: i32 = 300;
     /// The client already has the current content.
     pub const NOT_MODIFIED: i32 = 304;
@@ -75,6 +75,6 @@ pub mod code {
     pub const FAILED: i32 = 500;
     /// The body does not match the declared request type, or this client may not send it.
     pub const BAD_REQUEST: i32 = 502;
-    /// Too many requests.
+    /// The server rejected the request because there are too many requests.
     pub const OVER_THRESHOLD: i32 = 503;
 }

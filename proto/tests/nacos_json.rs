@@ -17,7 +17,7 @@ fn to_json_value<M: Message>(message: &M) -> Value {
     serde_json::from_str(&text).expect("and are JSON")
 }
 
-/// Checks the success and failure responses of a type. `own` has the type's own fields as JSON.
+/// Checks the success and failure responses of a response type. `own` is the JSON of the fields specific to that type.
 fn assert_response_fields<'a, R: Response<'a>>(own: &Value) {
     let with = |mut envelope: Value| {
         let fields = envelope.as_object_mut().expect("an object");

@@ -18,8 +18,8 @@ pub(crate) struct Candidate {
     requested_term: Term,
     /// Votes received so far. Includes the node's own vote once that is durable.
     votes: BTreeMap<NodeId, bool>,
-    /// Sequence number of the disk write that persists the node's own vote. The vote counts only after this write (see
-    /// `Bug::R1`).
+    /// Sequence number of the disk write that persists the node's vote for itself. The vote counts only once this write
+    /// is durable (see `Bug::R1`).
     own_vote: Option<Token>,
     timer: ElectionTimer,
 }

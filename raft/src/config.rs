@@ -13,12 +13,12 @@ pub struct Config {
     pub election_ticks: u32,
     /// Maximum size of an entry's payload. Default 12 MiB.
     pub entry_bytes_max: usize,
-    /// Maximum size of the entries in one append, by [`crate::Entry::size_bytes`]. A single larger entry is sent alone.
-    /// Default 1 MiB.
+    /// Maximum size of the entries in one AppendEntries request, measured by [`crate::Entry::size_bytes`]. A single
+    /// larger entry is sent alone. Default 1 MiB.
     pub append_bytes_max: usize,
-    /// Maximum number of in-flight appends per member. Default 256.
+    /// Maximum number of in-flight AppendEntries requests per member. Default 256.
     pub inflight_count_max: usize,
-    /// Maximum total size of the in-flight appends per member. Default 32 MiB.
+    /// Maximum total size of the in-flight AppendEntries requests per member. Default 32 MiB.
     pub inflight_bytes_max: usize,
     /// Maximum total size of a leader's uncommitted entries. Proposals beyond this limit are rejected. Default 64 MiB.
     pub uncommitted_bytes_max: usize,
@@ -71,8 +71,8 @@ impl Config {
     /// Validates the settings.
     ///
     /// # Errors
-    /// A setting is invalid: for example, a window is smaller than twice the maximum entry size, so a large entry might
-    /// never be sent.
+    /// A setting is invalid: for example, a byte limit is smaller than twice the maximum entry size, so a large entry
+    /// might never be sent.
     pub fn validate(&self) -> Result<(), ConfigError> {
         let is_out_of_range = self.heartbeat_ticks == 0 || self.election_ticks > TICKS_MAX;
         if is_out_of_range || self.election_ticks / 2 < self.heartbeat_ticks {

@@ -24,8 +24,8 @@ pub struct Conflict {
 }
 
 impl Core {
-    /// Compares an append with the committed entries of this node. Returns true if they conflict; no entry of the
-    /// append may then be accepted or acknowledged.
+    /// Compares an AppendEntries request with this node's committed entries. Returns true if they conflict; no entry in
+    /// the request may then be accepted or acknowledged.
     pub(crate) fn detect_conflict(&mut self, from: NodeId, append: &Append) -> bool {
         let ids = append.entries.iter().map(|entry| entry.id);
         let found = std::iter::once(append.previous)
@@ -52,7 +52,7 @@ impl Core {
         if self.is_bug_injected(Bug::R54) {
             return true;
         }
-        // Keep only the first conflict with each leader; later appends would report the same conflict at
+        // Keep only the first conflict with each leader; later AppendEntries requests would report the same conflict at
         // other indices.
         if self.conflict.is_none_or(|known| known.leader != from) {
             self.conflict = Some(Conflict {
@@ -65,7 +65,7 @@ impl Core {
         true
     }
 
-    /// Clears a conflict at or below `index`, up to which the log matches the leader's.
+    /// Clears a recorded conflict at or below `index`, since the log now matches the leader's up to that index.
     pub(crate) fn clear_conflict_up_to(&mut self, index: Index) {
         self.conflict.take_if(|conflict| conflict.index <= index);
     }
@@ -75,15 +75,16 @@ impl Core {
     fn find_term_conflict(&self, theirs: EntryId) -> Option<(Index, Term, Term)> {
         let base = self.log.compaction_point().id;
         if theirs.index < base.index {
-            // Terms never decrease along a log, so the leader's log cannot contain this node's last compacted entry
-            // either.
+            // The leader's entry precedes this node's compaction point. Terms never decrease along a log, so if that
+            // entry has a higher term, the leader's log cannot contain this node's last compacted entry.
             return (theirs.term > base.term).then_some((base.index, base.term, theirs.term));
         }
         let own = self.log.term(theirs.index)?;
         (own != theirs.term).then_some((theirs.index, own, theirs.term))
     }
 
-    /// Checks for a conflict at the entry preceding the append: the term matches but the checksums differ.
+    /// Checks for a conflict at the entry before those in the AppendEntries request: the terms match but the checksums
+    /// differ.
     fn find_checksum_conflict(&self, append: &Append) -> Option<(Index, Term, Term)> {
         let first = append
             .entries

@@ -1,5 +1,5 @@
-//! State common to all roles: the log, term and vote, commit and applied indices, and the effects being
-//! collected.
+//! State shared by all Raft roles: the log, term and vote, commit and applied indices, and the pending output for the
+//! driver.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ use crate::writes::WriteTracker;
 /// incrementing them could overflow.
 pub(crate) const TERM_AND_INDEX_MAX: u64 = u64::MAX / 2;
 
-/// State common to all roles.
+/// State shared by all Raft roles.
 #[derive(Debug)]
 pub(crate) struct Core {
     pub(crate) config: Config,
@@ -58,7 +58,7 @@ pub(crate) struct Core {
     pub(crate) unapplied: EntrySizeQueue,
     /// Set while the next entries to apply are being read from disk.
     pub(crate) apply_load: Option<LoadId>,
-    /// Tick until which loading entries to apply is paused, after a read returned nothing usable.
+    /// After a disk read returns no usable entries to apply, such reads are paused until this tick.
     pub(crate) apply_paused_until: u64,
 
     /// Set while this node is suspect, that is, may have lost entries that it had acknowledged. Contains the boot
@@ -66,7 +66,7 @@ pub(crate) struct Core {
     pub(crate) suspicion: Option<Boot>,
     /// Sequence number of the disk write that clears the data loss flag.
     pub(crate) clear_suspicion_write: Option<Token>,
-    /// Term and index of the last append that this node acknowledged.
+    /// Term and index of the last AppendEntries request that this node acknowledged.
     pub(crate) acknowledged: (Term, Index),
     /// Set if committed entries of this node are missing from the leader's log.
     pub(crate) conflict: Option<Conflict>,
@@ -82,11 +82,10 @@ pub(crate) struct Core {
     /// A pending log compaction, waiting for the checksum of the last compacted entry to be read from disk.
     pub(crate) pending_compaction: Option<(LoadId, EntryId)>,
 
-    /// The latest known boot number (restart counter) of each member; replies sent before a member's latest restart are
-    /// ignored. The counter is reset with each incarnation.
+    /// The latest known restart counter of each member. Replies sent before a member's latest restart are ignored. The
+    /// counter is reset with each incarnation (data directory ID).
     pub(crate) boots: BTreeMap<NodeId, (Incarnation, Boot)>,
-    /// Target index of a log compaction that was requested but that is deferred, because members still need some of the
-    /// entries.
+    /// Target index of a requested log compaction that is deferred because members still need some of the entries.
     pub(crate) deferred_compaction: Option<Index>,
     /// Maximum size of the log retained for lagging members.
     pub(crate) keep_bytes_max: u64,
@@ -102,7 +101,7 @@ pub(crate) struct Core {
 
     /// Pending output (messages, writes, entries to apply) for the next `take_effects` call.
     pub(crate) out: Effects,
-    /// The next disk write, which accumulates changes until `take_effects` is called.
+    /// The pending write batch, which accumulates changes until `take_effects` is called.
     pub(crate) next_write: Persist,
     /// Whether any input was processed since the last `take_effects` call.
     pub(crate) is_dirty: bool,
@@ -120,13 +119,13 @@ pub(crate) struct PendingSnapshot {
 /// Purpose of a read from disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DiskReadPurpose {
-    /// Entries to apply.
+    /// Committed entries to apply to the state machine.
     Apply,
     /// Log entries to replicate to this peer.
     Peer(NodeId),
     /// A snapshot chunk for this peer.
     Chunk(NodeId),
-    /// The last entry to be removed by a compaction, for its checksum.
+    /// The last entry that a compaction will remove, which is read to get its checksum.
     Compaction,
 }
 
@@ -153,8 +152,8 @@ impl Core {
         self.memberships.current()
     }
 
-    /// Returns whether this incarnation is a voter. A node that has lost its data is not the voter with the
-    /// same ID (see `Bug::R30`).
+    /// Returns whether this node is a voter. Both its ID and its incarnation (data directory ID) must match, so that a
+    /// node that has lost its data does not take the old voter's place (see `Bug::R30`).
     pub(crate) fn is_voter(&self) -> bool {
         let configuration = self.configuration();
         configuration.is_voter(self.id())
@@ -223,14 +222,14 @@ impl Core {
         self.out.send.push((to, message));
     }
 
-    /// Sends a message once the current write and all earlier ones are durable.
+    /// Sends a message once the pending write batch and all earlier writes are durable.
     pub(crate) fn send_after_persist(&mut self, to: NodeId, body: Body) {
         let message = self.build_message(body);
         self.next_write.then_send.push((to, message));
     }
 
-    /// Sends a reply in the current term. Receivers rely on that term, so the reply is sent only once term and vote are
-    /// durable, which they usually are already.
+    /// Sends a reply in the current term. Receivers rely on that term, so the reply waits until the term and vote are
+    /// durable, which is usually already the case.
     pub(crate) fn reply(&mut self, to: NodeId, body: Body) {
         if self.writes.is_vote_durable(self.term, self.vote) {
             self.send(to, body);
@@ -255,7 +254,7 @@ impl Core {
         id
     }
 
-    // --- the log ------------------------------------------------------------------------------
+    // --- Raft log -----------------------------------------------------------------------------
 
     /// Appends an entry created by this node as the leader.
     pub(crate) fn append_as_leader(&mut self, kind: EntryKind, payload: Bytes) -> EntryId {
@@ -265,7 +264,7 @@ impl Core {
         id
     }
 
-    /// Appends an entry to the in-memory log and to the current write.
+    /// Appends an entry to the in-memory log and to the pending write batch.
     pub(crate) fn append(&mut self, entry: Entry) {
         self.next_write.entries.push(entry.clone());
         self.log.append(entry);
@@ -348,10 +347,10 @@ impl Core {
         self.committed = self.committed.max(index);
     }
 
-    // --- end of a step batch ------------------------------------------------------------------
+    // --- end of an input batch ----------------------------------------------------------------
 
-    /// Emits entries to apply: those that are committed and locally durable, up to the limit. More follow once the
-    /// driver confirms progress.
+    /// Emits committed, locally durable entries for the state machine, up to the limit of unapplied bytes. More follow
+    /// once the driver confirms that it has applied them.
     pub(crate) fn emit_committed_entries(&mut self) {
         if self.is_installing() || self.apply_load.is_some() {
             return;
@@ -395,8 +394,8 @@ impl Core {
             {
                 self.emit_entries_to_apply(entries);
             }
-            // The entries read from disk do not match the log. The log reader reports such errors itself; this only
-            // prevents an immediate retry.
+            // The entries read from disk do not match the log. The log reader reports such errors itself, so only
+            // prevent an immediate retry.
             _ => self.apply_paused_until = self.now + 1,
         }
     }
@@ -441,7 +440,7 @@ impl Core {
         }
     }
 
-    /// Finalizes the current write, if there is anything to write or any message to send after it.
+    /// Finalizes the pending write batch, if it has data to write or messages to send afterwards.
     pub(crate) fn finalize_write(&mut self) {
         let promise = (self.term, self.vote);
         let is_promised = self.writes.is_vote_submitted(promise.0, promise.1);
@@ -479,9 +478,9 @@ impl Core {
 
     // --- compaction ---------------------------------------------------------------------------
 
-    /// Removes entries up to `limit`, except those retained for members that may still need them. While the log is
-    /// short and the volume has free space, the log keeps its first entry, so that a new member or a corrupt state can
-    /// be restored from the log alone.
+    /// Compacts the log up to `limit`, except for entries that members may still need. While the log is short and the
+    /// volume has free space, nothing is removed, so that a new member or a corrupt state machine can be restored from
+    /// the log alone.
     ///
     /// If the checksum of the last removed entry is not in memory, it is read from disk first, since the next entry's
     /// checksum depends on it.
@@ -558,8 +557,8 @@ impl Core {
 
     // --- memory -------------------------------------------------------------------------------
 
-    /// Evicts durable entries from the cache: those beyond the limit, or all of them if there are no other members to
-    /// send them to. Unapplied entries stay cached within the limit.
+    /// Evicts durable entries that exceed the cache limit, or all durable entries if there are no other members to
+    /// replicate to. Unapplied entries stay cached within the limit.
     pub(crate) fn evict_cached_entries(&mut self) {
         if self.configuration().members.len() <= 1 {
             self.log.evict_through_index(self.applying);

@@ -17,7 +17,7 @@ use crate::message::AcknowledgedEntry;
 use crate::types::{EntryId, Index, NodeId, Term};
 
 impl Core {
-    /// The last entry that member `id` has acknowledged to this leader; `index` is its index.
+    /// Returns the entry at `index`, the last one that member `id` has acknowledged to this leader.
     pub(crate) fn last_acknowledged_entry(&self, id: NodeId, index: Index) -> Option<AcknowledgedEntry> {
         if index == Index(0) || self.is_bug_injected(Bug::R53) {
             return None;

@@ -1,4 +1,4 @@
-//! The work that the driver of a [`crate::Raft`] must perform.
+//! The I/O that the driver (the event loop that runs a [`crate::Raft`]) must perform.
 
 use std::ops::Range;
 
@@ -18,8 +18,8 @@ pub struct Effects {
     /// Messages that may be sent without waiting for `persist`. The transport should keep the order of messages to the
     /// same member, but the Raft core also works if it does not.
     pub send: Vec<(NodeId, Message)>,
-    /// Data to write to disk. Writes must be performed in token order, without skipping any. Several may
-    /// share one sync.
+    /// Data to write to disk. Writes must be performed in the order of their sequence numbers (tokens), without
+    /// skipping any. Several writes may share one fsync.
     pub persist: Option<Persist>,
     /// Data to read from disk. Results are passed back as [`crate::Input::Loaded`], in any order.
     pub load: Vec<LoadRequest>,
@@ -46,14 +46,14 @@ pub struct Persist {
     pub token: Token,
     /// A chunk of the snapshot being received.
     pub chunk: Option<ChunkWrite>,
-    /// Delete the whole log and restart it after this snapshot, whose file is complete and synced.
+    /// Delete the whole log, and start a new one after this snapshot, whose file is complete and synced.
     pub reset_to: Option<SnapshotMeta>,
-    /// Delete this entry and all after it.
+    /// Delete the log entry at this index and all later entries.
     pub truncate_from: Option<Index>,
     /// Entries to append. They directly follow the last entry that remains after any truncation.
     pub entries: Vec<Entry>,
-    /// Term, vote and commit index. A changed term or vote must be durable, both in the log and in the storage's
-    /// separate record of it, before `then_send` is sent.
+    /// Term, vote and commit index. A changed term or vote must be durable, both in the log and in the log checkpoint
+    /// file, before the messages in `then_send` are sent.
     pub hard_state: Option<HardState>,
     /// Delete all entries up to and including this one. They are durable in the state machine.
     pub compact_to: Option<LogBase>,
@@ -61,8 +61,8 @@ pub struct Persist {
     pub raise_suspicion: bool,
     /// Whether to clear the persisted flag that this node may have lost data.
     pub clear_suspicion: bool,
-    /// Votes, vote requests and acknowledgements. They are valid only once all of the above is durable, so they must
-    /// not be sent earlier (etcd-io/raft calls these attached responses).
+    /// Votes, vote requests and acknowledgements. They must not be sent until this entire write is durable
+    /// (etcd-io/raft calls them attached responses).
     pub then_send: Vec<(NodeId, Message)>,
 }
 
@@ -92,7 +92,7 @@ pub struct LoadRequest {
 /// The data that a disk read must return.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LoadTarget {
-    /// Entries of the log: at least one, from the start of the range until its end or until `bytes_max` is reached.
+    /// Log entries from the start of the range until its end or until `bytes_max` is reached; at least one entry.
     Entries {
         /// Half-open range of indices.
         range: Range<Index>,
@@ -119,7 +119,7 @@ pub struct ReadOutcome {
     pub result: Result<Index, Refusal>,
 }
 
-/// A snapshot task for the driver.
+/// A request for the driver to create or install a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SnapshotTask {
     /// A member needs entries that are no longer in the log. Create a snapshot at the current applied index and respond

@@ -53,8 +53,8 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Size counted for an entry in addition to its payload: the space it needs on disk and in messages, rounded up. It
-    /// makes limits in bytes also apply to large numbers of empty entries.
+    /// Bytes counted for each entry in addition to its payload: its overhead on disk and in messages, rounded up. This
+    /// makes byte limits also apply to large numbers of empty entries.
     pub const OVERHEAD_BYTES: usize = 64;
 
     /// Creates an entry with its checksum.

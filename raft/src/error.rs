@@ -47,10 +47,10 @@ pub enum Refusal {
     CannotLead(NodeId),
 }
 
-/// Reason why settings are invalid.
+/// Reason why the Raft settings are invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// A limit is smaller than twice the maximum entry size.
+    /// A byte limit is smaller than twice the maximum entry size.
     #[error("{name} must be at least {minimum} bytes")]
     LimitTooSmall {
         /// Name of the setting.
@@ -58,7 +58,7 @@ pub enum ConfigError {
         /// Minimum value of the setting.
         minimum: usize,
     },
-    /// The election timeout is less than twice the heartbeat interval, or a time is out of range.
+    /// The election timeout is less than twice the heartbeat interval, or one of the two is out of range.
     #[error(
         "election_ticks must be at least twice heartbeat_ticks and at most 1048576, heartbeat_ticks at least 1"
     )]

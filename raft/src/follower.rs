@@ -1,4 +1,4 @@
-//! Follower logic: appends, heartbeats, votes, and requests to the leader.
+//! Follower logic: AppendEntries requests, heartbeats, votes, and requests forwarded to the leader.
 
 use crate::core::{Core, TERM_AND_INDEX_MAX};
 use crate::entry::{Entry, EntryKind};
@@ -92,9 +92,9 @@ impl Core {
         granted
     }
 
-    // --- appends ------------------------------------------------------------------------------
+    // --- AppendEntries ------------------------------------------------------------------------
 
-    /// Handles an append of the current leader, which may be empty (Raft paper §5.3).
+    /// Handles an AppendEntries request from the current leader (Raft paper §5.3). The request may have no entries.
     pub(crate) fn on_append(&mut self, from: NodeId, append: Append) {
         let Some(configurations) = validate_append(&append, self) else {
             return;
@@ -113,7 +113,7 @@ impl Core {
             );
             return;
         }
-        // Compacted entries are committed, so the leader's log contains the same ones.
+        // Skip entries that this node already has. Compacted entries are committed, so they match the leader's.
         let skipped = self.count_existing_entries(&append.entries, base);
         let fresh = &append.entries[skipped..];
         if let Some(first) = fresh.first() {
@@ -122,7 +122,7 @@ impl Core {
                 return;
             }
             if !self.continues_checksum_chain(first) {
-                // A correct leader never sends an append that breaks the checksum chain.
+                // A correct leader never sends entries that break the checksum chain.
                 return;
             }
         }
@@ -154,16 +154,17 @@ impl Core {
         if end >= base {
             self.clear_conflict_up_to(end);
         }
-        // An append that only advances the commit index needs no second acknowledgement of the same entries. If the
-        // first one was lost, the leader retries after its next heartbeat, and that append gets a reply.
+        // An AppendEntries request that only advances the commit index needs no second acknowledgement of the same
+        // entries. If the first acknowledgement was lost, the leader retries after its next heartbeat, and the retry
+        // gets a reply.
         if !is_notice {
             self.acknowledge_entries(from, end.max(base));
         }
     }
 
-    /// Number of leading entries that are already in the log. For a stale or duplicate append this is all of
-    /// them; such an append must change nothing, and in particular must not truncate the log (see
-    /// `Bug::R12`).
+    /// Returns the number of leading entries that are already in the log. For a stale or duplicate AppendEntries
+    /// request, this is all of them. Such a request must change nothing, and in particular must not truncate the log
+    /// (see `Bug::R12`).
     fn count_existing_entries(&self, entries: &[Entry], base: Index) -> usize {
         let is_new = |entry: &&Entry| entry.index() > base && !self.log.contains_entry(entry.id);
         entries
@@ -172,9 +173,9 @@ impl Core {
             .unwrap_or(entries.len())
     }
 
-    /// Returns whether the first new entry continues the chain of checksums in this log, and its term is not
-    /// lower than that of the entry before. An append that begins before the compaction point does not carry
-    /// the previous term.
+    /// Returns whether the first new entry continues this log's checksum chain, and its term is not lower than the
+    /// preceding entry's. The term is checked here because an AppendEntries request that starts before the compaction
+    /// point does not carry that preceding term.
     fn continues_checksum_chain(&self, first: &Entry) -> bool {
         let before = first.index().prev();
         let is_linked = self
@@ -185,9 +186,9 @@ impl Core {
     }
 
     /// Returns whether there is enough disk space for these entries. Only the leader knows which commands are
-    /// essential, so a follower that is low on space accepts all small entries, which include deletions,
-    /// history trimming and membership changes; the disk reserve covers other small entries. At the critical
-    /// level it accepts none.
+    /// essential, so a follower that is low on space accepts all small entries, including deletions, history trimming
+    /// and membership changes. The reserved disk space absorbs any other small entries. If space is critically low, the
+    /// follower accepts no entries.
     fn has_space_for_entries(&self, entries: &[Entry]) -> bool {
         match self.space {
             DiskSpaceLevel::Ample => true,
@@ -219,9 +220,9 @@ impl Core {
             self.mark_possible_data_loss();
         }
         self.min_match_index = heartbeat.min_match_index;
-        // The leader has capped the commit index at what it knows to be in this log. A suspect node (one with possible
-        // data loss) may be missing these entries, or have different ones from an older copy of its data directory. It
-        // gets the commit index from appends instead, which identify the preceding entry.
+        // The leader has capped the commit index at this node's match index. A node that may have lost data may be
+        // missing these entries, or have different ones from an older copy of its data directory. Such a node takes the
+        // commit index only from AppendEntries requests, which identify the preceding entry.
         if self.suspicion.is_none() {
             self.advance_commit_index(self.committed.max(heartbeat.commit.min(self.log.last().index)));
         }
@@ -283,7 +284,8 @@ impl Core {
         }
     }
 
-    /// Rejects proposals that were forwarded to the wrong node. The rejection is definitive: they are in no log.
+    /// Rejects proposals that were forwarded to the wrong node. The rejection is definitive, since the proposals were
+    /// not appended to any log.
     pub(crate) fn reject_forwarded_proposals(
         &mut self,
         to: NodeId,
@@ -335,8 +337,9 @@ impl Core {
     }
 }
 
-/// Validates an append before any state changes: indices, terms, checksum chain and memberships. Returns its
-/// memberships, or `None` if a correct leader cannot have sent it or if it was corrupted in transit.
+/// Validates the indices, terms, checksum chain and memberships of an AppendEntries request before any state changes.
+/// Returns the memberships in its entries, or `None` if a correct leader cannot have sent it or it was corrupted in
+/// transit.
 fn validate_append(append: &Append, core: &Core) -> Option<Vec<(Index, Configuration)>> {
     let mut before = append.previous;
     if before.index.0 >= TERM_AND_INDEX_MAX || before.term > core.term {

@@ -1,39 +1,39 @@
-//! The window of unacknowledged appends to one peer, limited by number and size.
+//! The window of unacknowledged AppendEntries requests to one peer, limited by count and total size.
 
 use std::collections::VecDeque;
 
 use crate::types::Index;
 
-/// Appends that were sent but not acknowledged.
+/// AppendEntries requests that were sent but not acknowledged.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Inflight {
-    /// Last index and size of each append, ascending by index.
+    /// Last index and size of each in-flight request, in ascending index order.
     appends: VecDeque<(Index, usize)>,
     /// Sum of the sizes in `appends`.
     bytes: usize,
 }
 
 impl Inflight {
-    /// Returns whether the window is full. An empty window accepts an append of any size.
+    /// Returns whether the in-flight window is full. An empty window accepts a request of any size.
     pub(crate) fn is_full(&self, count_max: usize, bytes_max: usize) -> bool {
         !self.appends.is_empty() && (self.appends.len() >= count_max || self.bytes >= bytes_max)
     }
 
-    /// Number of unacknowledged appends.
+    /// Number of unacknowledged AppendEntries requests.
     pub(crate) fn count(&self) -> usize {
         self.appends.len()
     }
 
-    /// Size of the unacknowledged appends.
+    /// Total size of the unacknowledged AppendEntries requests, in bytes.
     #[cfg(test)]
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Adds an append that ends at `last`.
+    /// Adds an in-flight AppendEntries request whose last entry has index `last`.
     ///
     /// # Panics
-    /// If `last` is not higher than the end of the previous append.
+    /// If `last` is not higher than the last index of the previous request.
     pub(crate) fn push(&mut self, last: Index, bytes: usize) {
         if let Some((previous, _)) = self.appends.back() {
             assert!(
@@ -45,7 +45,7 @@ impl Inflight {
         self.bytes += bytes;
     }
 
-    /// Removes all appends up to `index`, which were acknowledged.
+    /// Removes the in-flight requests that are acknowledged up to `index`.
     pub(crate) fn free_to(&mut self, index: Index) {
         while let Some((last, bytes)) = self.appends.front() {
             if *last > index {
@@ -56,7 +56,7 @@ impl Inflight {
         }
     }
 
-    /// Removes all appends.
+    /// Removes all in-flight requests.
     pub(crate) fn clear(&mut self) {
         self.appends.clear();
         self.bytes = 0;

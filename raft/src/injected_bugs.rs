@@ -29,12 +29,13 @@ pub enum Bug {
     R7,
     /// Injected bug: a leader serves reads without confirming its leadership with a quorum.
     R9,
-    /// Injected bug: every append truncates the log after its last entry, even an old duplicate.
+    /// Injected bug: every AppendEntries request, even an old duplicate, truncates the log after its last entry.
     R12,
-    /// Injected bug: a completed write counts for the entry that is at its index now, not for the one that was written
-    /// (ABA problem).
+    /// Injected bug: a completed disk write marks the entry now at its index as durable, instead of the entry that was
+    /// written (ABA problem).
     R13,
-    /// Injected bug: a lost append is not repaired, because heartbeat replies do not restart a stalled replication.
+    /// Injected bug: a lost AppendEntries request is never resent, because heartbeat replies do not restart stalled
+    /// replication.
     R14,
     /// Injected bug: the log is reset at the first chunk of a snapshot, before the file is complete.
     R15,
@@ -46,7 +47,7 @@ pub enum Bug {
     R43,
     /// Injected bug: a peer that may have lost data (a suspect peer) keeps its previous match index.
     R44,
-    /// Injected bug: a node applies entries that are committed but not yet durable on it.
+    /// Injected bug: a node applies entries that are committed but not yet durable on its own disk.
     R46,
     /// Injected bug: a persisted data loss flag is ignored at startup.
     R51,

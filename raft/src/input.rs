@@ -29,7 +29,7 @@ pub enum Input {
     Transfer {
         /// ID chosen by the caller, echoed in [`crate::Effects::outcomes`] if the transfer is rejected.
         id: ProposalId,
-        /// The next leader; `None` for the most suitable member.
+        /// The transfer target; `None` lets the leader choose the most suitable member.
         to: Option<NodeId>,
     },
     /// All [`crate::Persist`] writes up to and including this token are durable.
@@ -48,16 +48,16 @@ pub enum Input {
     /// The snapshot requested by [`crate::SnapshotTask::Create`] is complete and synced on this node's disk. `None` if
     /// it could not be created; the Raft core requests it again when needed.
     SnapshotCreated(Option<SnapshotMeta>),
-    /// The state machine has loaded the snapshot of [`crate::SnapshotTask::Install`].
+    /// The state machine has loaded the snapshot requested by [`crate::SnapshotTask::Install`].
     Installed(SnapshotMeta),
-    /// The complete snapshot file does not match its metadata and was discarded. This must precede the
+    /// The received snapshot file does not match its metadata and was discarded. This input must precede the
     /// [`Input::Persisted`] for the last chunk, and the reply to that chunk must not be sent.
     SnapshotRefused(SnapshotMeta),
     /// A message to this member may have been lost, or its connection broke.
     Unreachable(NodeId),
     /// The free space level of the disk has changed.
     Space(DiskSpaceLevel),
-    /// Maximum size of the log kept for members that still need it. Unlimited until this is set.
+    /// Sets the maximum size of the log retained for lagging members. Unlimited until this is set.
     KeepMax(u64),
 }
 

@@ -24,8 +24,8 @@ use crate::types::{Boot, DiskSpaceLevel, EntryId, Index, NodeId, ProposalId, Rea
 pub(crate) struct Leader {
     /// All other members, including learners.
     pub(crate) peers: BTreeMap<NodeId, Progress>,
-    /// Index of the first entry of this term. Before it is committed, the leader does not know the commit index of the
-    /// cluster.
+    /// Index of the no-op entry that starts this term. Until it is committed, the leader does not know the cluster's
+    /// commit index.
     noop: Index,
     /// Ticks since the last heartbeat.
     pub(crate) heartbeat_elapsed: u32,
@@ -94,7 +94,7 @@ impl Leader {
         id
     }
 
-    // --- time ---------------------------------------------------------------------------------
+    // --- timers -------------------------------------------------------------------------------
 
     pub(crate) fn tick(&mut self, core: &mut Core) {
         self.heartbeat_elapsed += 1;
@@ -199,8 +199,7 @@ impl Leader {
             return space;
         }
         let bytes = self.uncommitted.bytes() + proposal.payload.len() + Entry::OVERHEAD_BYTES;
-        // If there are no uncommitted entries, any entry is accepted. Otherwise the largest entries could
-        // starve.
+        // If there are no uncommitted entries, accept an entry of any size, so that the largest entries do not starve.
         let is_over = bytes > core.config.uncommitted_bytes_max && !self.uncommitted.is_empty();
         is_over.then_some(Refusal::Overloaded)
     }
@@ -341,8 +340,8 @@ impl Leader {
                 let Some(peer) = self.peers.get_mut(&from) else {
                     return;
                 };
-                // Retry at the next heartbeat or, during a snapshot transfer, at the next progress query. An
-                // earlier retry is useless, because free space does not change that fast.
+                // The peer has no disk space. Retry at the next heartbeat or, during a snapshot transfer, at the next
+                // progress query, because free space does not change faster than that.
                 if matches!(peer.mode, ReplicationMode::Snapshot(_)) {
                     return;
                 }
@@ -537,7 +536,7 @@ impl Leader {
         }
     }
 
-    // --- end of a step batch, and stepping down -----------------------------------------------
+    // --- end of an input batch, and stepping down ---------------------------------------------
 
     /// Performs the leader's work, such as replication, that is deferred until the end of a batch of inputs.
     pub(crate) fn finish_input_batch(&mut self, core: &mut Core) {

@@ -25,14 +25,14 @@ pub(crate) struct Log {
     base: LogBase,
     /// First index and term of each run of entries with the same term, ascending in both.
     runs: VecDeque<(Index, Term)>,
-    /// Last entry; equal to the compaction point if the log is empty.
+    /// ID of the last entry; equal to the compaction point if the log is empty.
     last: EntryId,
-    /// Checksum of the last entry, which the next entry includes.
+    /// Checksum of the last entry, from which the next entry's checksum is chained.
     last_checksum: Checksum,
     /// Last index known to be on disk with its current term. durable <= last. It only decreases when the log is
     /// truncated or reset after a snapshot.
     durable: Index,
-    /// The newest entries, contiguous up to `last`. Contains at least all that are not durable.
+    /// The newest entries, contiguous up to `last`. Always includes every entry that is not durable yet.
     cache: VecDeque<Entry>,
     /// Total size of the cached entries, by [`Entry::size_bytes`].
     cache_bytes: usize,
@@ -41,8 +41,8 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    /// Creates the log from the recovered state, all of which is durable. `retained_bytes` is the maximum size that an
-    /// earlier run retained, and serves as an estimate if the size of the entries is unknown.
+    /// Creates the log from the recovered state, all of which is durable. `retained_bytes` is the maximum log size
+    /// retained before the restart, and serves as an estimate if the size of the entries is unknown.
     pub(crate) fn new(recovered: &RecoveredState, retained_bytes: usize) -> Log {
         let base = recovered.base;
         let last = recovered.last;
@@ -99,7 +99,7 @@ impl Log {
         self.durable
     }
 
-    /// Index of the first entry in memory; the one after the last if there is none.
+    /// Index of the first cached entry, or the last index plus one if the cache is empty.
     pub(crate) fn first_cached_index(&self) -> Index {
         self.cache.front().map_or(self.last.index.next(), Entry::index)
     }
@@ -186,8 +186,8 @@ impl Log {
         self.cache.push_back(entry);
     }
 
-    /// Removes the entry at `from` and all after it. `previous` is the checksum of the entry before, as given by the
-    /// replacing entry. It is compared with the known checksum where there is one.
+    /// Removes the entry at `from` and all later entries. `previous` is the checksum of the entry before `from`, as
+    /// stated by the replacing entry. It is verified if that checksum is known locally.
     pub(crate) fn truncate_from(&mut self, from: Index, previous: Checksum) {
         assert!(
             from > self.base.id.index,
@@ -286,7 +286,7 @@ impl Log {
             .max(self.base.id.index)
     }
 
-    /// Returns the approximate index after which the log contains `bytes` bytes.
+    /// Returns the approximate index up to which the log can be compacted so that `bytes` bytes remain.
     pub(crate) fn index_retaining_bytes(&self, bytes: u64) -> Index {
         let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
         self.sizes
@@ -320,8 +320,8 @@ impl Log {
         self.cache.get(offset)
     }
 
-    /// Entries from `from` up to but excluding `end`: at least one, until `bytes_max` is reached. `None` if the first
-    /// one is not in memory.
+    /// Returns cached entries in `from..end`, up to `bytes_max` but at least one. Returns `None` if the entry at `from`
+    /// is not in memory.
     pub(crate) fn cached_entries(&self, from: Index, end: Index, bytes_max: usize) -> Option<Vec<Entry>> {
         let first = self.cache.front()?.index();
         let start = usize::try_from(from.0.checked_sub(first.0)?).ok()?;
@@ -349,7 +349,7 @@ impl Log {
         if let Some(entry) = self.cached_entry(index) {
             return Some(entry.checksum);
         }
-        // The oldest entry in memory contains the checksum of the one before.
+        // The oldest cached entry also stores the checksum of its predecessor.
         self.cached_entry(index.next()).map(|entry| entry.previous)
     }
 
@@ -385,7 +385,7 @@ impl SizeSamples {
         }
     }
 
-    /// Accounts for recovered entries: the log has `bytes` up to `last`.
+    /// Records the size of the recovered entries, which total `bytes` bytes up to index `last`.
     fn add_recovered_entries(&mut self, last: Index, bytes: u64) {
         if self.marks.back().is_some_and(|mark| mark.0 < last) {
             self.total = self.total.max(bytes);

@@ -18,12 +18,13 @@ pub struct Member {
     pub address: String,
 }
 
-/// A membership. If `outgoing` is not empty it is joint, and decisions need a majority in both sets of voters.
+/// A cluster membership. If `outgoing` is not empty, it is a joint configuration, and decisions need a majority in both
+/// sets of voters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Configuration {
     /// All members by ID: voters of both sets, and learners.
     pub members: BTreeMap<NodeId, Member>,
-    /// IDs of the voters; in a joint configuration, of the incoming ones.
+    /// IDs of the voters; in a joint configuration, the incoming voters.
     pub voters: BTreeSet<NodeId>,
     /// IDs of the outgoing voters; empty if the configuration is not joint.
     pub outgoing: BTreeSet<NodeId>,
@@ -51,7 +52,7 @@ pub enum ConfigurationError {
     /// The configuration was written by a newer version.
     #[error("unknown configuration format {0}")]
     Version(u8),
-    /// The bytes are invalid or contain more than one configuration.
+    /// The bytes are invalid, or have trailing data after the configuration.
     #[error("the membership configuration is malformed")]
     Malformed,
 }
@@ -109,8 +110,8 @@ impl Configuration {
             && self.members.iter().all(is_filed)
     }
 
-    /// The configuration after a change; `Ok(None)` if nothing has to be changed. Changes of the set of voters use a
-    /// joint configuration. Changes of learners and addresses do not affect majorities and need none.
+    /// Returns the configuration after a change, or `Ok(None)` if the change has no effect. Voter changes use a joint
+    /// configuration. Learner and address changes do not affect majorities, so they are made directly.
     ///
     /// # Errors
     /// The change is not possible with the current members.
@@ -340,7 +341,7 @@ impl<'a> Reader<'a> {
 /// truncated, the previous one takes effect again (see `Bug::R5`).
 #[derive(Clone, Debug)]
 pub(crate) struct Memberships {
-    /// Index and configuration, ascending by index. Never empty; the first one is at or before the compaction
+    /// Configurations with their log indices, in ascending order. Never empty; the first is at or before the compaction
     /// point.
     history: Vec<(Index, Configuration)>,
 }

@@ -42,7 +42,7 @@ pub struct Sender {
 /// The body of a Raft message. Each request variant is followed by its reply variant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
-    /// Asks whether the receiver would vote for the sender. Does not change the receiver.
+    /// Asks whether the receiver would vote for the sender. Does not change the receiver's state.
     PreVote(VoteRequest),
     /// Reply to [`Body::PreVote`].
     PreVoteReply(VoteReply),
@@ -50,7 +50,7 @@ pub enum Body {
     Vote(VoteRequest),
     /// Reply to [`Body::Vote`]. A granted vote is sent after it is durable.
     VoteReply(VoteReply),
-    /// Log entries. Without entries, it announces the commit index or probes the follower's log.
+    /// An AppendEntries request. Without entries, it announces the commit index or probes the follower's log.
     Append(Append),
     /// Reply to [`Body::Append`]. An acknowledgement is sent after the entries are durable.
     AppendReply(AppendReply),
@@ -84,8 +84,8 @@ pub struct VoteRequest {
     pub term: Term,
     /// Last entry of the candidate's log.
     pub last: EntryId,
-    /// Whether the leader has started this election to transfer leadership. Receivers then vote even though the leader
-    /// is active.
+    /// Whether the leader triggered this election to transfer leadership. Receivers then vote even though they have a
+    /// live leader.
     pub transfer: bool,
 }
 
@@ -98,10 +98,10 @@ pub struct VoteReply {
     pub granted: bool,
 }
 
-/// Entries of the leader's log (Raft paper §5.3).
+/// An AppendEntries request from the leader (Raft paper §5.3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Append {
-    /// The entry before `entries`.
+    /// Term and index of the log entry that precedes `entries`.
     pub previous: EntryId,
     /// Consecutive entries with chained checksums; may be empty.
     pub entries: Vec<Entry>,
@@ -119,10 +119,11 @@ pub enum AppendReply {
     },
     /// The follower's log does not contain the entry before the appended ones.
     Rejected {
-        /// `previous.index` of the rejected append, to identify it.
+        /// `previous.index` of the rejected request, which identifies that request.
         previous_index: Index,
-        /// Entry at which to probe next. The logs can match at most up to it: it is the follower's last entry, or the
-        /// last one whose term is not higher than the requested one. The term is the follower's.
+        /// The entry at which the leader should probe next; the logs cannot match beyond it. It is the follower's last
+        /// entry, or its last entry whose term is not higher than the term in the request. The term comes from the
+        /// follower's log.
         hint: EntryId,
     },
     /// The follower has no disk space for these entries.
@@ -132,7 +133,7 @@ pub enum AppendReply {
 /// Heartbeat of the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Heartbeat {
-    /// The leader's commit index, limited to what this follower is known to have.
+    /// The leader's commit index, capped at this follower's match index.
     pub commit: Index,
     /// Heartbeat sequence number, strictly increasing within a term. A reply proves that the sender was still
     /// the leader when this heartbeat was sent.
@@ -144,8 +145,8 @@ pub struct Heartbeat {
     pub min_match_index: Index,
 }
 
-/// An entry that a member has acknowledged to the leader of this term, possibly before a restart. Nothing may remove it
-/// during that term, so a member that is missing it has lost data.
+/// An entry that a member has acknowledged to the leader of this term, possibly before a restart. The entry cannot be
+/// truncated during that term, so a member that is missing it has lost data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AcknowledgedEntry {
     /// Incarnation (data directory ID) of the member that acknowledged the entry.
@@ -199,8 +200,8 @@ pub struct SnapshotReply {
     pub last: EntryId,
     /// The receiver has written everything before this offset and expects the chunk that starts here.
     pub next_offset: u64,
-    /// Offset of the chunk being replied to. Higher than `next_offset` if an earlier chunk was lost. `None` from older
-    /// versions.
+    /// Offset of the chunk being replied to. Higher than `next_offset` if an earlier chunk was lost. `None` if the
+    /// reply comes from an older server version.
     pub chunk_offset: Option<u64>,
     /// Set when the snapshot is fully installed or not needed: the log matches the leader's up to this index.
     pub installed: Option<Index>,
@@ -223,7 +224,7 @@ pub struct Proposal {
 pub struct ProposalOutcome {
     /// ID of the proposal.
     pub id: ProposalId,
-    /// The entry, which is appended but not yet committed; or the reason for a definitive rejection.
+    /// ID of the appended, not yet committed entry, or the reason for a definitive rejection.
     pub result: Result<EntryId, Refusal>,
 }
 

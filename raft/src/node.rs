@@ -1,4 +1,4 @@
-//! The state machine of one node: it takes inputs and returns effects.
+//! The Raft state machine of one node. It takes input events and returns the I/O to perform.
 
 use std::collections::BTreeMap;
 
@@ -121,7 +121,7 @@ impl Raft {
         Ok(raft)
     }
 
-    /// Disables startup safeguards if a test has injected the bug that they prevent.
+    /// Disables a startup safety check if a test has injected the corresponding bug.
     fn apply_injected_bugs(&mut self, base: Index) {
         if self.core.is_bug_injected(Bug::R16) {
             self.core.applying = base;
@@ -170,8 +170,8 @@ impl Raft {
         std::mem::take(&mut self.core.out)
     }
 
-    /// True while this node leads other members and has uncommitted entries. During that time the driver may delay
-    /// additional proposals, so that they share one write and one message.
+    /// True while this node is the leader of a multi-node cluster and has uncommitted entries. During that time the
+    /// driver may delay new proposals, to batch them into one write and one message.
     pub fn has_uncommitted_entries(&self) -> bool {
         match &self.role {
             Role::Leader(leader) => !leader.peers.is_empty() && leader.uncommitted_bytes() > 0,
@@ -224,7 +224,7 @@ impl Raft {
         status
     }
 
-    // --- time ---------------------------------------------------------------------------------
+    // --- timers -------------------------------------------------------------------------------
 
     fn on_tick(&mut self) {
         self.core.now += 1;
@@ -335,7 +335,7 @@ impl Raft {
         }
     }
 
-    /// True for messages that must have no effect at all, not even on the term.
+    /// True for messages that must be dropped without any effect, not even a term update.
     fn should_drop_message(&self, message: &Message) -> bool {
         let sender = &message.sender;
         if sender.id == self.core.id() || sender.id == NodeId(0) || message.term.0 > TERM_AND_INDEX_MAX {
@@ -351,8 +351,8 @@ impl Raft {
         }
         let is_reply = is_reply(&message.body);
         match self.core.configuration().member_incarnation(sender.id) {
-            // An unknown sender may have been added by an entry that this node does not have yet. So messages from
-            // leaders and candidates are accepted (Raft thesis §4.1). Replies and client requests are not.
+            // An unknown sender may have been added by an entry that this node does not have yet. So accept messages
+            // from leaders and candidates (Raft thesis §4.1), but drop replies and client requests.
             None => is_reply || is_client_request(&message.body),
             // A member with another incarnation has lost its disk, and with it the votes and entries it had
             // acknowledged. So its replies must not count.
@@ -404,7 +404,7 @@ impl Raft {
         if message.term > self.core.term {
             return match &message.body {
                 Body::PreVote(_) => true,
-                // Ignore the request and its higher term. Otherwise a node that cannot reach the leader would
+                // Ignore the vote request and its higher term. Otherwise a node that cannot reach the leader would
                 // disrupt the cluster.
                 Body::Vote(request) if !request.transfer && self.has_live_leader() => false,
                 body => {
@@ -699,7 +699,7 @@ impl Raft {
         }
     }
 
-    // --- end of a step batch ------------------------------------------------------------------
+    // --- end of an input batch ----------------------------------------------------------------
 
     /// Assembles the messages and disk writes that result from all inputs since the last call of
     /// [`Raft::take_effects`].

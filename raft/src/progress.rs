@@ -14,11 +14,11 @@ pub(crate) struct Progress {
     /// Index up to which the peer acknowledged this leader's log before its last restart. It counts again after the
     /// restarted peer has confirmed it.
     pub(crate) matched_before_restart: Index,
-    /// Index of the next entry to send: a guess while probing, ahead of the acknowledgements while replicating. matched
-    /// < next <= last + 1.
+    /// Index of the next entry to send. It is a guess while probing, and runs ahead of the acknowledgements while
+    /// replicating. Invariant: matched < next <= last + 1.
     pub(crate) next: Index,
     pub(crate) mode: ReplicationMode,
-    /// Unacknowledged appends with entries. Empty unless replicating.
+    /// Unacknowledged AppendEntries requests that carry entries. Empty unless the peer is in replicate mode.
     pub(crate) inflight: Inflight,
     /// Highest commit index sent to the peer.
     pub(crate) sent_commit: Index,
@@ -29,10 +29,10 @@ pub(crate) struct Progress {
     pub(crate) last_reply_at: u64,
     /// Highest heartbeat round that the peer has acknowledged in this term.
     pub(crate) acked_round: u64,
-    /// The last heartbeat round before the latest append. If the peer acknowledges a later heartbeat while the append
-    /// is still in flight, the append or its reply may be lost.
+    /// The last heartbeat round sent before the latest AppendEntries request. If the peer acknowledges a later
+    /// heartbeat while the request is still in flight, the request or its reply may be lost.
     pub(crate) sent_round: u64,
-    /// Tick of the latest append.
+    /// Tick at which the latest AppendEntries request was sent.
     pub(crate) sent_at: u64,
 
     /// The peer's highest boot number (restart counter) seen so far; 0 before the first message.
@@ -48,12 +48,12 @@ pub(crate) struct Progress {
 /// How entries are sent to a peer (Raft thesis §10.2.2; the states are named as in etcd-io/raft).
 #[derive(Debug)]
 pub(crate) enum ReplicationMode {
-    /// The match index is unknown. One append is sent at a time.
+    /// The match index is unknown. One AppendEntries request is sent at a time.
     Probe {
-        /// An append is in flight. Wait for its reply or for a heartbeat reply.
+        /// An AppendEntries request is in flight. Wait for its reply or for a heartbeat reply.
         is_waiting: bool,
-        /// The previous append got no reply. Send an empty one this time, because the peer may have the entries and
-        /// only be slow to write them.
+        /// The previous AppendEntries request got no reply. Send an empty one this time, because the peer may have the
+        /// entries and only be slow to write them.
         is_retry: bool,
     },
     /// Entries are sent without waiting for acknowledgements.
@@ -174,7 +174,8 @@ impl Progress {
         true
     }
 
-    /// Makes the peer acknowledge its log again, by probing backwards from the last acknowledged entry.
+    /// Resets the match index, so that the peer must acknowledge its log again. Probing restarts from the last
+    /// acknowledged entry.
     fn invalidate_match_index(&mut self, keep_match: bool) {
         self.round.is_done = false;
         if self.matched > Index(0) && !keep_match {
@@ -185,8 +186,8 @@ impl Progress {
         self.restart_replication();
     }
 
-    /// Discards all in-flight messages and resumes after the last confirmed entry. If none is confirmed yet,
-    /// `next` is kept, since a rejection will correct it.
+    /// Discards all in-flight messages and resumes after the last acknowledged entry. If there is none yet, `next` is
+    /// kept, since a rejection will correct it.
     pub(crate) fn restart_replication(&mut self) {
         let next = if self.matched == Index(0) {
             self.next

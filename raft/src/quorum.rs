@@ -31,7 +31,7 @@ fn is_majority(voters: &BTreeSet<NodeId>, yes: &impl Fn(NodeId) -> bool) -> bool
 /// The highest value reached by more than half of the voters; `None` for an empty set.
 fn majority_value<T: Ord + Copy>(voters: &BTreeSet<NodeId>, value: &impl Fn(NodeId) -> T) -> Option<T> {
     let needed = majority(voters.len());
-    // Quadratic, because there are only a few voters, and sorting would need a buffer.
+    // A quadratic search is fine: there are only a few voters, and sorting would need a buffer.
     voters
         .iter()
         .map(|id| value(*id))

@@ -175,7 +175,7 @@ impl ForwardedReads {
         .collect()
     }
 
-    /// Schedules retries where the request or its reply may be lost. Duplicate replies are harmless, since the ID
+    /// Schedules a retry of each read whose request or reply may be lost. Duplicate replies are harmless, since each ID
     /// belongs to a single read.
     pub(crate) fn retry(&mut self, now: u64, after_ticks: u64) {
         for asked in self.readers.values_mut() {

@@ -25,9 +25,8 @@ pub struct RecoveredState {
     pub base: LogBase,
     /// First index and term of each run of entries with the same term, ascending; empty for an empty log.
     pub terms: Vec<(Index, Term)>,
-    /// Cumulative size of the log from the compaction point up to sampled entries, ascending, by
-    /// [`crate::Entry::size_bytes`]. Includes the last entry. If empty, the log is assumed to have its
-    /// maximum size.
+    /// Samples of (index, cumulative log size since the compaction point), in ascending order, measured by
+    /// [`crate::Entry::size_bytes`]. Includes the last entry. If empty, the log is assumed to have its maximum size.
     pub sizes: Vec<(Index, u64)>,
     /// Last log entry; equal to `base` if the log is empty.
     pub last: EntryId,

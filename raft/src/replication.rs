@@ -14,8 +14,8 @@ use crate::progress::{Progress, ReplicationMode};
 use crate::snapshot_send::OutgoingSnapshot;
 use crate::types::{DiskSpaceLevel, EntryId, Index, LoadId, NodeId};
 
-/// Maximum size of the entries in an append to a member whose disk is nearly full; the member enforces it as well.
-/// Commands that free space are small. Larger ones wait until there is enough space.
+/// Maximum size of the entries in an AppendEntries request to a member whose disk is nearly full; the member enforces
+/// it as well. Commands that free space are small. Larger commands wait until there is enough space.
 pub(crate) const LOW_SPACE_BATCH_BYTES_MAX: usize = 64 << 10;
 
 /// The next message to send to a peer.
@@ -24,11 +24,11 @@ enum ReplicationStep {
     Wait,
     /// There are no entries to send; only announce the commit index if it has advanced.
     Idle,
-    /// A probe that checks whether the logs match before `next`.
+    /// Send a probe that checks whether the logs match before `next`.
     Probe,
     /// Send log entries.
     Entries,
-    /// A snapshot, because the entries before `next` are no longer in the log.
+    /// Send a snapshot, because the entries before `next` are no longer in the log.
     Snapshot,
 }
 
@@ -70,12 +70,12 @@ impl Leader {
         }
     }
 
-    /// Handles a heartbeat reply. Anything sent before that heartbeat and still unacknowledged may be lost
-    /// (see `Bug::R14`).
+    /// Handles a heartbeat reply. Any entry sent before that heartbeat and still unacknowledged may be lost (see
+    /// `Bug::R14`).
     ///
-    /// A slow disk looks the same: the peer has received the entries and is waiting for the sync. So the entries are
-    /// not resent immediately. An empty append is sent instead, which the peer rejects if it is missing the entries, or
-    /// acknowledges once they are durable.
+    /// A slow disk has the same symptom: the peer has received the entries and is waiting for the fsync. So the entries
+    /// are not resent immediately. An empty AppendEntries request is sent instead, which the peer rejects if it is
+    /// missing the entries, or acknowledges once they are durable.
     pub(crate) fn resume_replication(&mut self, core: &mut Core, from: NodeId, reply: HeartbeatReply) {
         let round = self.round;
         let Some(peer) = self.peers.get_mut(&from) else {
@@ -204,7 +204,7 @@ fn peer_has_space_for(peer: &Progress, entry: &Entry) -> bool {
     }
 }
 
-/// Maximum size of an append to this peer.
+/// Maximum size of the entries in one AppendEntries request to this peer.
 fn batch_bytes_max(peer: &Progress, core: &Core) -> usize {
     match peer.space {
         DiskSpaceLevel::Ample => core.config.append_bytes_max,
@@ -231,7 +231,7 @@ fn send_entries(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) ->
     false
 }
 
-/// Sends entries from `next` on to a peer in replicate mode.
+/// Sends entries starting at `next` to a peer in replicate mode.
 fn send_pipelined_entries(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<Entry>, round: u64) {
     let last = entries
         .last()
@@ -300,8 +300,8 @@ fn send_probe(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
     };
 }
 
-/// Returns whether these entries belong to the log from `from` on: intact, chained, and with the expected terms. The
-/// log may have changed since the read was requested, and the disk may return wrong data.
+/// Returns whether entries read from disk match the log starting at `from`: they must be intact, checksum-chained, and
+/// have the expected terms. The log may have changed since the read was requested, and the disk may return wrong data.
 pub(crate) fn entries_match_log(core: &Core, from: Index, entries: &[Entry]) -> bool {
     if entries.is_empty() {
         return false;

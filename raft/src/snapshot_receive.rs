@@ -54,11 +54,12 @@ impl Core {
 
     /// Handles a snapshot chunk from the current leader.
     pub(crate) fn on_snapshot_chunk(&mut self, from: NodeId, chunk: SnapshotChunk) {
-        // A leader can only have committed entries of its own term or earlier ones.
+        // Ignore invalid chunks. A leader's snapshot cannot end with an entry from a term later than the leader's own.
         if !is_valid_chunk(&chunk) || chunk.meta.last.term > self.term {
             return;
         }
-        // This node's committed entries may be the only copy of writes that were acknowledged to clients.
+        // Do not install a snapshot over conflicting committed entries, which may be the only copy of acknowledged
+        // writes.
         if self.detect_snapshot_conflict(from, &chunk.meta) || self.conflict.is_some() {
             return;
         }
@@ -101,8 +102,8 @@ impl Core {
         }
     }
 
-    /// Confirms to the leader that the snapshot file is complete and being installed. A leader that sent another
-    /// snapshot gets no confirmation and retries.
+    /// Confirms to the leader that the snapshot file is complete and being installed. If the chunk belongs to a
+    /// different snapshot, no reply is sent, and the leader retries.
     fn reply_installing(&mut self, to: NodeId, chunk: &SnapshotChunk) {
         if self
             .receiving
@@ -159,7 +160,7 @@ impl Core {
         }
     }
 
-    /// Continues the snapshot installation after disk writes up to `token` have become durable.
+    /// Continues the snapshot installation once the disk write that it is waiting for is durable.
     pub(crate) fn advance_install(&mut self) {
         let Some(receiving) = &self.receiving else { return };
         match receiving.stage {

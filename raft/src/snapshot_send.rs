@@ -19,7 +19,7 @@ use crate::types::{DiskSpaceLevel, Index, LoadId, NodeId};
 /// Progress of a snapshot being sent to a peer.
 #[derive(Debug)]
 pub(crate) struct OutgoingSnapshot {
-    /// The snapshot; `None` while no snapshot is recent enough for the log to continue from it.
+    /// The snapshot being sent; `None` while no snapshot is recent enough for log replication to continue from it.
     meta: Option<SnapshotMeta>,
     /// The peer has written all snapshot data before this offset.
     acked: u64,
@@ -35,8 +35,8 @@ pub(crate) struct OutgoingSnapshot {
     query_timeout_ticks: u32,
     /// The offset to which `sent` was last rewound. A second rejection because of the same missing chunk is ignored.
     rewound: Option<u64>,
-    /// Offsets of the in-flight chunks and queries, in order. A peer on version 0.1 does not say which one it replies
-    /// to, but replies to each in order.
+    /// Offsets of the in-flight chunks and progress queries, in order. A peer on version 0.1 does not identify the
+    /// message that it replies to, but replies to each in order.
     unanswered: VecDeque<u64>,
 }
 
@@ -97,7 +97,7 @@ fn record_sent_offset(unanswered: &mut VecDeque<u64>, offset: u64) {
 }
 
 impl Core {
-    /// A snapshot from which the log can continue. If there is none, requests one and returns `None`.
+    /// Returns a snapshot from which log replication can continue. If there is none, requests one and returns `None`.
     fn usable_snapshot(&mut self) -> Option<SnapshotMeta> {
         let base = self.log.compaction_point().id.index;
         if let Some(meta) = &self.snapshot
@@ -127,7 +127,7 @@ impl Core {
     /// Handles the driver's result of creating a snapshot; `None` on failure.
     pub(crate) fn on_snapshot_created(&mut self, created: Option<SnapshotMeta>) {
         let Some(meta) = created else {
-            // The snapshot is requested again after a while, because the cause of the failure probably still exists.
+            // Delay the next snapshot request, because the cause of the failure probably still exists.
             let requested_at = self.now;
             self.pending_snapshot = self.pending_snapshot.map(|making| PendingSnapshot {
                 requested_at,
@@ -319,11 +319,11 @@ impl Leader {
         }
     }
 
-    /// Limits a compaction to entries that no member still needs. Entries are retained for a member that is
-    /// receiving a snapshot, waits for one, or is catching up after one. Otherwise, under continuous writes,
-    /// the entries after each snapshot would be gone when it is installed, and the member would need one
-    /// snapshot after another. The disk space of this node limits how much is kept; beyond that, the member
-    /// starts again with a newer snapshot.
+    /// Limits a compaction to entries that no member still needs. Entries are retained for a member that is receiving a
+    /// snapshot, waiting for one, or catching up after one. Otherwise, under continuous writes, the entries after a
+    /// snapshot would be compacted before it is installed, and the member would need one snapshot after another. This
+    /// node's free disk space limits how much is retained; beyond that limit, the member starts again with a newer
+    /// snapshot.
     pub(crate) fn compaction_limit(&mut self, core: &Core, wanted: Index) -> Index {
         let mut limit = wanted;
         if core.space == DiskSpaceLevel::Ample {

@@ -1,4 +1,4 @@
-//! Current state for metrics, health checks and the console.
+//! The status of a Raft node, for metrics, health checks and the console.
 
 use crate::conflict::Conflict;
 use crate::effects::RoleKind;
@@ -46,7 +46,7 @@ pub struct PeerStatus {
     pub matched: Index,
     /// Next index to be sent.
     pub next: Index,
-    /// Number of unacknowledged appends.
+    /// Number of unacknowledged AppendEntries requests.
     pub inflight: usize,
     /// Whether the peer is receiving a snapshot.
     pub in_snapshot: bool,

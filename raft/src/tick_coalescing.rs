@@ -27,8 +27,8 @@ impl Raft {
             Role::Leader(leader) => leader.deferrable_ticks(core),
             // A sole voter becomes a candidate at the next tick.
             Role::Follower(_) if core.is_sole_voter() => 0,
-            // Deferred ticks count even if the process was suspended in the meantime. Their number is capped, so that
-            // the leader's messages can be read before the election timeout expires.
+            // Deferred ticks still advance the election timer if the process was suspended in the meantime. Cap their
+            // number, so that the leader's messages can be read before the election timeout expires.
             Role::Follower(follower) => follower
                 .timer
                 .ticks_before_expiry()

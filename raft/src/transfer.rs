@@ -13,7 +13,7 @@ use crate::types::{DiskSpaceLevel, NodeId, ProposalId};
 /// A leadership transfer in progress.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Transfer {
-    /// The next leader.
+    /// The transfer target, which is to become the next leader.
     pub(crate) to: NodeId,
     /// Tick at which the transfer started.
     started: u64,

@@ -29,8 +29,8 @@ id! {
     Index
 }
 id! {
-    /// Random number chosen when a node joins with an empty data directory. A node with the same ID but a different
-    /// incarnation is a different member, because it has lost the term, vote and entries of the earlier one.
+    /// Random ID of a node's data directory, chosen when the node joins with an empty one. A node with the same node ID
+    /// but a different incarnation is a different member, because it has lost its previous term, vote and entries.
     Incarnation
 }
 id! {
@@ -43,12 +43,12 @@ id! {
     Token
 }
 id! {
-    /// Identifies a reader that waits for a read index. Never reused, not even by another incarnation (data directory
-    /// ID).
+    /// Identifies a read that is waiting for a read index. Never reused, not even by another incarnation (data
+    /// directory ID).
     ReadId
 }
 id! {
-    /// Identifies a proposal for its proposer. The Raft core only returns it and does not interpret it.
+    /// ID of a proposal, chosen by the proposer. The Raft core echoes it and does not interpret it.
     ProposalId
 }
 id! {
@@ -108,9 +108,9 @@ pub struct HardState {
 /// included in the state machine or a snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogBase {
-    /// Term and index of this entry; (0, 0) if the log was never compacted.
+    /// Term and index of the last compacted entry; (0, 0) if the log was never compacted.
     pub id: EntryId,
-    /// Checksum of this entry, which the next entry includes; 0 if the log was never compacted.
+    /// Checksum of the last compacted entry, from which the checksum chain continues; 0 if the log was never compacted.
     pub checksum: Checksum,
 }
 

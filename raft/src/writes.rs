@@ -31,7 +31,7 @@ pub(crate) struct WriteTracker {
     /// The term and vote most recently submitted to the disk.
     submitted_vote: (Term, Option<NodeId>),
     vote_token: Token,
-    /// End of the log after the last submitted write. Later entries are part of the write being assembled.
+    /// Last log index after the most recently submitted write. Later entries are in the pending write batch.
     submitted: Index,
 }
 
@@ -89,14 +89,14 @@ impl WriteTracker {
         token
     }
 
-    /// Records that entries from `from` on are replaced, so pending writes no longer confirm them.
+    /// Records that the entries starting at `from` are replaced, so that pending writes no longer mark them as durable.
     pub(crate) fn truncate_from(&mut self, from: Index) {
         for claim in &mut self.pending {
             claim.last = claim.last.min(from.prev());
         }
     }
 
-    /// Records that the next disk write shortens the log on disk to `last`.
+    /// Records that the next disk write truncates the log on disk after index `last`.
     pub(crate) fn rewind_to(&mut self, last: Index) {
         self.submitted = last;
     }

@@ -82,7 +82,7 @@ fn single_seed_is_reproducible() {
     if let Err(violation) = outcome.result {
         panic!("seed {seed}: {}: {}", violation.invariant, violation.text);
     }
-    // The same seed must produce the same run.
+    // The same seed must produce the same simulation run.
     let again = batch::run_seed(seed, steps, SimOptions::default());
     assert_eq!(format!("{:?}", outcome.counters), format!("{:?}", again.counters));
 }

@@ -17,8 +17,9 @@ use engine::metrics::DnsOutcome;
 use engine::shutdown::Shutdown;
 use engine::zone::{QUERY_BYTES_MAX, ResponseBuffers, Transport};
 
-/// Maximum number of connections. An additional one evicts the longest-idle connection, so that idle connections never
-/// lock out a client. Their file descriptors are among those that the node reserves for itself.
+/// Maximum number of DNS connections over TCP. A new connection beyond the limit evicts the longest-idle one, so that
+/// idle connections never lock out a client. These connections use file descriptors that the node reserves for internal
+/// use.
 const CONNECTIONS_MAX: usize = 256;
 /// Timeout for receiving the next query and sending its response.
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -100,7 +101,8 @@ impl Connection {
         }
         loop {
             match timeout(EXCHANGE_TIMEOUT, self.serve_next_query()).await {
-                // A large response takes a fraction of a millisecond, and a client may pipeline thousands of queries.
+                // Yield after each query: a large response takes a fraction of a millisecond, and a client may pipeline
+                // thousands of queries.
                 Ok(Ok(())) => tokio::task::yield_now().await,
                 Ok(Err(error)) => return error,
                 Err(late) => return late.into(),

@@ -22,7 +22,7 @@ pub(super) async fn serve(socket: UdpSocket, answerer: Arc<DnsResponder>) {
     loop {
         let (length, asker) = match socket.recv_from(&mut buffer).await {
             Ok(received) => received,
-            // Windows reports here that an earlier client has closed its port.
+            // On Windows, this error only means that the recipient of an earlier response has closed its port.
             Err(error) if error.kind() == ErrorKind::ConnectionReset => continue,
             Err(error) => {
                 tracing::debug!(%error, "failed to receive DNS query");

@@ -40,7 +40,7 @@ pub(super) async fn admit_and_run(
     let arrival = PendingRequest {
         request: Request {
             client: admission_client_key(&call),
-            // The password is verified later. A client gains nothing by claiming another user name.
+            // The user name is not verified until later. A client gains nothing by claiming another user's name.
             user: credentials
                 .login
                 .filter(|_| who.name().is_empty())

@@ -11,7 +11,8 @@ use super::connection::{Client, Connections};
 use crate::service::clients::ClientMetricsRequest;
 use domain::model::address;
 
-/// Timeout for the client's response. It must be shorter than the timeout of the node that queries this one.
+/// Timeout for the client's response. It must be shorter than the timeout of the peer that requested the client
+/// metrics.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of clients queried per address. Behind NAT there may be thousands.
 const CLIENTS_MAX: usize = 100;
@@ -22,8 +23,8 @@ const RESPONSES_BYTES_MAX: usize = 4 << 20;
 const CLIENT_CACHE_KINDS: [&str; 2] = ["cacheData", "snapshotData"];
 
 impl Client {
-    /// Returns whether this is a config client at the queried address. SDKs also have connections for naming,
-    /// which they label as such.
+    /// Returns whether this is a config connection from the given address. SDKs also open naming connections, which
+    /// have the label `module=naming`.
     fn is_config_client_with_ip(&self, ip: &str) -> bool {
         let is_there = address::same_host(&self.setup.client_ip, ip)
             || address::parse_ip(ip) == Some(self.remote.ip().to_canonical());

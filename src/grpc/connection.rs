@@ -24,19 +24,20 @@ pub struct Client {
     pub id: Arc<str>,
     /// Remote address of the connection.
     pub remote: SocketAddr,
-    /// Data sent by the client when it registered.
+    /// The client details from its `ConnectionSetupRequest`.
     pub setup: ClientSetup,
     /// Registration time, as Unix time in milliseconds.
     pub registered_ms: i64,
     pub(super) connection: Arc<ConnectionHandle>,
-    /// Time of the last message, as [`ConnectionHandle::age_ms`].
+    /// Time of the client's last message, in milliseconds since the connection was opened
+    /// ([`ConnectionHandle::age_ms`]).
     last_message_ms: AtomicU64,
     pub(super) pushes: PushTracker,
     /// The credentials that the client has presented. They determine which pushes it may receive.
     pub(super) credentials: ConnectionCredentials,
     /// True if pushes are withheld from the client until it has permission for them.
     pub(super) has_withheld_pushes: AtomicBool,
-    /// True once this node, because it is lagging, has asked the client to reconnect to another node.
+    /// True once this node has asked the client to reconnect elsewhere because the node is lagging.
     pub(super) is_evacuated: AtomicBool,
     /// True if the client is queued for a permission recheck in [`Connections::to_review`].
     needs_review: AtomicBool,
@@ -80,7 +81,7 @@ impl ClientSetup {
     }
 }
 
-/// State kept by handlers for a client, by type.
+/// Per-client state that handlers store, keyed by Rust type.
 type Extensions = Vec<(TypeId, Arc<dyn Any + Send + Sync>)>;
 
 impl Client {
@@ -148,7 +149,8 @@ impl Client {
         self.connection.age_ms().saturating_sub(self.last_message_ms())
     }
 
-    /// Time of the last message, as [`ConnectionHandle::age_ms`].
+    /// Time of the client's last message, in milliseconds since the connection was opened
+    /// ([`ConnectionHandle::age_ms`]).
     pub(super) fn last_message_ms(&self) -> u64 {
         self.last_message_ms.load(Ordering::Relaxed)
     }
@@ -232,8 +234,8 @@ impl Connections {
         self.to_review.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Closes all client connections, because this node has lost its data about them. The clients reconnect and
-    /// register again.
+    /// Closes all client connections, because this node has lost their registrations and subscriptions. The clients
+    /// reconnect and register again.
     pub fn close_all(&self) {
         for client in self.clients() {
             client.close();

@@ -34,7 +34,7 @@ use engine::error::Error;
 use engine::shared_json::SharedJson;
 use engine::shutdown::Shutdown;
 
-/// A request type and its handler. Handlers define their rows with `rows!`.
+/// A request type and its handler. Entries are defined with the `rows!` macro.
 #[derive(Debug)]
 pub struct HandlerEntry {
     /// Name of the request type in the metadata of a payload.
@@ -54,7 +54,7 @@ pub struct Call {
     pub(super) accepts_gzip: bool,
     /// The user determined by the access check.
     pub(super) identity: OnceLock<Identity>,
-    /// The authorization that is passed to the service layer as [`Caller::authorization`].
+    /// The access control data that authorized the request, passed to the service layer as [`Caller::authorization`].
     pub(super) authorization: OnceLock<Authorization>,
     /// How long the request waited for admission, or why it must not be executed.
     pub(super) admitted: Result<Duration, Failure>,
@@ -103,11 +103,11 @@ impl Call {
         Ok(())
     }
 
-    /// Like `caller`, but the service layer records denied permissions. Used for requests whose resources are
-    /// known only to the service layer.
+    /// Like `caller`, but the service layer records denied permission checks. Used when only the service layer knows
+    /// which resources a request accesses.
     pub fn caller_with_denial_log(&self) -> Caller {
         let mut caller = self.caller();
-        // The access check has already recorded clients without credentials.
+        // The access check has already logged anonymous clients as unauthorized.
         let is_recorded = caller.identity != Identity::Anonymous
             && self
                 .gateway
@@ -124,7 +124,7 @@ impl Call {
         caller
     }
 
-    /// The filter that hides the resources of this kind that the caller may not read in a namespace.
+    /// The filter that hides resources of the given kind that the caller may not read in a namespace.
     pub(super) fn visibility_filter(
         &self,
         kind: Kind,
@@ -176,10 +176,9 @@ impl Call {
         let _first = authorization.map(|authorization| self.authorization.set(authorization));
     }
 
-    /// Returns whether this node has applied everything that was acknowledged before it started. Until then, "not
-    /// found" may be wrong, and clients delete their local copies when they receive it, so the response must be
-    /// [`Failure::starting`] instead. (A node that finds no leader starts serving after a while even though this is
-    /// false.)
+    /// Returns whether this node has applied all writes that were acknowledged before it started. Until then, handlers
+    /// must respond with [`Failure::starting`] instead of "not found", which may be wrong and makes clients delete
+    /// their local copies. A node that finds no leader starts serving after a timeout, even though this is still false.
     pub fn is_node_caught_up(&self) -> bool {
         self.gateway.readiness.is_up_to_date()
     }

@@ -5,8 +5,8 @@ use proto::nacos::{self, Message};
 
 use engine::shared_json::SharedJson;
 
-/// JSON smaller than this is copied into each message, so that a message that fits into one HTTP/2 frame is sent in
-/// one, as Nacos does. nginx-nacos-upstream cannot read it otherwise.
+/// JSON smaller than this is copied into each message instead of shared, so that a small message is sent in a single
+/// HTTP/2 frame, as Nacos does. nginx-nacos-upstream cannot read a message that is split across frames.
 const COPY_THRESHOLD_BYTES: usize = 16 << 10;
 
 /// A gRPC message with its prefix, as chunks that are sent in order.
@@ -56,7 +56,8 @@ impl Frame {
         self.0.iter().map(Bytes::len).sum()
     }
 
-    /// Removes and returns up to `max` bytes from the beginning without copying. Empty at the end.
+    /// Removes and returns up to `max` bytes from the start of the frame, without copying. Returns no bytes once the
+    /// frame is consumed.
     pub(super) fn take(&mut self, max: usize) -> Bytes {
         let left = self.0.iter_mut().find(|piece| !piece.is_empty());
         left.map_or_else(Bytes::new, |piece| piece.split_to(max.min(piece.len())))

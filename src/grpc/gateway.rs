@@ -48,7 +48,7 @@ impl fmt::Debug for Gateway {
     }
 }
 
-/// Counters of the gRPC port, with one for each type of request that has a handler.
+/// Creates the gRPC port's metrics, with a counter for each request type that has a handler.
 pub fn new_metrics() -> GrpcMetrics {
     GrpcMetrics::new(handlers::handler_entries().map(|row| row.name))
 }

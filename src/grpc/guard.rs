@@ -40,8 +40,8 @@ pub(super) trait RequiresPermissions {
     /// Calls `check` for each resource that the request uses, and stops at the first denial.
     fn check_permissions(&self, check: &mut PermissionCheck<'_>) -> Result<(), AccessDenied>;
 
-    /// Like [`RequiresPermissions::check_permissions`], for a multi-resource request whose handler omits the resources that the client may not
-    /// use. The request is denied only if none remain.
+    /// Like [`RequiresPermissions::check_permissions`], for a request with several resources, whose handler omits the
+    /// forbidden ones. The request is denied only if all of them are forbidden.
     fn check_any_permission(&self, check: &mut PermissionCheck<'_>) -> Result<(), AccessDenied> {
         self.check_permissions(check)
     }
@@ -50,8 +50,8 @@ pub(super) trait RequiresPermissions {
 /// Checks a single permission.
 pub(super) type PermissionCheck<'c> = dyn FnMut(AccessRequirement<'_>) -> Result<(), AccessDenied> + 'c;
 
-/// Identifies the user and checks the permissions for the request. While authentication is not required, the request is
-/// always allowed, and is recorded if it would be denied.
+/// Identifies the user and checks the permissions for the request. While authentication is disabled, the request is
+/// always allowed, but is recorded if it would otherwise be denied.
 pub(super) async fn authorize_request<R: RequiresPermissions>(
     call: &Call,
     request: &R,
@@ -82,8 +82,8 @@ async fn identify_and_check<R: RequiresPermissions>(
     let credentials = request_credentials(&call.payload);
     if R::IS_AUTH_EXEMPT {
         if credentials.token.is_some() {
-            // The request is served even if authentication fails. Valid credentials apply to the client's
-            // subscriptions.
+            // The request is served even if authentication fails. If the credentials are valid, they authorize pushes
+            // for the client's subscriptions.
             let _ = authenticate(call, access, &credentials).await;
         } else {
             bugs::inject_credential_loss(&call.client.credentials);
@@ -192,8 +192,8 @@ pub(super) fn request_credentials(payload: &Payload) -> Credentials<'_> {
     }
 }
 
-/// Checks access to a config, parsing its name as the handler does. An invalid name requires permission for all
-/// configs; the handler rejects it afterwards.
+/// Checks access to a config, parsing the config name in the same way as the handler. An invalid name requires
+/// permission for all configs, and is then rejected by the handler.
 fn check_config_access(
     tenant: &str,
     group: &str,
@@ -238,8 +238,8 @@ fn check_service_access(
     }
 }
 
-/// The name in an MCP server specification or agent card, which determines the resource that is written.
-/// Empty if there is none.
+/// The name in an MCP server specification or agent card, which identifies the resource to write. Empty if the JSON has
+/// no name.
 fn resource_name_from_spec(json: &Json<'_>) -> String {
     let fields = json
         .0

@@ -47,7 +47,7 @@ pub(super) fn on_reconnect_requested(client: &Client) {
     }
 }
 
-/// Pushes a service to a client that subscribes to it, even if it has not changed.
+/// Pushes a service's instance list to a subscribed client, even if the list has not changed.
 pub(super) fn push_service(client: &Client, service: &ServiceKey) {
     if let Some(connected) = client.find_extension::<naming::NamingClientState>() {
         connected.client.push(service);
@@ -71,8 +71,8 @@ pub(super) fn recheck_permissions(
         + fuzzy::recheck_watch_permissions(client, permissions)
 }
 
-/// Returns the types of the requests that created the client's current listeners, subscriptions, watches and instances,
-/// and that would be denied under its current permissions. Cancels nothing.
+/// Returns the request types behind those of the client's listeners, subscriptions, watches and instances that its
+/// current permissions would deny. Does not cancel any of them.
 pub(super) fn forbidden_request_types(client: &Client, check: &mut PermissionCheck<'_>) -> Vec<&'static str> {
     let (watches_configs, watches_services) = fuzzy::has_forbidden_patterns(client, check);
     let found = [

@@ -33,8 +33,8 @@ type ApplicationKey = (IpAddr, Box<str>, Box<str>);
 struct ReconnectBackoffs(HashMap<ApplicationKey, (Instant, Duration)>);
 
 impl ReconnectBackoffs {
-    /// Whether the application gets a reconnect request in the round that started at `now`. The result is the same for
-    /// all its connections.
+    /// Whether the application is due for a reconnect request in the check that started at `now`. The result is the
+    /// same for all its connections.
     fn is_due(&mut self, application: ApplicationKey, now: Instant) -> bool {
         let (next, backoff) = self.0.entry(application).or_insert((now, Duration::ZERO));
         if *next <= now {

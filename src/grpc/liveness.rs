@@ -42,8 +42,8 @@ fn liveness_action(silent: Duration, stuck: Duration, asked: Option<Duration>) -
     }
 }
 
-/// When a client was probed, and when its last message before the probe arrived, both as `ConnectionHandle::age_ms`.
-/// Messages before and after the probe have different timestamps, because they are at least twenty seconds apart.
+/// The time of a liveness probe and of the client's last message before it, both as `ConnectionHandle::age_ms`. A
+/// message received after the probe always has a different timestamp, because it arrives at least twenty seconds later.
 #[derive(Clone, Copy, Debug)]
 struct PendingProbe {
     at_ms: u64,
@@ -119,8 +119,8 @@ fn check_client_liveness(
     }
 }
 
-/// The clients disconnected in one round. After a network failure there may be thousands, so they are logged in a
-/// single line with a few examples.
+/// The clients disconnected in one liveness check. After a network failure there may be thousands, so they are logged
+/// in a single line with a few examples.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct DisconnectSummary {
     count: usize,

@@ -32,13 +32,13 @@ pub(super) struct MessageQueue {
     sent: Notify,
 }
 
-/// End of a message, counted in bytes from the beginning of the stream.
+/// The end offset of a message, in bytes from the start of the stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct StreamOffset(u64);
 
 #[derive(Debug)]
 struct QueueState {
-    /// `None` after the stream has ended.
+    /// The HTTP/2 send stream; `None` after it has ended.
     stream: Option<SendStream<Bytes>>,
     waiting: VecDeque<Frame>,
     waiting_bytes: usize,
@@ -47,7 +47,8 @@ struct QueueState {
     /// Whether the first queued message was partially sent. In that case the stream must be reset instead of ended
     /// gracefully.
     is_partially_sent: bool,
-    /// Time at which the queue started waiting to send, as [`ConnectionHandle::age_ms`].
+    /// Time at which the queue became blocked, in milliseconds since the connection was opened
+    /// ([`ConnectionHandle::age_ms`]).
     waiting_since_ms: u64,
     /// Waker of the task that sends waiting messages.
     sender: Option<Waker>,
@@ -163,8 +164,8 @@ impl MessageQueue {
                         state.stream = None;
                         return Poll::Ready(());
                     }
-                    // `sender` is not set here, so new messages will not wake this task: it must first wait for window
-                    // capacity.
+                    // Do not store the waker in `sender`: new messages must not wake this task while it waits for
+                    // flow-control capacity.
                     Poll::Pending => return Poll::Pending,
                 }
             }
@@ -194,9 +195,9 @@ impl MessageQueue {
         waiting.max(self.connection.write_blocked_ms())
     }
 
-    /// Ends the stream with the gRPC status UNAVAILABLE and drops waiting messages. The status must be an error: after
-    /// OK, the Python SDK does not reconnect and gets no further messages, because it interprets code 301 of its health
-    /// check as healthy. Repeated calls have no effect.
+    /// Ends the stream with the gRPC status UNAVAILABLE and drops queued messages. Repeated calls have no effect. The
+    /// status must be an error: after OK, the Python SDK would never reconnect, because it treats the health check code
+    /// 301 as healthy.
     pub(super) fn end_stream(&self) {
         let mut state = self.lock_state();
         let Some(mut stream) = state.stream.take() else {

@@ -111,8 +111,8 @@ pub(super) async fn monitor_permissions(gateway: Arc<Gateway>) {
 
 fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) {
     let permissions = ClientPermissions::for_client(gateway.access_control(), client);
-    // IMPORTANT: the flag is cleared before the permission check, not after it. A concurrent request that withholds a
-    // push sets it again.
+    // IMPORTANT: clear `has_withheld_pushes` before the permission check, not after it, because a concurrent request
+    // that withholds a push sets it again.
     let lacked = client.has_withheld_pushes.swap(false, Ordering::AcqRel);
     if permissions.access.is_none() && !lacked {
         return;

@@ -20,12 +20,11 @@ use engine::shared_json::SharedJson;
 /// Maximum number of pushes to one client without an acknowledgement. Beyond it, pushing fails as busy.
 const PENDING_ACKS_MAX: usize = 1_024;
 
-/// Minimum speed at which a client is expected to read, in bytes per second. Sent data may still be in the buffers of
-/// both machines.
+/// Minimum rate at which a client is expected to read, in bytes per second. It extends the acknowledgement timeout,
+/// because sent data may still be in socket buffers.
 const MIN_READ_BYTES_PER_SECOND: u64 = 32 << 10;
 
-/// Reason why a push failed, as far as this node knows. In all cases the caller decides whether to retry with the
-/// latest data.
+/// Reason why a push failed. The sender of the push decides whether to retry with the latest data.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PushError {
     /// The client is not currently reading. Nothing was sent.
@@ -59,7 +58,7 @@ pub(super) struct PushTracker {
 struct PendingAcks {
     /// The last request ID. IDs start at 1 and are unique within a connection.
     last: u64,
-    /// Pushes that await a response. An entry is removed together with its waiter.
+    /// Pushes that await a response, by request ID. An entry is removed when its task stops waiting.
     waiting: HashMap<u64, PendingPush>,
     ended: bool,
 }
@@ -129,7 +128,8 @@ impl Client {
         let started = self
             .pushes
             .enqueue_push(|id| Frame::with_json_field(&message(id), name, &json, takes_gzip))?;
-        // Compression does not reduce the time that the client needs to parse the JSON.
+        // Base the acknowledgement timeout on the uncompressed size, because compression does not reduce the client's
+        // parsing time.
         let bytes = started.sent.bytes.max(json.size_bytes() as u64);
         drop(json);
         let late = self.pushes.wait_for_ack_timeout(
@@ -193,7 +193,7 @@ impl Client {
     }
 }
 
-/// Removes the entry of a waiting push when the wait ends, for whatever reason.
+/// Guard that removes a pending push from the tracker when the wait for its response ends or is cancelled.
 struct PendingPushGuard<'a> {
     pushes: &'a PushTracker,
     id: u64,
@@ -273,7 +273,7 @@ impl PushTracker {
         })
     }
 
-    /// Completes when a push without an acknowledgement counts as lost.
+    /// Completes when the acknowledgement timeout of a push expires.
     async fn wait_for_ack_timeout(&self, sent: SentMessage, ack_within: Duration) {
         self.queue.wait_until_sent(sent.end).await;
         let reads = Duration::from_secs(sent.bytes / MIN_READ_BYTES_PER_SECOND);

@@ -45,7 +45,7 @@ enum RedoRequestKind {
 /// Request kind and service. Only the newest request with each key is retried.
 type RedoKey = (RedoRequestKind, ServiceKey);
 
-/// The requests of one connection that are in progress or were rejected.
+/// Tracks one connection's registration and subscription requests that are in progress or await a retry.
 #[derive(Debug)]
 struct RedoTracker {
     state: Mutex<RedoState>,
@@ -69,7 +69,7 @@ struct RejectedRequest {
     _permits: (OwnedSemaphorePermit, SemaphorePermit<'static>),
 }
 
-/// A request in progress. Dropping this stops tracking the request, unless it was stored for a retry.
+/// A tracked request in progress. Dropping it stops the tracking, unless the request was stored for a retry.
 #[derive(Debug)]
 pub(super) struct TrackedRequest {
     redo: Arc<RedoTracker>,
@@ -79,7 +79,8 @@ pub(super) struct TrackedRequest {
     payload: Payload,
 }
 
-/// Cancels earlier requests for the same service. `None` for a request that is never retried.
+/// Starts tracking a request, and cancels the retries of earlier requests for the same service. Returns `None` for a
+/// request that is never retried.
 pub(super) fn track_request(
     client: &Client,
     handler: &'static HandlerEntry,
@@ -169,8 +170,7 @@ impl Drop for TrackedRequest {
 pub(super) struct RetryTask(Arc<RedoTracker>);
 
 impl RetryTask {
-    /// Returns when no rejected request is left or the client has disconnected. `handle` handles a request of the
-    /// client.
+    /// Retries the rejected requests until none is left or the client has disconnected. `handle` executes one request.
     pub(super) async fn run<F: Future<Output = EncodedResponse>>(
         self,
         client: &Client,
@@ -183,8 +183,8 @@ impl RetryTask {
             if client.is_unregistered() {
                 return;
             }
-            // The first rejection ends the round for that kind of request, so that a round puts little load on an
-            // overloaded node.
+            // After one rejection, skip the other requests of that kind until the next retry round, to limit the load
+            // on an overloaded node.
             let mut blocked = Vec::new();
             for (key, id) in self.0.shuffled_rejected_requests() {
                 if !blocked.contains(&key.0)
@@ -201,7 +201,8 @@ impl RetryTask {
                 state.is_retrying = false;
                 state.requests.shrink_to_fit();
                 if std::mem::take(&mut state.has_overflowed) {
-                    // On a new connection, the SDK sends all its registrations and subscriptions.
+                    // Some rejected requests could not be stored, so force a reconnect: the SDK then resends all its
+                    // registrations and subscriptions.
                     handlers::on_reconnect_requested(client);
                     client.close();
                 }

@@ -36,8 +36,9 @@ pub(super) const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
 /// Maximum time that a request waits for its connection to be registered. SDKs send their first requests a few
 /// milliseconds after the `ConnectionSetupRequest`, on streams that may overtake it.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_millis(200);
-/// Maximum time for which a starting node holds a listen request of the Python SDK. After an outage, that SDK often connects twice
-/// within a second. If it closes the first connection with such a request in flight, it never listens again.
+/// Maximum time for which a starting node holds a listen request of the Python SDK. After an outage, that SDK often
+/// connects twice within a second, and never listens again if it closes the first connection with a listen request in
+/// flight.
 const PYTHON_LISTEN_HOLD_MAX: Duration = Duration::from_millis(100);
 /// Timeout for sending a response to a slow client. When it expires, the stream is reset.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -52,15 +53,15 @@ pub(super) struct GrpcSession {
     pub(super) connection: Arc<ConnectionHandle>,
     pub(super) id: Arc<str>,
     client: Mutex<Option<Arc<Client>>>,
-    /// Whether the connection was ever registered. Once it is unregistered again, requests need not wait for a
-    /// registration.
+    /// Whether the connection was ever registered. If so, requests do not wait for a registration after it has been
+    /// unregistered.
     was_registered: AtomicBool,
     /// Notified when the connection is registered, or when it is clear that it never will be.
     settled: Notify,
     /// Whether the bidirectional stream is open.
     has_stream: AtomicBool,
-    /// Messages for the stream. Set as soon as the stream opens, because the stream must also be ended if the client
-    /// never registers.
+    /// The outgoing message queue of the stream. Set as soon as the stream opens, so that the stream can be ended even
+    /// if the client never registers.
     queue: Mutex<Option<Arc<MessageQueue>>>,
     /// Memory budget for unsent responses, in KiB.
     response_budget: Semaphore,
@@ -114,8 +115,7 @@ impl GrpcSession {
         if let Some(client) = client {
             self.gateway.connections.remove(&client);
         }
-        // IMPORTANT: the queue must be removed before a new stream is allowed. Otherwise this would remove the queue
-        // of the new one.
+        // IMPORTANT: remove the queue before allowing a new stream. Otherwise this could remove the new stream's queue.
         let queue = self.lock_queue().take();
         drop(queue);
         self.has_stream.store(false, Ordering::Release);
@@ -142,7 +142,8 @@ impl GrpcSession {
         }
         let settled = self.settled.notified();
         tokio::pin!(settled);
-        // IMPORTANT: subscribe first, then check. Otherwise a registration in between would be missed.
+        // IMPORTANT: register for the notification before checking for the client. Otherwise a registration in between
+        // would be missed.
         settled.as_mut().enable();
         if let Some(client) = self.client() {
             return Some(client);
@@ -241,8 +242,8 @@ impl GrpcSession {
             );
         };
         let Some(client) = self.wait_for_registration().await else {
-            // The Python SDK treats codes 300 to 399 as a healthy connection. After a quick restart of its node, an
-            // application without other requests would never register again.
+            // The Python SDK treats codes 300 to 399 as a healthy connection, so it gets another code. Otherwise an
+            // idle application would never register again after a quick restart of its node.
             let code = match sender.is_python && name == HealthCheckRequest::TYPE {
                 true => code::FAILED,
                 false => code::UNREGISTERED,
@@ -282,13 +283,13 @@ impl GrpcSession {
         if matches!(timeout(PYTHON_LISTEN_HOLD_MAX, readable).await, Ok(Ok(()))) {
             return None;
         }
-        // After an `ErrorResponse`, the SDK would send the next request immediately.
+        // Send a regular failure response: after an `ErrorResponse`, the SDK would retry without a delay.
         let rejection =
             ConfigChangeBatchListenResponse::failure(code::STARTING, dispatch::SERVER_STARTING_MESSAGE);
         Some(EncodedResponse::failed(nacos::frame(&rejection), true))
     }
 
-    /// Retries a rejected request. It counts as in flight, as admission control expects of every request.
+    /// Retries a rejected request. The retry counts as an in-flight request, as admission control requires.
     fn retry_request(
         &self,
         row: &'static dispatch::HandlerEntry,
@@ -342,7 +343,7 @@ impl GrpcSession {
     }
 
     fn handle_server_check(&self, payload: &Payload) -> EncodedResponse {
-        // SDKs pause after a failed check, and then try another node.
+        // SDKs back off after a failed server check, and then try another node.
         if !self.is_registered()
             && let Err(error) = self.check_connection_limits()
         {
@@ -420,7 +421,7 @@ impl GrpcSession {
             if stream.send_data(piece, false).is_err() {
                 return;
             }
-            // Lets the connection's task run, which detects whether the socket is full.
+            // Yield to the connection task, so that it can detect a full socket buffer.
             tokio::task::yield_now().await;
         }
         let _ = stream.send_trailers(ok_trailers());
@@ -485,7 +486,7 @@ fn is_python_sdk(headers: &HeaderMap) -> bool {
 struct InFlightGuard<'a>(&'a Gateway);
 
 impl<'a> InFlightGuard<'a> {
-    /// Starts counting a request. The flag is true if too many requests are in flight.
+    /// Counts a request as in flight. Also returns whether too many requests are in flight.
     fn begin(gateway: &'a Gateway) -> (InFlightGuard<'a>, bool) {
         let before = gateway.metrics.in_flight.fetch_add(1, Ordering::Relaxed);
         (InFlightGuard(gateway), before >= REQUESTS_MAX)

@@ -29,9 +29,9 @@ use domain::config::ClientLabels;
 use engine::cluster::BoxFuture;
 use engine::listener::{GrpcStatus, reject_with_status};
 
-/// Incomplete messages count against the memory budget as for unary requests, but only beyond this size.
-/// Regular messages on this stream are smaller. If one arrives in two chunks, it must not be rejected because
-/// other clients have exhausted the budget.
+/// A partly received message counts against the memory budget only if it exceeds this size. Regular messages on this
+/// stream are smaller, and must not be rejected when they arrive in two chunks while other clients have exhausted the
+/// budget.
 const UNCOUNTED_BYTES: usize = RESERVATION_STEP_BYTES;
 /// Maximum number of messages read per poll before yielding to other tasks.
 const MESSAGES_PER_POLL: usize = 32;
@@ -40,8 +40,8 @@ const LABELS_MAX: usize = 64;
 /// Maximum length in bytes of a string in a `ConnectionSetupRequest`. Longer ones are truncated.
 const SETUP_VALUE_BYTES_MAX: usize = 512;
 
-/// Prefix of client versions that send a request in two segments, the second only after the first was acknowledged: the
-/// Rust SDK (0.8.3), which writes headers and body separately without TCP_NODELAY.
+/// Client version prefix of the Rust SDK (0.8.3). It writes headers and body separately without TCP_NODELAY, so the
+/// body is sent only after the TCP segment with the headers was acknowledged.
 const SPLIT_WRITE_CLIENT_PREFIX: &str = "Nacos-Rust-Client";
 
 /// Features that this server reports to clients. Without them, clients use a fallback.
@@ -55,7 +55,7 @@ const ABILITIES: &[&str] = &[
     "supportPersistentInstanceByGrpc",
 ];
 
-/// Returns the task of a stream that was just opened.
+/// Returns the task that serves a newly opened bidirectional stream.
 pub(super) fn open_stream(
     session: Arc<GrpcSession>,
     request: Request<RecvStream>,
@@ -97,7 +97,8 @@ struct ClientStream {
     encoding: Encoding,
     /// A message that was only partly received.
     unfinished: Option<Box<PartialMessage>>,
-    /// Set when the client was already unregistered. A client registered after that belongs to the next stream.
+    /// Whether this stream has already unregistered its client. A client registered later belongs to the connection's
+    /// next stream and must not be unregistered on drop.
     ended: bool,
 }
 
@@ -243,7 +244,8 @@ impl ClientStream {
             gateway.metrics.setups_refused.fetch_add(1, Ordering::Relaxed);
             return Err(StreamEndReason::Refused("this node is stopping"));
         }
-        // The Rust SDK sends its `ConnectionSetupRequest` before the server check.
+        // Check the connection limits here too, because the Rust SDK sends its `ConnectionSetupRequest` before the
+        // server check.
         if self.client.is_none() && self.session.check_connection_limits().is_err() {
             gateway.metrics.setups_refused.fetch_add(1, Ordering::Relaxed);
             return Err(StreamEndReason::Refused("too many connections from this address"));
@@ -266,7 +268,7 @@ impl ClientStream {
         debug!(id = %client.id, version = %client.setup.version, "registered client");
         self.client = Some(client.clone());
         self.session.register(client.clone());
-        // Clients that did not send any abilities do not know this message and would log an error.
+        // Clients that sent no ability table do not support `SetupAckRequest` and would log an error.
         if setup.ability_table.is_some() {
             let sent = client.push_unacknowledged(|id| SetupAckRequest {
                 request_id: Some(id),
@@ -276,7 +278,8 @@ impl ClientStream {
                     .collect::<AbilityTable<'_>>(),
                 ..SetupAckRequest::default()
             });
-            // The client waits for this message and would give up without it, so force it to reconnect.
+            // The client waits for the `SetupAckRequest` and gives up without it, so force a reconnect if sending
+            // fails.
             sent.map_err(|_| StreamEndReason::Refused("failed to send the setup acknowledgement"))?;
         }
         self.session.gateway.on_client_registered(&client);
@@ -306,7 +309,7 @@ impl ClientStream {
         if let Some(queue) = &self.queue {
             queue.end_stream();
         }
-        // The registered client's queue is ended when the client is unregistered.
+        // Unregistering also ends the message queue of a registered client.
         self.ended = true;
         self.session.unregister();
     }

@@ -78,7 +78,7 @@ fn response_type(request: &str) -> Option<Cow<'static, str>> {
     ))
 }
 
-/// Maximum length of a type name. Longer ones are not echoed in the response.
+/// Maximum length of a request type name. Longer names are not echoed in the response.
 const NAME_BYTES_MAX: usize = 64;
 
 #[cfg(test)]

@@ -93,7 +93,7 @@ fn login(call: Call<'_>) -> Result<HandlerOutput> {
                     reply
                 }
                 Ok(welcome) => login_success_reply(&welcome),
-                // Nacos 2 has a different message for a blank name or password.
+                // Nacos 2 returns a different error message for a blank user name or password.
                 Err(AccessDenied::NoUser) if is_blank => reply::reply(
                     StatusCode::FORBIDDEN,
                     Some(TEXT),
@@ -141,7 +141,7 @@ fn login_denied_reply(denied: AccessDenied) -> Reply {
         _ => StatusCode::FORBIDDEN,
     };
     let text = match denied {
-        // As in Nacos 3. The message does not reveal whether the user exists.
+        // Same message as in Nacos 3. It does not reveal whether the user exists.
         AccessDenied::NoUser => "User not found! Please check user exist or password is right!".to_owned(),
         denied => denied.to_string(),
     };
@@ -331,7 +331,7 @@ fn list_permissions(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// GET `/permission`: whether a role has exactly this permission. API v1 also uses the v3 format.
+/// GET `/permission`: whether a role has exactly the given permission. The response has the v3 format, even in API v1.
 fn has_permission(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let (role, resource) = (params.required("role")?, params.required("resource")?);

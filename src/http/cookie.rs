@@ -42,8 +42,8 @@ pub(super) fn sso_state<'a>(services: &Services, request: &'a Request) -> Option
     cookie_value(request, &sso_state_cookie_name(services))
 }
 
-/// Sets the SSO state cookie, or removes it if the value is empty. The provider's page redirects back to this server,
-/// and browsers send a `SameSite=Strict` cookie only with requests that originate from this server.
+/// Sets the SSO state cookie, or removes it if the value is empty. It cannot be `SameSite=Strict`, because browsers
+/// would then omit it when the provider's page redirects back to this server.
 pub(super) fn set_sso_state_cookie(
     services: &Services,
     text: &str,

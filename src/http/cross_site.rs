@@ -15,8 +15,8 @@ use crate::service::access::Identity;
 /// Host name suffixes that no public DNS server can resolve.
 const PRIVATE_SUFFIXES: [&str; 4] = [".localhost", ".local", ".internal", ".test"];
 
-/// The error response if the request must be rejected. A client that presents credentials is trusted, because another
-/// site has none.
+/// The error response if the request is a forbidden cross-site request. A request with credentials is trusted, because
+/// a page of another site has none.
 pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
     let (node, request) = (&call.services.node, call.request);
     let is_allowed = |origin: &str| node.trusted.origins.iter().any(|allowed| allowed == origin);
@@ -59,7 +59,7 @@ fn is_cross_site(request: &Request) -> bool {
         return false;
     };
     let origin = origin.split_once("://").map_or(origin, |(_, host)| host);
-    // `proxy_set_header Host $host` of nginx drops the port.
+    // Compare without the port too, because nginx's `proxy_set_header Host $host` removes it.
     let is_same = |host: &str| {
         [origin, without_port(origin)]
             .iter()

@@ -34,7 +34,8 @@ pub(super) enum Dialect {
     /// different messages for some errors. Routes below `/v3/admin` are for operators and their tools, those below
     /// `/v3/console` for web consoles. If both do the same, they share a handler.
     V3,
-    /// Routes that Nacos does not have: values without an envelope, text and ordinary status codes for errors.
+    /// Routes that Nacos does not have: values without an envelope. Errors are plain text with standard HTTP status
+    /// codes.
     Plain,
 }
 
@@ -108,7 +109,7 @@ impl Dialect {
     ) -> Result<Reply, Error> {
         let text = serde_json::to_string(&self.envelope(object));
         let mut head = text.map_err(|error| Error::Internal(error.to_string()))?;
-        // The object is the last field of an envelope.
+        // The object is the envelope's last field, so the new field is inserted before the closing braces.
         let braces = if matches!(self.envelope(()), ResponseEnvelope::Without(())) {
             "}"
         } else {
@@ -151,8 +152,8 @@ impl Dialect {
     pub(super) fn render_error(self, error: &Error) -> Reply {
         let status = |status: u16| StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         if matches!(error, Error::Illegal(_)) && !matches!(self, Dialect::Plain | Dialect::V3) {
-            // In Nacos 2, these errors come from a filter that is the same for both API versions. The response has a
-            // content type only below /v1/cs.
+            // In Nacos 2, these errors come from a servlet filter shared by API v1 and v2. The response has a content
+            // type only under /v1/cs.
             let TextError { status: code, text } = api_code::to_v1_error(error);
             let content_type = (self == Dialect::V1Config).then_some(JSON_UTF8);
             let mut reply = reply::reply(status(code), content_type, text);
@@ -165,7 +166,7 @@ impl Dialect {
         match self {
             Dialect::V1Config | Dialect::V1 | Dialect::V1Core => text(api_code::to_v1_error(error)),
             Dialect::V1Naming => text(api_code::to_v1_naming_error(error)),
-            // A server error with the error text as its message, as recorded from Nacos.
+            // Nacos reports this as a server error, with the error text as the message.
             Dialect::V2 | Dialect::V2Core | Dialect::V3 if matches!(error, Error::Unreadable { .. }) => {
                 let error = api_code::to_v2_error(error);
                 reply::with_result_code(status(error.status), error.code, &error.data, ())
@@ -179,7 +180,7 @@ impl Dialect {
         }
     }
 
-    /// The error for a wrong method. In most API versions its status is 500, as recorded from Nacos.
+    /// The error for an unsupported HTTP method. As in Nacos, its status is 500 in most API versions.
     pub(super) fn render_wrong_method(self, method: &str, path: &str) -> Reply {
         let method = api_code::truncate_input(method);
         let caused = |text: String| format!("caused: {};", api_code::escape_html(&text));

@@ -1,5 +1,5 @@
-//! Responses that take a lot of time or memory. Their concurrency is limited, and each counts as several
-//! requests towards its client's rate.
+//! Responses that take a lot of time or memory. Their concurrency is limited, and each counts as several requests
+//! against the client's rate limit.
 
 use std::sync::Arc;
 use std::time::Duration;

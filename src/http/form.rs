@@ -60,7 +60,7 @@ pub(super) enum ApiVersion {
     V3,
 }
 
-/// Parameters that may occur several times in every request: a list, and a token that some clients send twice.
+/// Parameters that any request may repeat: the list `ids`, and `accessToken`, which some clients send twice.
 const REPEATABLE_PARAMS: [&str; 2] = ["ids", "accessToken"];
 
 /// The parameters of a request.
@@ -142,8 +142,8 @@ impl<'a> Params<'a> {
         self.get(name).ok_or(Error::missing_parameter(name))
     }
 
-    /// Parses a numeric parameter; `None` if the parameter is missing or blank. `kind` is the name of its
-    /// type in errors, as Nacos writes it.
+    /// Parses a numeric parameter; `None` if it is missing or blank. `kind` is the Java type name that Nacos shows in
+    /// the error message.
     pub(super) fn number<Number: FromStr>(
         &self,
         name: &str,
@@ -210,7 +210,7 @@ impl<'a> Params<'a> {
         })
     }
 
-    /// Whether this request names the default namespace `public` or leaves it empty.
+    /// How this request spells the default namespace: as `public` or as an empty string.
     pub(super) fn default_namespace_id(&self) -> DefaultNamespaceId {
         DefaultNamespaceId(match self.namespace() {
             Some(NamespaceId::PUBLIC) => NamespaceId::PUBLIC,
@@ -244,7 +244,7 @@ impl<'a> Params<'a> {
         })
     }
 
-    /// Removes and returns the first value of `name`, without copying a decoded one.
+    /// Removes and returns the first value of `name`. An already decoded value is moved, not copied.
     pub(super) fn take(&mut self, name: &str) -> Option<Cow<'a, str>> {
         #[cfg(feature = "openapi")]
         self.recorder.record(name);
@@ -253,7 +253,7 @@ impl<'a> Params<'a> {
     }
 }
 
-/// Parses a number. `kind` is the name of its type in the error, as Nacos writes it.
+/// Parses a number. `kind` is the Java type name that Nacos shows in the error message.
 pub(super) fn parse_numeric_param<Number: FromStr>(
     text: &str,
     kind: &'static str,
@@ -314,7 +314,7 @@ fn parse_hex_byte(digits: &[u8]) -> Option<u8> {
 }
 
 /// The ID of the default namespace as spelled in the request. API v1 and v2 responses echo it, because clients compare
-/// it with their own.
+/// it with the ID that they sent.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DefaultNamespaceId(&'static str);
 

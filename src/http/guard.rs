@@ -120,7 +120,8 @@ fn check_route_permissions(
         Access::ConfigReadOrList => one_config(Action::Read),
         Access::NamingRead => service(Action::Read),
         Access::NamingWrite => service(Action::Write),
-        // The handler checks the remaining permissions, because the resource is only known there.
+        // Only a login is required here. The handler checks the resource permissions, because only it knows which
+        // resources are accessed.
         Access::Checked
         | Access::Shown
         | Access::ConfigList
@@ -213,7 +214,8 @@ async fn identify_and_check(
     if area == ApiArea::Applications {
         access.unauthorized_requests.record_rejected(&refusable, reason);
     }
-    // No user can log in before an administrator exists. Applications get the usual Nacos error messages.
+    // Report a missing administrator, because no user can log in before one exists. Applications get the usual Nacos
+    // error messages instead.
     let is_early = denied == AccessDenied::NoUser
         && area != ApiArea::Applications
         && !access.directory().is_initialized();
@@ -343,11 +345,12 @@ impl Call<'_> {
         CallerPermissions::new(&self.services.access, self.caller())
     }
 
-    /// The caller's identity, in the form that the service layer uses.
+    /// The caller's identity, as passed to the service layer.
     pub(super) fn caller(&self) -> Caller {
         let access = &self.services.access;
         let area = api_area(self.route).unwrap_or_default();
-        // `authorize_request` has already recorded clients without credentials, and the permissions that it checked.
+        // `authorize_request` has already recorded anonymous clients and the denials of its own checks, so only the
+        // handler's checks remain to be recorded.
         let is_recorded = area == ApiArea::Applications
             && self.identity != Identity::Anonymous
             && is_checked_by_handler(self)
@@ -374,8 +377,8 @@ impl Call<'_> {
     }
 }
 
-/// The address of the client for access checks: that of the connection, or the one reported by a trusted
-/// proxy. Other information is not trusted.
+/// The client address for access checks: the connection's remote address, or the address reported by a trusted proxy.
+/// Headers from other senders are ignored.
 pub(super) fn trusted_client_ip(request: &Request) -> IpAddr {
     match request.proxying {
         ProxyInfo::Forwarded(address) => address.to_canonical(),

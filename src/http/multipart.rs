@@ -13,7 +13,7 @@ pub(super) use file_extractor::FileExtractor;
 
 mod file_extractor;
 
-/// Name of the part with a file of configs. It is not a parameter and need not be text.
+/// Name of the multipart part that contains a config archive. It is not a parameter and may be binary.
 const FILE_PART_NAME: &str = "file";
 
 /// Iterates over the fields of a multipart body, in order.
@@ -67,7 +67,7 @@ impl<'a> MultipartFields<'a> {
         })
     }
 
-    /// Names of the fields that were files, once all fields were read.
+    /// Returns the names of the file fields. Call this after all fields have been read.
     pub(super) fn into_file_fields(self) -> Vec<Cow<'a, str>> {
         self.file_fields
     }
@@ -139,7 +139,7 @@ fn bytes_after_boundary(rest: &[u8]) -> Option<&[u8]> {
 /// Name and value of a field.
 type Field<'a> = (Cow<'a, str>, Cow<'a, str>);
 
-/// A part with its headers, which begin with a line break, and its value.
+/// One part of a multipart body: its headers (including the leading line break) and its value.
 #[derive(Clone, Copy, Debug)]
 struct Part<'a> {
     headers: &'a [u8],

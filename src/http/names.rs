@@ -16,7 +16,7 @@ use engine::error::{Error, Result};
 pub(super) fn raw_config_name<'a>(params: &'a Params<'_>) -> RawConfigName<'a> {
     RawConfigName {
         namespace: params.namespace().or_else(|| {
-            // Only import requests use this parameter name.
+            // Only import requests use the parameter name `namespace`.
             params.get("import")?;
             params.get("namespace")
         }),
@@ -92,14 +92,14 @@ impl Call<'_> {
         self.service_key()
     }
 
-    /// The namespace of services in the request.
+    /// The namespace of a naming request.
     pub(super) fn naming_namespace(&self) -> Result<NamespaceId> {
         let text = self.params.get("namespaceId").map(str::trim).unwrap_or_default();
         let checked = validate::namespace_id(text).map_err(|invalid| Error::Illegal(invalid.to_string()));
         checked.map(|()| NamespaceId::new(text))
     }
 
-    /// The group of services in the request, or the default group.
+    /// The service group of a naming request, or the default group.
     pub(super) fn naming_group(&self) -> Result<&str> {
         let text = self.params.get("groupName").map(str::trim).unwrap_or_default();
         validate::group(text).map_err(|invalid| Error::Illegal(invalid.to_string()))?;

@@ -76,8 +76,8 @@ pub enum Response {
     Redirect,
 }
 
-/// True for the routes that must have an OpenAPI description: those that Nacos does not have, and the login
-/// that they need.
+/// True for the routes that must have an OpenAPI description: those that Nacos does not have, and the login route
+/// needed to call them.
 pub fn requires_description(route: &Route) -> bool {
     route.path.contains("/rnacos") || route.path == "/v3/auth/user/login"
 }
@@ -120,7 +120,8 @@ impl<T: JsonSchema> JsonSchema for JsonEncoded<T> {
     }
 }
 
-/// The parameters that the handler of an operation has read in this process, whether or not the requests had them.
+/// The parameter names that an operation's handler has read so far in this process, even if the requests did not
+/// include them.
 pub fn parameters_read(operation: &Operation) -> BTreeSet<String> {
     ParameterRecorder::new(operation.method.as_str(), operation.path).names()
 }

@@ -8,8 +8,8 @@ use crate::service::base::release_options::{MultiPartRelease, ProposalOptions};
 use engine::error::{Error, Result};
 
 impl Call<'_> {
-    /// The caller of a route that can only publish immediately. Other release options are rejected, because ignoring
-    /// them would publish a change that was meant as a dry run.
+    /// Returns the caller for a route that can only publish immediately. Other release options are rejected, because
+    /// ignoring them would publish a change that was meant as a dry run.
     pub(super) fn caller_for_immediate_publish(&self) -> Result<Caller> {
         let is_set = |name| {
             self.params

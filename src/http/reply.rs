@@ -17,9 +17,9 @@ pub(super) type Reply = Response<Content>;
 
 /// Content type of text responses.
 pub(super) const TEXT: HeaderValue = HeaderValue::from_static("text/plain;charset=UTF-8");
-/// Content type of JSON below `/v1/cs`, as recorded from Nacos.
+/// Content type of JSON responses under `/v1/cs`, as in Nacos.
 pub(super) const JSON_UTF8: HeaderValue = HeaderValue::from_static("application/json;charset=UTF-8");
-/// Content type of JSON elsewhere.
+/// Content type of JSON responses outside `/v1/cs`.
 pub(super) const JSON: HeaderValue = HeaderValue::from_static("application/json");
 /// Content type of responses with one JSON value per line.
 const JSON_LINES: HeaderValue = HeaderValue::from_static("application/x-ndjson;charset=UTF-8");
@@ -144,7 +144,7 @@ pub(super) struct CodedJson<Message, Data> {
 pub(super) type RestResult<Data> = CodedJson<Option<&'static str>, Data>;
 
 impl<Data> RestResult<Data> {
-    /// Success without a message.
+    /// A successful result without a message.
     pub(super) fn ok(data: Data) -> RestResult<Data> {
         RestResult {
             code: 200,

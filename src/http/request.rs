@@ -113,9 +113,9 @@ impl Request {
             .unwrap_or_default()
     }
 
-    /// Address of the client, which determines the beta version that it sees and is shown in the history. If no trusted
-    /// proxies are configured, it is determined as in Nacos: the first address in `X-Forwarded-For`, else `X-Real-IP`,
-    /// else that of the connection. The client can then choose it freely, so it must not be used for access control.
+    /// The client address, which selects the beta version and is shown in the config history. Without trusted proxies,
+    /// it is determined as in Nacos: the first address in `X-Forwarded-For`, else `X-Real-IP`, else the connection's
+    /// remote address. The client can then forge it, so it must not be used for access control.
     pub(super) fn client_ip(&self) -> String {
         let address = match self.proxying {
             ProxyInfo::Unchecked => match self.client_ip_from_headers() {
@@ -157,7 +157,7 @@ fn is_content_type(content_type: &[u8], wanted: &[u8]) -> bool {
 /// The path without the prefix `/nacos`.
 pub(super) fn strip_context_path(path: &str) -> &str {
     match path.strip_prefix("/nacos") {
-        // Users enter the bare context path in a browser.
+        // Treat a bare `/nacos`, as users enter it in a browser, as the root path.
         Some("") => "/",
         Some(rest) if rest.starts_with('/') => rest,
         _ => path,

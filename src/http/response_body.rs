@@ -38,7 +38,7 @@ pub(super) enum Content {
     Counted(Box<Content>, Arc<ExpensiveReadPermit>),
 }
 
-/// Bytes of a [`Content::Counted`] on their way to the socket.
+/// A chunk of a [`Content::Counted`] body that holds the read permit until it is written to the socket.
 struct BytesWithPermit {
     bytes: Bytes,
     _permit: Arc<ExpensiveReadPermit>,

@@ -37,7 +37,7 @@ static TABLE: LazyLock<HashMap<&'static str, RoutesByMethod>> = LazyLock::new(||
     table
 });
 
-/// Paths with a `{key}`, which are not found by comparing complete paths.
+/// Routes with a `{key}` path parameter, which an exact path lookup cannot find.
 static PARAMETERIZED_ROUTES: LazyLock<matchit::Router<&'static RoutesByMethod>> = LazyLock::new(|| {
     let mut router = matchit::Router::new();
     for (path, methods) in TABLE.iter().filter(|(path, _)| path.contains('{')) {
@@ -166,7 +166,7 @@ mod tests {
         }
     }
 
-    /// In Nacos, unusual spellings of a path could pass the permission check of a different path.
+    /// In Nacos, a non-canonical path could bypass authorization by being checked as a different path.
     #[test]
     fn non_canonical_paths_do_not_match() {
         assert_eq!(

@@ -1,4 +1,4 @@
-//! A route, and a request as its handler receives it.
+//! Types for HTTP routes and for the request context passed to their handlers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,8 +55,8 @@ pub(super) enum RequiredData {
     /// The route needs the replicated state. A starting or lagging node waits until it has caught up, or
     /// responds with 503.
     Log,
-    /// The route needs all entries that the leader has committed. For writes that first compare with the
-    /// stored data.
+    /// This node must first apply all entries that the leader has committed. Used for writes that compare their input
+    /// with the stored data.
     Leader,
     /// The route needs the service registry. A starting node rejects reads. Operators can limit these
     /// requests.
@@ -68,15 +68,15 @@ pub(super) enum RequiredData {
 /// HTTP methods. HEAD is served like GET.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verb {
-    /// GET
+    /// The HTTP GET method.
     Get,
-    /// POST
+    /// The HTTP POST method.
     Post,
-    /// PUT
+    /// The HTTP PUT method.
     Put,
-    /// DELETE
+    /// The HTTP DELETE method.
     Delete,
-    /// PATCH
+    /// The HTTP PATCH method.
     Patch,
 }
 
@@ -148,7 +148,8 @@ pub(super) struct Call<'a> {
     pub(super) identity: Identity,
     /// How long the request waited for admission.
     pub(super) queue_time: Duration,
-    /// The authorization that is passed to the service layer as [`crate::service::Caller::authorization`].
+    /// The access control data that authorized the request, passed to the service layer as
+    /// [`crate::service::Caller::authorization`].
     pub(super) authorization: Option<Authorization>,
 }
 

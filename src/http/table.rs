@@ -33,7 +33,7 @@ pub fn operations() -> impl Iterator<Item = &'static super::openapi::Operation> 
     .flatten()
 }
 
-/// GET routes that also accept any other method, as in the Java server. Probes and scripts use POST for them.
+/// GET routes that also accept any other method, as in the Java server. Some probes and scripts call them with POST.
 pub static ANY_METHOD_PATHS: &[&str] = &[
     "/v1/ns/catalog/instances",
     "/v1/ns/health/server",

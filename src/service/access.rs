@@ -68,10 +68,10 @@ pub struct Access {
     tokens: TokenCache,
     passwords: PasswordVerifier,
     failures: LoginFailureLimiter,
-    /// Requests that were rejected, or would be if logins were required.
+    /// Log of requests that were rejected, or would be if authentication were required.
     pub unauthorized_requests: UnauthorizedRequestLog,
     logins: LoginHistory,
-    /// Tokens for the command line on this machine.
+    /// Tokens for CLI commands that run on this node's machine.
     local_tokens: local_tokens::LocalTokens,
     /// Authenticates external accounts.
     external_auth: external_accounts::ExternalAuthenticator,
@@ -91,16 +91,16 @@ pub struct Credentials<'a> {
 /// The authentication or permission that a request requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccessRequirement<'a> {
-    /// No login.
+    /// No authentication is required.
     Nothing,
-    /// Any login.
+    /// Any authenticated user is allowed.
     Login,
     /// Permission for an action on a resource.
     Resource(Resource<'a>, Action),
     /// Permission to read at least one resource of a kind in a namespace and, optionally, a group. Results are filtered
     /// to what the client may read.
     AnyOf(Kind, &'a str, Option<&'a str>),
-    /// The administrator role.
+    /// The administrator role is required.
     Administrator,
 }
 
@@ -176,8 +176,8 @@ impl Access {
             if requirement == LoginRequirement::Never {
                 return Ok((who, None));
             }
-            // The check reads the access control data several times. If the data changed in between, the
-            // check may have mixed revisions.
+            // The check reads the access control data several times. If the data changed in between, the check may have
+            // seen different revisions and must be repeated.
             if directory.revision() == self.state.access_revision() {
                 return Ok((
                     who,
@@ -252,7 +252,7 @@ impl Access {
         self.authenticate(&credentials, from).await.unwrap_or_default()
     }
 
-    /// True for administrators, and for the command line on this machine.
+    /// True for administrators, and for CLI commands that run on this node's machine.
     pub fn is_administrator(&self, who: &Identity) -> bool {
         *who != Identity::Anonymous
             && self
@@ -347,7 +347,8 @@ impl Access {
         may_change && self.catch_up().await
     }
 
-    /// Waits until this node knows every change that was acknowledged before this call. False if there is no leader.
+    /// Waits until this node has applied every change that was acknowledged before this call. Returns false if there is
+    /// no leader.
     async fn catch_up(&self) -> bool {
         let round = |ends| self.log.consensus().read_index(ends);
         let deadline = clock::now() + CATCH_UP_TIMEOUT;

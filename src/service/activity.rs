@@ -93,7 +93,7 @@ struct ReadScope<'a> {
     configs: VisibilityFilter,
     services: VisibilityFilter,
     ai: VisibilityFilter,
-    /// Whether the caller may read anything, by namespace.
+    /// Per namespace, whether the caller may read any resource in it.
     namespaces: HashMap<String, bool>,
 }
 
@@ -378,8 +378,8 @@ fn version_from_config_key(key: &ConfigKey, name: &str) -> Option<String> {
     version.map(str::to_owned)
 }
 
-/// Returns the action name for a change of an AI registry config. The tool and resource configs of an MCP
-/// server are also removed when a version is released again without them.
+/// Returns the action name for a change of an AI registry config. Removing the tool or resource config of an MCP server
+/// does not count as a deletion, because it also happens when a version is released again without them.
 fn ai_action_name(key: &ConfigKey, is_removed: bool) -> &'static str {
     let is_deleted = is_removed && ![mcp::MCP_TOOLS_GROUP, mcp::MCP_RESOURCES_GROUP].contains(&key.group());
     match (StoredKind::from_config_group(key.group()), is_deleted) {

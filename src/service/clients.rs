@@ -78,7 +78,7 @@ impl ConnectedClient {
 /// A node to which clients are redirected: its address and HTTP port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RedirectTarget {
-    /// The address. Clients only follow the redirect if it is in their own server list.
+    /// The target node's IP address. Clients follow the redirect only if it is in their own server list.
     pub ip: String,
     /// The main (HTTP) port of the node.
     pub port: u16,

@@ -187,7 +187,7 @@ impl Configs {
             is_copy: _,
         } = new;
         let owned = |text: Option<&str>| text.unwrap_or_default().to_owned();
-        // Nodes that run earlier versions do not distinguish an empty string from a missing one.
+        // Nodes that run earlier versions do not distinguish an empty attribute from a missing one.
         let keeps_empty = self.state.has_feature(Feature::FullAttributes);
         let given = |text: Option<&str>| {
             let text = text.filter(|text| keeps_empty || !text.is_empty());
@@ -291,7 +291,7 @@ impl Configs {
         {
             return Err(to_request_error(rejection));
         }
-        // Consoles derive the names of `label` gray versions from their rules, which may contain spaces.
+        // Allow spaces in the names of `label` gray versions, because consoles derive those names from the rules.
         let may_have_blanks =
             |gray: &NewGrayVersion<'_>| gray.kind == "label" && !reserved_names::is_dot_segment(gray.name);
         let gray = gray.filter(|gray| !may_have_blanks(gray));
@@ -476,9 +476,9 @@ fn check_length(name: &'static str, text: Option<&str>, max: usize) -> Result<()
     }
 }
 
-/// The precondition for a publish with `casMd5`. A value that is not an MD5 means that the config must not
-/// exist; Dubbo sends `0` for that purpose. That precondition is expressed as an MD5 that no known content
-/// has, and is checked when the command is applied, so only one of two such publishes succeeds.
+/// The precondition for a publish with `casMd5`. A value that is not an MD5 means that the config must not exist; Dubbo
+/// sends `0` for this. It is mapped to an MD5 that matches no known content and is checked when the command is applied,
+/// so only one of two concurrent creations succeeds.
 fn cas_precondition(cas_md5: &str) -> PublishPrecondition {
     PublishPrecondition::Md5(Md5::from_hex(cas_md5).unwrap_or(Md5([0; 16])))
 }

@@ -81,7 +81,7 @@ pub struct ServiceDependencies {
     pub unresponsive_nodes: Vec<u64>,
 }
 
-/// The connections and addresses that keep a service registered.
+/// The client connections and addresses that provide a service's instances.
 #[derive(Debug, Default)]
 struct ServiceProviders {
     connections: HashSet<String>,
@@ -107,7 +107,7 @@ impl Services {
             connections: own.connections.clone(),
             addresses: own.addresses.clone(),
         };
-        // Query by address, because a caller reads its configs over another connection.
+        // Query the callers by address, because a calling process reads its configs over a separate connection.
         wanted
             .addresses
             .extend(callers.first.iter().map(|one| one.ip.clone()));

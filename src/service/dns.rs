@@ -21,11 +21,11 @@ const CASE_CONFLICTS_MAX: usize = 10;
 /// Resolves DNS names to services. Exists only on a node with a DNS port.
 #[derive(Debug)]
 pub struct DnsResolver {
-    /// Address, suffix and TTL.
+    /// The DNS settings: listen address, domain suffix and TTL.
     pub settings: settings::Dns,
     /// Request counters of the DNS port.
     pub(super) counters: Arc<metrics::DnsMetrics>,
-    /// The namespaces that are served unless [`DnsResolver::serves_no_namespace`].
+    /// The namespaces that are served over DNS, unless [`DnsResolver::serves_no_namespace`] is true.
     namespaces: Namespaces,
     access: Arc<Access>,
     registry: Arc<ServiceRegistry>,
@@ -85,7 +85,8 @@ impl DnsResolver {
         let entry = self.with_name_index(|registry| registry.dns_entry(name));
         let is_certain =
             (was_complete && self.is_registry_complete()) || self.can_serve_during_startup(&entry);
-        // A node that is shutting down closes its client connections, and loses their instances.
+        // A node that is shutting down does not answer, because it closes its client connections and so loses their
+        // instances.
         if self.stopping.has_begun() || (!is_certain && !self.readiness.has_caught_up()) {
             return Lookup::Absent;
         }

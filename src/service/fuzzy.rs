@@ -1,5 +1,5 @@
-//! Watches of all configs or services whose names match a pattern (Nacos 3). Clients are notified when one is created
-//! or deleted, not when its content changes. A service exists from its first instance to its last.
+//! Fuzzy watches (Nacos 3): watches on all configs or services whose names match a pattern. Clients are notified when a
+//! match is created or deleted, not when its content changes. A service exists as long as it has an instance.
 //!
 //! With a watch, a client sends the names that it knows. It receives the diff against the existing names in batches of
 //! twenty, and then each change. Both work in the same way: for each pattern, the node stores the names that the client
@@ -8,10 +8,10 @@
 //! a newer one, and changes during a push are sent after it.
 //!
 //! A client is only notified of names that it may read. When its permissions change, it is sent the diff for the names
-//! that it may now read. It keeps those that it may no longer read, because they were not deleted.
+//! that it may now read. Names that it may no longer read are not reported as deleted.
 //!
-//! A node that lags behind first catches up with the moment at which the client sent its names, as for configs
-//! (`service::config::watch`).
+//! A node that lags behind first applies everything that was committed before the client's request, as for config
+//! watches (`service::config::watch`).
 
 mod watchable;
 
@@ -34,7 +34,7 @@ use engine::push::{
 
 pub use self::watchable::Watchable;
 
-/// Maximum number of patterns for a connection (docs/reference/limits.md, "Names and sizes").
+/// Maximum number of fuzzy watch patterns per connection (docs/reference/limits.md, "Names and sizes").
 pub const PATTERNS_MAX: usize = 20;
 /// Maximum number of config or service names in one fuzzy watch push.
 const BATCH_SIZE: usize = 20;
@@ -48,7 +48,7 @@ const SEARCH_ATTEMPTS_MAX: usize = 10;
 const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(10);
 const READ_INDEX_BACKOFF: Duration = Duration::from_millis(100);
 
-/// The patterns that a connection watches. Dropping this removes them.
+/// The fuzzy watch patterns of a connection. Dropping this value cancels the watches.
 #[derive(Debug)]
 pub struct FuzzyWatch<K: GroupedKey> {
     push: Arc<FuzzyPush<K>>,
@@ -67,7 +67,7 @@ struct PatternRequests<K> {
 struct RequestedPattern<K> {
     /// The client's watch request, until the push task picks it up.
     request: Option<PatternWatchRequest<K>>,
-    /// The names that the client may see.
+    /// Filter for the config or service names that the client has permission to see.
     visible: VisibilityFilter,
     /// True if the visibility filter has changed and the push task has not picked it up yet.
     is_changed: bool,
@@ -79,7 +79,7 @@ struct PatternWatchRequest<K> {
     pattern: FuzzyPattern,
     known: BTreeSet<K>,
     initializing: bool,
-    /// A point in time before the request, for the ReadIndex wait.
+    /// A point in time before the watch request. The node catches up to it (ReadIndex) before it pushes anything.
     read_point: ReadPoint,
 }
 
@@ -88,7 +88,7 @@ struct PatternUpdates<K> {
     patterns: BTreeSet<Arc<str>>,
     /// New client requests, each with the names that the client may see.
     requests: Vec<(Arc<str>, PatternWatchRequest<K>, VisibilityFilter)>,
-    /// Updated visibility filters for the patterns without a new request.
+    /// Updated visibility filters for the patterns that have no new watch request.
     visible: Vec<(Arc<str>, VisibilityFilter)>,
 }
 
@@ -97,9 +97,9 @@ struct PatternUpdates<K> {
 pub enum PatternWatchResult {
     /// The client is notified of all matches.
     Complete,
-    /// There are more matches than allowed; the client is not notified of the rest.
+    /// The pattern has more matches than the limit; the client is not notified of the excess matches.
     Truncated,
-    /// The pattern is not watched, because the connection or the node has too many.
+    /// The pattern is not watched, because the connection or the node has reached its pattern limit.
     TooMany,
 }
 
@@ -117,14 +117,14 @@ pub enum FuzzyNotice {
     Batch {
         /// The watched pattern.
         pattern: Arc<str>,
-        /// True for the first synchronisation of this connection.
+        /// True if this batch is part of the initial sync of the fuzzy watch.
         initializing: bool,
-        /// Names in the format of Nacos, and whether they exist.
+        /// Config or service names in the Nacos format, each with whether it exists.
         contexts: Vec<(String, bool)>,
-        /// Number of the batch, from 1, and the total number.
+        /// The 1-based batch number, and the total number of batches.
         number: (usize, usize),
     },
-    /// The first synchronisation is complete.
+    /// The initial sync of the fuzzy watch is complete.
     Finished {
         /// The watched pattern.
         pattern: Arc<str>,
@@ -139,10 +139,11 @@ impl Services {
         FuzzyWatch::new(K::push(self))
     }
 
-    /// Adds a pattern to a connection. `known` are the names that the client knows, `visible` those that it may read.
+    /// Adds a fuzzy watch pattern to a connection. `known` lists the names that the client already knows; `visible`
+    /// filters the names that it may read.
     ///
     /// # Errors
-    /// `Invalid`: the text is not a pattern.
+    /// `Invalid`: `text` is not a valid pattern.
     pub async fn watch_fuzzy<K: Watchable>(
         self: &Arc<Self>,
         watch: &FuzzyWatch<K>,
@@ -194,7 +195,7 @@ impl Services {
         Ok(())
     }
 
-    /// Sends pushes to a connection as long as it exists. Returns if the client does not acknowledge them.
+    /// Sends fuzzy watch pushes for as long as the connection is open. Returns if the client stops acknowledging them.
     ///
     /// # Cancel safety
     /// The future must be dropped together with the connection.
@@ -307,8 +308,8 @@ impl<K: GroupedKey> FuzzyWatch<K> {
         }
     }
 
-    /// Registers a fuzzy watch pattern, before its matches are compared with the client's. True if its
-    /// matches must be searched for; `None` if there are too many patterns.
+    /// Registers a fuzzy watch pattern, before its matches are compared with the names that the client knows. Returns
+    /// whether the matches must be searched for; `None` if the pattern limit is reached.
     fn register(&self, text: &Arc<str>, pattern: &FuzzyPattern, visible: VisibilityFilter) -> Option<bool> {
         let mut wanted = self.lock_requests();
         if !wanted.patterns.contains_key(text) && wanted.patterns.len() >= PATTERNS_MAX {
@@ -362,7 +363,7 @@ impl<K: GroupedKey> FuzzyWatch<K> {
         }
     }
 
-    /// All patterns, and the requests and changed permissions since the last call.
+    /// Returns all watched patterns, and takes the watch requests and permission changes since the last call.
     fn take_updates(&self) -> PatternUpdates<K> {
         let mut wanted = self.lock_requests();
         let mut news = PatternUpdates {
@@ -388,7 +389,7 @@ impl<K: GroupedKey> FuzzyWatch<K> {
 }
 
 impl<K> RequestedPattern<K> {
-    /// Sets the names that the client may see. Returns whether they changed.
+    /// Updates the filter for the names that the client may see. Returns whether the filter changed.
     fn update_visibility(&mut self, visible: VisibilityFilter) -> bool {
         let is_new = self.visible != visible;
         self.visible = visible;
@@ -417,7 +418,7 @@ enum FuzzyPushKey<K> {
     Change(K),
 }
 
-/// Tracks which matching names a fuzzy watch client knows, and which pushes it is owed. Uses a clock only for
+/// Tracks which matching names a fuzzy watch client knows, and which pushes are pending for it. Uses a clock only for
 /// retries.
 #[derive(Debug)]
 struct FuzzyNotifier<K> {
@@ -425,16 +426,16 @@ struct FuzzyNotifier<K> {
     outbox: Outbox<FuzzyPushKey<K>>,
     /// Number of diff syncs started so far; used to assign their IDs.
     syncs: u64,
-    /// Nothing is sent before this node has applied everything that was visible at this point in time.
+    /// No push is sent until this node has applied all writes that were visible at this point in time.
     read_point: Option<ReadPoint>,
 }
 
 #[derive(Debug)]
 struct PatternState<K> {
     pattern: FuzzyPattern,
-    /// The names that the client may see.
+    /// Filter for the config or service names that the client has permission to see.
     visible: VisibilityFilter,
-    /// Names that the client knows, because it has sent them or acknowledged a push.
+    /// Config or service names that the client knows, because it sent them in its watch request or acknowledged a push.
     keys: BTreeSet<K>,
     /// The diff that is being sent to the client for this pattern, if any.
     sync: Option<PatternDiffSync<K>>,
@@ -445,7 +446,7 @@ struct PatternDiffSync<K> {
     number: u64,
     initializing: bool,
     batches: Vec<Vec<K>>,
-    /// Number of batches that are not acknowledged.
+    /// Number of diff batches that the client has not acknowledged yet.
     remaining: usize,
 }
 
@@ -464,7 +465,7 @@ impl<K> PatternState<K>
 where
     K: Watchable,
 {
-    /// True if the client is notified of this name.
+    /// True if the config or service matches the pattern and the client may see it.
     fn is_watched_and_visible(&self, key: &K) -> bool {
         self.pattern.matches(key) && self.visible.is_visible(&key.resource())
     }
@@ -478,7 +479,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
             .collect()
     }
 
-    /// Starts sending the diff for a pattern. This replaces an earlier synchronisation of the same pattern.
+    /// Starts sending the diff for a pattern, replacing any earlier diff sync of the same pattern.
     fn start_diff_sync(
         &mut self,
         text: Arc<str>,
@@ -593,7 +594,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
         sync.filter(|sync| sync.number == number)
     }
 
-    /// Handles a push that was acknowledged or has failed.
+    /// Handles the result of a fuzzy watch push: an acknowledgement or a failure.
     fn on_push_result(
         &mut self,
         subject: &FuzzyPushKey<K>,
@@ -624,7 +625,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
         PushFailureAction::RetryLater
     }
 
-    /// After the last batch of the first synchronisation, notifies the client that it is complete.
+    /// After the last batch of the initial sync is acknowledged, notifies the client that the sync is complete.
     fn on_batch_acknowledged(&mut self, text: &Arc<str>, number: u64) {
         let known = self.patterns.get_mut(text);
         let sync = known.and_then(|known| known.sync.as_mut());

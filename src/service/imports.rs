@@ -40,7 +40,7 @@ const WRITE_CONCURRENCY: usize = 64;
 pub struct ImportOptions {
     /// Whether existing items that differ are overwritten.
     pub overwrites: bool,
-    /// Message for the history of each config.
+    /// Change message that is recorded in the history of each imported config.
     pub message: String,
     /// The registry for which the import records the last-synced state; `None` for a source that is not a
     /// registry, such as a zip file.
@@ -48,7 +48,7 @@ pub struct ImportOptions {
     /// Whether to ignore the last-synced state, so that local changes since the last sync are treated like
     /// any other difference.
     pub ignores_base: bool,
-    /// The caller, including whether this is a dry run.
+    /// The user who runs the import, and the request options, such as dry run.
     pub caller: Caller,
     /// The users and roles that a dry run would have created so far.
     pub dry_run_accounts: Arc<DryRunAccounts>,
@@ -96,7 +96,7 @@ fn owning_config((item, _): &(Item, Option<LastSyncedMd5Pair>)) -> Option<&Name>
     }
 }
 
-/// The services to which an import writes.
+/// Writes imported items through the service layer.
 #[derive(Debug)]
 pub struct Importer {
     /// Imports users, roles and permissions.

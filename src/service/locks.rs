@@ -1,11 +1,11 @@
-//! Distributed locks: lock requests, and the expiry of leases, waits, and offers (reservations of a free lock
-//! for the next waiter).
+//! Distributed locks: lock requests, and the expiry of leases, waits, and offers (reservations of a free lock for the
+//! next waiter).
 //!
 //! The locks themselves are part of the replicated state. [`AppliedLocks`] tracks their changes and records when this
 //! node applied each step (a lease, a wait, or an offer of a free lock to a waiting client). Only the leader expires a
-//! step, with a command that names it, so a renewal that is applied first prevents the expiry. The clock is read only
-//! here and never while a command is applied. A lease is counted from the time at which it was applied, so it may end
-//! late but never early.
+//! step, with a Raft command that identifies the step, so a renewal that is applied first prevents the expiry. The
+//! clock is read only here and never while a command is applied. A lease is counted from the time at which it was
+//! applied, so it may end late but never early.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -26,7 +26,7 @@ use engine::error::{Error, Result};
 /// Time for which a free lock is reserved for the first waiting client, before it is offered to the next one.
 const OFFER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Grace period after its wait timeout before a client is removed from a lock's wait queue.
+/// Grace period after a client's wait timeout, before the client is removed from the lock's wait queue.
 const WAIT_GRACE: Duration = Duration::from_secs(10);
 
 /// Handles lock requests.
@@ -49,7 +49,7 @@ pub struct AppliedLocks {
 #[derive(Debug, Default)]
 struct LockTable {
     locks: HashMap<LockKey, TrackedLock>,
-    /// Free locks whose first waiting client was not notified yet.
+    /// Free locks whose first waiting client has not been notified yet.
     unannounced: BTreeSet<LockKey>,
 }
 
@@ -61,7 +61,7 @@ struct TrackedLock {
 }
 
 impl Locks {
-    /// Creates the lock service. `applied` must be notified of state changes.
+    /// Creates the lock service. `applied` must be registered for change events of the replicated state.
     pub fn new(shared: &SharedDependencies, applied: Arc<AppliedLocks>) -> Locks {
         Locks {
             log: shared.log.clone(),
@@ -89,8 +89,8 @@ impl Locks {
         }
     }
 
-    /// Releases locks that are tied to a closed connection, and cancels its pending lock requests. If that
-    /// fails, they are removed when they expire.
+    /// Releases the locks of a closed connection, and cancels its pending lock requests. If the Raft write fails, the
+    /// locks and requests remain until they expire.
     pub async fn release_connection(&self, connection: &str) {
         let ends = self.applied.connection_leases_and_waits(connection);
         for part in ends.chunks(domain::state::LOCK_EXPIRIES_MAX) {

@@ -8,7 +8,7 @@ use engine::clock;
 use engine::metrics::{DnsMetrics, HistogramSnapshot, MetricsWriter, names, process};
 
 impl Services {
-    /// The page in the text format of Prometheus; `None` if metrics are disabled.
+    /// The metrics page in the Prometheus text format; `None` if metrics are disabled.
     pub fn metrics_page(&self) -> Option<String> {
         if !self.operation.metrics.is_enabled {
             return None;

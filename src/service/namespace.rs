@@ -17,10 +17,10 @@ use domain::state::{Command, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Maximum length of a description, in characters.
+/// Maximum length of a namespace description, in characters.
 const DESCRIPTION_LENGTH_MAX: usize = 256;
 
-/// The namespaces of the cluster.
+/// The service that manages the namespaces of the cluster.
 #[derive(Clone, Debug)]
 pub struct Namespaces {
     log: ReplicatedLog,

@@ -103,7 +103,8 @@ pub struct NewInstance<'a> {
 }
 
 impl NewInstance<'_> {
-    /// Validates the instance. Its metadata may have at most `metadata_max` characters ([`ServiceRegistry::metadata_max`]).
+    /// Validates the instance. Its metadata may have at most `metadata_max` characters
+    /// ([`ServiceRegistry::metadata_length_max`]).
     ///
     /// # Errors
     /// A value is invalid.
@@ -134,7 +135,7 @@ impl NewInstance<'_> {
         Ok((endpoint, instance))
     }
 
-    /// Validates address and cluster.
+    /// Validates the instance's address and cluster name.
     ///
     /// # Errors
     /// A value is missing or invalid.
@@ -152,7 +153,8 @@ impl NewInstance<'_> {
 /// The instance that a client deregisters.
 #[derive(Clone, Debug)]
 pub struct Deregistration {
-    /// The instance's address and cluster. If it is not in this cluster, all other clusters are searched.
+    /// The instance's address and cluster. If the instance is not found in that cluster, the service's other clusters
+    /// are searched.
     pub endpoint: Endpoint,
     /// The instance kind (ephemeral or persistent) that the client has specified, if any. If it does not
     /// match the instance, the deregistration is ignored, as observed in Nacos.
@@ -211,7 +213,7 @@ pub fn parse_cluster_filter(clusters: &str, healthy_only: bool) -> Result<Filter
     Ok(filter)
 }
 
-/// The services of the cluster and their instances.
+/// The service registry: all services and their instances.
 #[derive(Debug)]
 pub struct ServiceRegistry {
     log: ReplicatedLog,
@@ -219,13 +221,14 @@ pub struct ServiceRegistry {
     pub(super) discovery: Arc<Discovery>,
     /// Runtime naming switches (Nacos `SwitchDomain`).
     switch_store: Arc<SwitchStore>,
-    /// Whether replicated data may be served.
+    /// Reports whether this node has caught up enough to serve replicated data.
     readiness: Arc<LogReadiness>,
     settings: settings::Naming,
 }
 
 impl ServiceRegistry {
-    /// Creates the registry service. `discovery` and `switch_store` must be notified of state changes.
+    /// Creates the registry service. `discovery` and `switch_store` must be registered for change events of the
+    /// replicated state.
     pub fn new(
         shared: &SharedDependencies,
         discovery: Arc<Discovery>,
@@ -351,7 +354,7 @@ impl ServiceRegistry {
             .apply_instance_operation(service, endpoint, OperationKind::Beat { full })
             .await?
         {
-            // The instance uses the default interval, for which operators may have set another value.
+            // The instance uses the default heartbeat interval, which operators may have changed with a naming switch.
             OperationResult::Beat {
                 interval_ms: HEARTBEAT_INTERVAL_MS,
             } => Ok(Some(self.switches().client_beat_interval)),

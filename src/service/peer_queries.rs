@@ -111,7 +111,7 @@ pub(super) enum PeerQuery {
         /// Indices of the Raft log entries.
         at: Vec<u64>,
     },
-    /// The requests that would be rejected if logins were required. Returns a list.
+    /// The requests that would be rejected if authentication were enabled. Returns a list.
     Observed {},
     /// The clients that have sent the most requests. Returns a list.
     Busiest {},
@@ -128,9 +128,9 @@ pub(super) enum PeerQuery {
     Member {},
     /// The client-facing addresses of the members. Returns a list.
     ClientAddresses {},
-    /// The load history of the node. Returns a list of [`Point`](super::cluster::load_history::LoadSample)s.
+    /// The load history of the node. Returns a list of [`LoadSample`](super::cluster::load_history::LoadSample)s.
     Trends {
-        /// If true, the last day, otherwise the last hour.
+        /// If true, returns the history of the last day; otherwise, of the last hour.
         day: bool,
     },
     /// Health details of instances. Returns a list of [`HealthReport`](super::naming::health::HealthReport)s in the
@@ -163,7 +163,7 @@ pub(super) enum PeerQuery {
         at_ms: i64,
         /// Selects the connections that had registered an instance of this service.
         service: Option<QueriedService>,
-        /// Without a service, selects the connections from this address that listened to configs.
+        /// If no service is given, selects the connections from this IP address that listened to configs.
         ip: String,
     },
     /// The node's delivery attempts for the webhook with this ID. Returns a list.
@@ -178,7 +178,7 @@ pub(super) enum PeerQuery {
     Clients {
         /// Substring that the client's address, application, version or ID must contain.
         part: String,
-        /// Maximum number of clients; older nodes do not send it.
+        /// Maximum number of clients to return. Nodes of older versions omit this field.
         #[serde(default)]
         most: Option<usize>,
     },
@@ -260,7 +260,7 @@ impl InstanceName {
 pub(super) struct DependencyQuery {
     /// Connection IDs.
     pub(super) connections: HashSet<String>,
-    /// Addresses whose clients are all included.
+    /// IP addresses; all clients at these addresses are selected.
     pub(super) addresses: HashSet<String>,
 }
 
@@ -268,10 +268,11 @@ pub(super) struct DependencyQuery {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ClientMetricsRequest {
-    /// Address of the clients: the one that they report, or that of the connection.
+    /// IP address of the clients to query: either the address that a client reports, or the remote address of its
+    /// connection.
     pub ip: String,
-    /// Keys of the queried config (`dataId+group+namespace`), in each form that a client may use. If empty,
-    /// clients report only about themselves.
+    /// Keys of the queried config (`dataId+group+namespace`), in each form that a client may use. If empty, clients
+    /// report only their general metrics.
     pub keys: Vec<String>,
 }
 
@@ -329,7 +330,7 @@ impl PeerQuerier {
         responses.pop().and_then(|(_, response)| response)
     }
 
-    /// Like [`PeerQuerier::query_selected`], for a blocking thread.
+    /// Like [`PeerQuerier::query_selected`], but blocks the calling thread.
     pub(super) fn query_blocking<T>(
         &self,
         question: &PeerQuery,

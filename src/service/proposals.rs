@@ -40,7 +40,7 @@ const APPROVALS_MAX: u32 = 10;
 /// unpacks skills.
 const REVIEW_CONCURRENCY: usize = 2;
 
-/// The proposals of the cluster.
+/// The service that manages change proposals.
 #[derive(Debug)]
 pub struct Proposals {
     log: ReplicatedLog,
@@ -64,9 +64,9 @@ impl Proposals {
         }
     }
 
-    /// Applies an edit to a proposal, and returns its ID. Users who may read a config may propose changes to
-    /// it, comment, and revise or withdraw their own proposals. Everything else requires write permission,
-    /// and rules require an administrator. [`ScheduledTime::is_guarded`] is set here.
+    /// Applies an edit to a proposal, and returns the proposal ID. Users who may read a config may propose changes to
+    /// it, comment, and revise or withdraw their own proposals. Everything else requires write permission, and changing
+    /// approval rules requires an administrator. [`ScheduledTime::is_guarded`] is set here.
     ///
     /// # Errors
     /// The edit is rejected, some nodes do not support it yet, or the Raft write fails.
@@ -222,7 +222,8 @@ impl Proposals {
         } = edit
         {
             self.check_rules(wanted)?;
-            // The state machine decides whether a rule covers prompts and skills, and older nodes would drop this flag.
+            // Clear the flag: the state machine decides whether a rule covers prompts and skills, and older nodes would
+            // drop the flag.
             wanted
                 .rules
                 .iter_mut()
@@ -302,8 +303,8 @@ impl Proposals {
         }
     }
 
-    /// Checks conditions that may have changed since a proposal was opened and that the state machine does not know.
-    /// Returns whether the proposal contains only removals.
+    /// Before a proposal is published, rechecks the conditions that may have changed since it was opened and that the
+    /// state machine cannot check. Returns whether the proposal contains only removals.
     async fn check_publish(&self, caller: &Caller, proposal: &Proposal) -> Result<bool> {
         self.check_namespaces_writable(caller, &proposal.configs)?;
         if let Some(wanted) = &proposal.rules {

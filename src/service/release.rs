@@ -124,7 +124,7 @@ impl Releases {
                     release.subject = None;
                 }
                 let edit = to_proposal_edit(proposing, reason, release);
-                // Boxed, so that the future of every plain publish stays small.
+                // Boxed, so that this rare path does not enlarge the future of every ordinary publish.
                 Box::pin(self.propose(caller, edit, &mut released)).await?;
             }
         }
@@ -154,7 +154,7 @@ impl Releases {
         keys.try_for_each(|key| self.check_permission(caller, Resource::config(key), action))
     }
 
-    /// Rejects a release that would make the configs exceed the memory of this node, which keeps all of them in memory.
+    /// Rejects a release if the total config size would exceed this node's memory; all configs are kept in memory.
     fn check_memory(&self, release: &Release) -> Result<()> {
         let publishes = release.steps.iter().filter_map(|step| match &step.change {
             StepChange::Publish(publish) => Some(publish),
@@ -354,8 +354,8 @@ fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
     Ok(String::new())
 }
 
-/// The names needed to describe a rejection by the state machine. The release itself has been moved into the log by
-/// then.
+/// The config and resource names needed to describe a rejection by the state machine. They are copied beforehand,
+/// because proposing the release consumes it.
 struct RejectionContext {
     steps: Vec<ConfigKey>,
     resource: String,

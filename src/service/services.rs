@@ -1,4 +1,4 @@
-//! All services together, as the adapters receive them.
+//! The complete service layer, as passed to the HTTP and gRPC adapters.
 
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ pub struct Services {
 pub struct MigrationServices {
     /// Sync with a remote registry.
     pub follow: Arc<follow::RegistrySync>,
-    /// The services that the sync reads and writes.
+    /// The service-layer components through which the registry sync reads and writes local data.
     pub sync_dependencies: Arc<follow::SyncDependencies>,
     /// Server-side import jobs.
     pub imports: imports::ImportJobs,
@@ -52,10 +52,10 @@ pub struct MigrationServices {
     pub importer: Arc<imports::Importer>,
 }
 
-/// Service discovery.
+/// The components that implement service discovery.
 #[derive(Debug)]
 pub struct NamingServices {
-    /// Names of services in DNS; `None` if this node has no DNS port.
+    /// Resolves service names over DNS; `None` if this node has no DNS port.
     pub dns: Option<dns::DnsResolver>,
     /// Health details of instances.
     pub health: naming::health::HealthReports,
@@ -63,11 +63,11 @@ pub struct NamingServices {
     pub proxied: Arc<naming::proxied_clients::ProxiedClients>,
     /// Services and their instances.
     pub registry: Arc<naming::ServiceRegistry>,
-    /// Clients of the registry.
+    /// Naming clients and their subscriptions.
     pub subscribers: Arc<naming::subscribers::Subscribers>,
 }
 
-/// Operational services of a node.
+/// The backup, metrics and webhook services of a node.
 #[derive(Debug)]
 pub struct OperationalServices {
     /// Backups of this node.

@@ -85,7 +85,7 @@ impl SyntaxChecker {
         let content = publish.content.clone();
         let checked = tokio::task::spawn_blocking(move || {
             let _permit = permit;
-            // Contents are UTF-8, because they were created from strings.
+            // The conversion is lossless: config contents are created from strings, so they are valid UTF-8.
             syntax::check(format, &String::from_utf8_lossy(&content))
         });
         let checked = checked

@@ -30,7 +30,7 @@ pub struct UndoResult {
     /// IDs of the reverted releases.
     undoes: BTreeSet<u64>,
     changes: Vec<UndoItem>,
-    /// Number of log entries. With more than one, the undo is not atomic.
+    /// Number of Raft log entries that the undo needs. With more than one, the undo is not atomic.
     entries: usize,
     #[serde(flatten)]
     released: ReleaseResult,

@@ -1,18 +1,17 @@
 //! Webhooks: notify other systems of changes.
 //!
 //! ```text
-//!  audit rows ──▶ Delivery (one for each hook, on the leader): filters and gathers them ──▶ one signed message at a time
-//!                    │                                                                              │
-//!                    └── position, at most every 10 s ◀── answered ─────────────────────────────────┘
+//!  audit rows ──▶ Delivery (one per webhook, on the leader): filters and batches the rows ──▶ one signed message at a time
+//!                    │                                                                                │
+//!                    └── position, at most every 10 s ◀── acknowledged ───────────────────────────────┘
 //! ```
 //!
-//! Each state change has a numbered row in the audit log, so a webhook only needs the number of the next row
-//! to send. This position is stored in the Raft log: a new leader continues from it, and a receiver gets each
-//! change at least once and in order. Nothing here runs on the request path. An unresponsive receiver only
-//! delays its own messages.
+//! Each state change has a numbered row in the audit log, so a webhook only needs the number of the next row to send.
+//! This position is stored in the Raft log: a new leader continues from it, and a receiver gets each change at least
+//! once and in order. Nothing here runs on the request path. An unresponsive receiver only delays its own messages.
 //!
-//! Hooks and positions are [documents](domain::kinds::document). URLs are secrets, because those of chat services
-//! contain a token: only their host is ever shown.
+//! Webhooks and their positions are [documents](domain::kinds::document). URLs are secrets, because those of chat
+//! services contain a token: only their host is ever shown.
 
 mod alerts;
 mod attempts;
@@ -62,7 +61,7 @@ use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics::{MetricsWriter, names};
 
-/// The webhooks of the cluster.
+/// The service that manages the webhooks of the cluster.
 #[derive(Debug)]
 pub struct Webhooks {
     log: ReplicatedLog,
@@ -128,7 +127,7 @@ pub struct HookStatus {
 }
 
 impl Webhooks {
-    /// Creates the webhook service. `wakeups` must be notified of changes of the state.
+    /// Creates the webhook service. `wakeups` must be registered for change events of the replicated state.
     pub fn new(shared: &SharedDependencies, wakeups: Arc<WebhookWaker>, egress: EgressSettings) -> Webhooks {
         Webhooks {
             log: shared.log.clone(),
@@ -248,8 +247,8 @@ impl Webhooks {
             hook.secret = sender::new_secret(rand::rng().random());
         }
         for _ in 0..ATTEMPTS_MAX {
-            // Read the audit log position before claiming the webhook ID. If a concurrent request claims the
-            // ID first, this position then skips none of that webhook's changes.
+            // Read the audit log position before claiming the webhook ID. Then, even if a concurrent request claims the
+            // ID first, the stored position skips no change that its webhook must receive.
             let end = self.next_audit_row_id().await?;
             let (number, position, free) = self.find_free_webhook_id()?;
             let start = DeliveryPosition::restart_from_row(end, &position);
@@ -276,7 +275,7 @@ impl Webhooks {
         ))
     }
 
-    /// Validates a change and returns the changed webhook.
+    /// Validates an update and returns the updated webhook.
     fn apply_change(&self, mut hook: Webhook, change: &WebhookUpdate) -> Result<Webhook> {
         if change.language.is_some_and(|language| !language.is_default()) {
             self.log

@@ -64,9 +64,9 @@ fn main() -> BenchResult<()> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mode {
-    /// The log writer.
+    /// Appends through the log writer.
     Writer,
-    /// fjall alone.
+    /// Appends directly to fjall, as the baseline.
     Fjall,
 }
 

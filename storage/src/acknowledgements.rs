@@ -2,8 +2,8 @@
 
 use raft::{AppendReply, Body, Index, Message, NodeId};
 
-/// Returns the messages in order, but an acknowledgement replaces the one directly before it if both go to the same
-/// leader in the same term. The higher index implies the lower one.
+/// Returns the messages in order, merging consecutive AppendEntries acknowledgements to the same leader in the same
+/// term. Only the later one is kept, because its higher index implies the lower one.
 pub(crate) fn coalesce_acknowledgements(
     messages: impl Iterator<Item = (NodeId, Message)>,
 ) -> Vec<(NodeId, Message)> {

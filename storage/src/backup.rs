@@ -96,7 +96,7 @@ impl Read for CountingReader {
 pub type Row = (Table, Bytes, Bytes);
 
 impl BackupFile {
-    /// Reads the header. The rest is verified while it is read.
+    /// Opens a backup file and verifies its header. The rows are verified later, as they are read.
     ///
     /// # Errors
     /// [`OpenError::Backup`], or a failed read.

@@ -15,7 +15,7 @@ pub(crate) struct Changes {
 pub(crate) struct RowRanges {
     /// The complete key, including the one-byte table prefix.
     pub(crate) key: Range<usize>,
-    /// `None` for a removed row.
+    /// Location of the value; `None` for a deleted row.
     pub(crate) value: Option<Range<usize>>,
 }
 
@@ -25,7 +25,7 @@ impl RowRanges {
     }
 }
 
-/// Capacity reserved per key. Most keys identify a config.
+/// Buffer capacity reserved per key, in bytes. Sized for config keys, which are the most common.
 const TYPICAL_KEY_BYTES: usize = 64;
 
 impl Changes {

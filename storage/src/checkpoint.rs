@@ -1,5 +1,4 @@
-//! The log checkpoint file (`checkpoint`): identity, vote and synced log position of this node, stored outside of
-//! fjall.
+//! The log checkpoint file (`mark`): identity, vote and synced log position of this node, stored outside of fjall.
 //!
 //! fjall can lose the entire tail of its journal without an error. So the checkpoint separately records this node's
 //! identity, its vote, and up to which entry the log was synced. If the log ends before the checkpoint, entries were
@@ -54,7 +53,7 @@ pub struct LogCheckpoint {
     pub term: Term,
     /// The vote in `term`, if there is one.
     pub vote: Option<NodeId>,
-    /// Last entry known to be synced. The log contains it or starts after it.
+    /// Last log entry known to be fsynced. The log either contains this entry or has been compacted past it.
     pub synced: LogBase,
     /// Last entry of the newest snapshot to which the log was reset; (0, 0) if there is none.
     pub snapshot: EntryId,
@@ -259,7 +258,7 @@ impl CheckpointFile {
         Ok(this)
     }
 
-    /// Opens a file in which [`CheckpointSlots::read`] has found a readable slot.
+    /// Opens the log checkpoint file for writing, after [`CheckpointSlots::read`] has found a readable slot in it.
     pub(crate) fn open(
         path: &Path,
         mark: LogCheckpoint,

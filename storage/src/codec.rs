@@ -11,7 +11,7 @@
 //! | 26 | 4 | checksum of this entry: crc32 over kind, length, index, term, previous, payload |
 //! | 30 | n | payload |
 //!
-//! The checksum is the one that the core uses ([`raft::Entry::is_intact`]). The leader computes it once, and it is
+//! The checksum is the one that the Raft core uses ([`raft::Entry::is_intact`]). The leader computes it once, and it is
 //! stored and transmitted unchanged. crc32 detects every single-bit error. The version byte is not covered, but has
 //! only one valid value.
 
@@ -28,7 +28,7 @@ pub const HEADER_BYTES: usize = 30;
 /// corrupt length fields.
 pub const PAYLOAD_BYTES_MAX: usize = 64 << 20;
 
-/// Reason why bytes cannot be decoded as a record.
+/// Reason why bytes cannot be decoded as a log record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
     /// The record is longer than the available bytes.
@@ -54,7 +54,7 @@ pub enum CodecError {
     /// The entry does not follow the previous one: its index or the chained checksum is wrong.
     #[error("entry {found} does not continue the checksum chain of entry {before}")]
     Chain {
-        /// Index of the entry that was found.
+        /// Index of the log entry that breaks the chain.
         found: Index,
         /// Index of the previous entry.
         before: Index,

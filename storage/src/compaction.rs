@@ -122,8 +122,8 @@ impl Store {
             true => Some(CompactionPlan::All),
             false => levels.plan_compaction(garbage, is_tight, SystemTime::now()),
         };
-        // Disk space is only reserved for the default compaction strategy, so a full compaction of a large state may
-        // not fit.
+        // A full compaction of a large state may not fit on the disk, because space is reserved only for the default
+        // compaction strategy.
         let fitting = due.filter(|plan| {
             self.disk_budget
                 .check_space_for_compaction(levels.compaction_output_bytes_max(*plan))
@@ -170,7 +170,7 @@ impl Store {
         let (index, levels) = (self.flushed_index(), self.tree.levels());
         let mut cost_bytes = levels.total_bytes();
         if cost_bytes > 0 && self.disk_budget.check_space_for_compaction(cost_bytes).is_err() {
-            // Most of the data may be removed rows, in which case the compaction writes far less.
+            // Most of the data may be deleted rows, in which case the compaction writes far less than the table size.
             let FullCompactionEstimate {
                 stored_bytes, live, ..
             } = *counted.insert(self.estimate_full_compaction(*counted)?);

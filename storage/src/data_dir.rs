@@ -1,8 +1,8 @@
-//! The data directory before it is opened: its owner and its initialization.
+//! A data directory before it is opened: identifies the node that owns it, and initializes it.
 //!
 //! A data directory is initialized in three durable steps: first the log checkpoint file, which identifies the node,
 //! then `wal/` and `state/`, and finally the FORMAT file. After a crash between two steps, the next startup completes
-//! or restarts the initialization. It only quarantines files that contain no data.
+//! or restarts the initialization. Startup only quarantines files that contain no data.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ pub(crate) struct InitialContents {
 }
 
 impl InitialContents {
-    /// Last entry that is initially synced and committed.
+    /// The last log entry of a newly initialized directory; it counts as synced and committed.
     fn last_entry(&self) -> LogBase {
         self.first.as_ref().map_or(self.base.base, entry_position)
     }
@@ -288,7 +288,7 @@ impl DataDir {
         Ok(())
     }
 
-    /// The node's identity from the log checkpoint file, or from the FORMAT file if that is unreadable.
+    /// The node's identity from the log checkpoint file, or from the FORMAT file if the checkpoint is unreadable.
     pub fn identity(&self) -> Option<(NodeId, Incarnation, Option<ClusterId>)> {
         match (self.slots, self.format) {
             (CheckpointSlots::Read { mark, .. }, _) => {

@@ -2,8 +2,8 @@
 //!
 //! fjall's recovery deletes unexpected files: a keyspace without `current`, tables that no manifest lists, and every
 //! file whose name begins with `v`. It fails or panics on other foreign files. Its errors also do not distinguish a
-//! corrupt file from a temporarily unreadable one. So a [`DatabaseScan`] reads the directory first, and fjall only opens a
-//! directory in which it has nothing to delete except outdated manifests.
+//! corrupt file from a temporarily unreadable one. So a [`DatabaseScan`] reads the directory first, and fjall only
+//! opens a directory in which its recovery would delete nothing except outdated manifests.
 //!
 //! **Only a directory scan or a checksum can prove corruption.** An OS error or a fjall error is never treated as
 //! corruption.

@@ -75,7 +75,7 @@ impl Paths {
         self.root.join("mark")
     }
 
-    /// The file with a copy of the memberships in the log.
+    /// The file that holds a copy of the cluster membership entries in the Raft log.
     pub fn members_file(&self) -> PathBuf {
         self.root.join("members")
     }
@@ -99,7 +99,7 @@ impl Paths {
 /// The lock on a data directory. Released when dropped, and by the kernel when the process exits.
 #[derive(Debug)]
 pub(crate) struct DataDirLock {
-    /// `None` only for read-only access to a volume that is mounted read-only.
+    /// The lock file; `None` only for read-only access to a volume that is mounted read-only.
     file: Option<File>,
     path: PathBuf,
     format: PathBuf,
@@ -173,7 +173,7 @@ impl DataDirLock {
                 platform::is_same_file(&held, &found) && self.format.try_exists().unwrap_or(true)
             }
             (_, Err(error)) => error.kind() != io::ErrorKind::NotFound,
-            // The next write will report the problem with the disk.
+            // Treat the directory as unchanged: the next write will report the disk problem.
             (Err(_), _) => true,
         }
     }
@@ -289,7 +289,8 @@ impl FormatFile {
         let mut field = |name: &str| lines.next()?.strip_prefix(name)?.strip_prefix(' ');
         let version = field("rnacos-format").and_then(|value| value.parse::<u32>().ok());
         let version = version.ok_or_else(|| damaged("the format version line is missing"))?;
-        // If the checksum matches with the known version, the version digit was corrupted on disk.
+        // If the checksum matches after substituting the supported version, the version digit is corrupt and the format
+        // is not newer.
         let rest = text.split_once('\n').map_or("", |(_, rest)| rest);
         let as_known = format!("rnacos-format {FORMAT_VERSION}\n{rest}");
         if version > FORMAT_VERSION && FormatFile::parse(&as_known, path, dir).is_err() {
@@ -386,7 +387,7 @@ pub(crate) fn create_directory_durably(dir: &Path) -> Result<(), StorageError> {
     };
     create_directory_durably(parent)?;
     match platform::private_dir_builder().create(dir) {
-        // Another process has created it in the meantime.
+        // Another process has created the directory in the meantime.
         Err(_) if dir.is_dir() => {}
         created => created.map_err(|source| StorageError::file("cannot create", dir, source))?,
     }

@@ -9,7 +9,7 @@ use crate::codec::CodecError;
 use crate::error_hints::{self, DatabaseError};
 use crate::space::{InsufficientSpace, is_disk_full_error};
 
-/// A failed write, sync or read of an open store. Unless the volume is full, failed writes and syncs are fatal: the
+/// A failed write, sync or read on open storage. Unless the volume is full, failed writes and syncs are fatal: the
 /// state on disk is unknown, and a later successful sync proves nothing, because the kernel has marked the pages as
 /// clean.
 #[derive(Debug, thiserror::Error)]
@@ -145,7 +145,7 @@ pub enum OpenError {
         folder: PathBuf,
         /// Version in the FORMAT file.
         found: u32,
-        /// Newest version that this server can read.
+        /// Newest storage format version that this server can read.
         known: u32,
     },
     /// The FORMAT file cannot be read.
@@ -199,7 +199,7 @@ pub enum OpenError {
         /// The data directory.
         folder: PathBuf,
     },
-    /// No file contains the cluster membership.
+    /// The cluster membership was not found in any file of the data directory.
     #[error(
         "no cluster member was found in the log, the file `members` or the state in {folder}; restore a backup"
     )]
@@ -313,7 +313,7 @@ pub enum OpenError {
     NotQuarantined {
         /// Path of the quarantine directory, `aside/`.
         folder: PathBuf,
-        /// The name that was not found.
+        /// The name that was not found in the quarantine directory.
         what: String,
     },
     /// The quarantined data to be restored is corrupt.
@@ -332,7 +332,7 @@ pub enum OpenError {
 /// Reason why entries or a snapshot chunk could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The entry was compacted or does not exist yet.
+    /// The log entry was compacted or does not exist yet.
     #[error("entry {asked} is not in the log (it starts at {first})")]
     Compacted {
         /// First index of the requested range.
@@ -340,7 +340,7 @@ pub enum ReadError {
         /// First index of the log.
         first: Index,
     },
-    /// An entry is corrupt.
+    /// A log entry is corrupt.
     #[error("log entry {index} is corrupt: {source}; stop the node and run `rnacos recover inspect`")]
     Damaged {
         /// Index of the entry.

@@ -6,8 +6,7 @@
 
 use std::io;
 
-/// A failpoint, at which a test can make the I/O fail, or copy the data directory in the state that a crash would
-/// leave.
+/// A failpoint. Here a test can inject an I/O error, or copy the data directory to simulate a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum FailPoint {
     /// The log writer is about to write and sync a batch.

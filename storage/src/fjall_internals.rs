@@ -55,7 +55,7 @@ pub(crate) struct LevelStats {
     pub(crate) run_bytes: u64,
     /// Sizes of the levels below level 0. The last level has the oldest rows.
     pub(crate) level_bytes: Vec<u64>,
-    /// When the oldest table above the last level was written.
+    /// Write time of the oldest SST file that has not been compacted into the last level.
     pub(crate) uncompacted_since: Option<SystemTime>,
 }
 
@@ -63,7 +63,7 @@ pub(crate) struct LevelStats {
 pub(crate) struct LsmTree {
     pub(crate) db: Database,
     pub(crate) keyspace: Keyspace,
-    /// Held while a snapshot is opened, so that [`LsmTree::gc_watermark`] cannot miss one.
+    /// Held while a read snapshot is opened, so that [`LsmTree::gc_watermark`] cannot miss the new snapshot.
     opening: Mutex<()>,
 }
 
@@ -92,7 +92,7 @@ impl LsmTree {
         self.keyspace.sealed_memtable_count()
     }
 
-    /// Seals the memtable and lets the worker write it. The database must have a worker.
+    /// Seals the memtable, so that fjall's background worker flushes it. The database must have a worker.
     pub(crate) fn flush(&self) -> fjall::Result<()> {
         self.keyspace.rotate_memtable().map(drop)
     }

@@ -1,6 +1,6 @@
 //! An append-only file of frames whose tail may be lost.
 //!
-//! It is for data that is useful after a restart but not essential. Frames are not synced: a killed process loses none
+//! It stores data that is useful after a restart but not essential. Frames are not synced: a killed process loses none
 //! of them, but a power failure can lose the newest ones. A frame consists of its length (not 0) and its crc32, each a
 //! little-endian u32, and its payload. Reading stops at the first corrupt or incomplete frame, and appending continues
 //! from there.
@@ -23,7 +23,7 @@ pub struct FrameFile {
     path: PathBuf,
     file: File,
     bytes: u64,
-    /// Temporary path, until the file replaces the previous one.
+    /// Temporary path of the file, until it is renamed to replace the original.
     temp_path: Option<PathBuf>,
 }
 

@@ -1,8 +1,8 @@
 //! Records of the keyspace `hard`: term, vote, commit index and boot number (restart counter), and the compaction point
 //! of the log.
 //!
-//! They have a separate keyspace. In the keyspace of the log entries, they could be deleted together with the oldest
-//! entries, or prevent those from being deleted.
+//! These records have their own keyspace. If they shared one with the log entries, they could be deleted together with
+//! the oldest entries, or prevent the deletion of those entries.
 
 use bytes::{BufMut, Bytes};
 use raft::{Boot, Configuration, HardState, Index, LogBase, NodeId, Term};

@@ -63,8 +63,9 @@ const TABLE_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Tolerated gap in SST file numbers. Gaps occur because empty files are deleted.
 const TABLE_NUMBER_GAP_MAX: u64 = 8;
 
-/// Runs `merge`, and concurrently syncs the tables that appear in `tables` in chunks. fjall syncs a table only when it
-/// is complete, which may be 64 MiB in one call. Errors are ignored: fjall syncs the same file again, and reports them.
+/// Runs the compaction `merge`, while another thread incrementally syncs the new SST files in the directory `tables`.
+/// fjall syncs a file only when it is complete, which may be 64 MiB in one call. Sync errors are ignored: fjall syncs
+/// the same file again, and reports them.
 pub(crate) fn sync_new_tables<T>(tables: &Path, merge: impl FnOnce() -> T) -> T {
     std::thread::scope(|scope| {
         let (end, ended) = mpsc::channel::<()>();

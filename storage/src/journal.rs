@@ -77,8 +77,8 @@ pub struct JournalScan {
 pub struct InvalidBatch {
     /// Why the batch is invalid.
     pub reason: &'static str,
-    /// Number of intact batches at or after this one, in any order. Includes this batch if only its sequence number is
-    /// wrong. 1 if the search was aborted.
+    /// Number of intact batches at or after the invalid batch, in any order. Includes the invalid batch if only its
+    /// sequence number is wrong. Set to 1 if the search for intact batches was aborted.
     pub batches_after: u64,
     /// Whether the batch is intact but out of order: its sequence number, or that of an earlier batch, is corrupt. A
     /// torn write cannot cause this, because the end of the start marker is adjacent to the items.
@@ -87,7 +87,7 @@ pub struct InvalidBatch {
     pub ends_at: u64,
 }
 
-/// One operation of a batch.
+/// One operation in a fjall journal batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchItem<'a> {
     /// fjall's ID of the keyspace.

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `FORMAT` | format version, identity | written last when the directory is initialized |
 //! | `LOCK` | locked by the process that uses the directory | – |
-//! | `checkpoint` | identity, boot number (restart counter), term, vote, end of the synced log, suspected data loss | synced on every write |
+//! | `mark` | identity, boot number (restart counter), term, vote, end of the synced log, suspected data loss | synced on every write |
 //! | `members` | copy of the memberships in the log | replaced atomically, synced |
 //! | `wal/` | fjall: the log, term and vote, the base of the log | every batch synced |
 //! | `state/` | fjall: the tables of the state machine and their applied position | before the log is compacted |
@@ -26,7 +26,7 @@
 //!
 //! [`OpenedStorage`] has one part for each owner: [`LogWriter`] for its thread, [`LogReader`] for the thread that reads
 //! entries for slow peers, [`Tables`] for the applier, [`Snapshots`] for creating and installing snapshots, and
-//! [`raft::RecoveredState`] for the core.
+//! [`raft::RecoveredState`] for the Raft core.
 //!
 //! # Guarantees
 //! * After a [`WriterEvent::Persisted`] the write is synced in the log. A term or vote is synced in the log checkpoint
@@ -35,7 +35,7 @@
 //!   that this is not possible. In the latter case, the node starts as *suspect* and counts towards no quorum until a
 //!   leader has confirmed that it has caught up, or opening fails with an error that says what to do. Detected
 //!   corruption is always reported.
-//! * Known limitation: the log above the fsync position recorded in `checkpoint` (at most one second or 8 MiB) may be
+//! * Known limitation: the log above the fsync position recorded in `mark` (at most one second or 8 MiB) may be
 //!   corrupted on disk after it was reported as complete. If that happens to the last batch, it is indistinguishable
 //!   from a torn write.
 //! * Startup deletes no data. An OS error aborts it, and is never treated as corruption.
@@ -128,8 +128,8 @@ impl FromStr for ClusterId {
 pub struct Options {
     /// Expected ID of the node. A directory of another node is rejected.
     pub node_id: Option<raft::NodeId>,
-    /// Free bytes below which proposals are rejected. The default is [`RESERVE_BYTES`], or a tenth of the volume if
-    /// that is smaller than 5 GiB.
+    /// Free disk space, in bytes, below which Raft proposals are rejected. The default is [`RESERVE_BYTES`], or a tenth
+    /// of the volume if the volume is smaller than 5 GiB.
     pub reserve_bytes: Option<u64>,
     /// Measures the free disk space. The default is [`statvfs`] of the data directory.
     pub space_probe: Option<SpaceProbe>,
@@ -148,7 +148,8 @@ pub type ReadMembership = fn(&TablesView) -> Result<Option<raft::Configuration>,
 pub struct StateLayout {
     /// The tables whose corrupt rows may be discarded if an operator accepts the loss, with names for the report.
     pub discardable: &'static [(Table, &'static str)],
-    /// Reads the membership at the applied log position, for a node that has lost its other copies.
+    /// Reads the cluster membership at the applied log position from the state tables. Used when all other copies of
+    /// the membership are lost.
     pub membership: Option<ReadMembership>,
 }
 
@@ -171,7 +172,7 @@ pub struct OpenedStorage {
     pub tables: Tables,
     /// Snapshot files.
     pub snapshots: Snapshots,
-    /// Problems that were found and handled; the caller should log them.
+    /// Problems that were found and handled while opening the data directory. They have not been logged yet.
     pub findings: Vec<RecoveryFinding>,
 }
 

@@ -78,7 +78,7 @@ struct Keyspaces {
 pub(crate) struct WalChange {
     /// Entries to write at their indices.
     pub(crate) entries: Vec<Entry>,
-    /// Indices to delete. None of them is in `entries`.
+    /// Log indices to delete. None of them is in `entries`.
     pub(crate) removed: Vec<u64>,
     pub(crate) hard: Option<HardStateRecord>,
     pub(crate) base: Option<CompactionRecord>,
@@ -176,7 +176,7 @@ impl Wal {
         })
     }
 
-    /// Size of the memtables, which are written to tables before their fjall journal file is deleted.
+    /// Total size of the memtables, which must be flushed to SST files before their fjall journal file can be deleted.
     pub(crate) fn pending_bytes(&self) -> u64 {
         let bytes = self.with_keyspaces(|open| Ok(fjall_internals::memtables_bytes(&open.db)));
         bytes.unwrap_or(0)
@@ -310,7 +310,7 @@ fn key_index(key: &[u8]) -> u64 {
 
 /// Reads entries for slow peers. Can be used on any thread.
 ///
-/// The entries may be replaced in the log at the same moment. So the Raft core compares their terms with the log again.
+/// The entries may be overwritten concurrently, so the Raft core rechecks their terms against the log.
 #[derive(Clone)]
 pub struct LogReader {
     wal: Wal,
@@ -390,7 +390,7 @@ impl LogReader {
     }
 }
 
-/// The compaction point of a log that begins after this entry.
+/// Returns the ID and checksum of an entry as a log position.
 pub(crate) fn entry_position(entry: &Entry) -> LogBase {
     LogBase {
         id: entry.id,

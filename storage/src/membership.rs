@@ -1,4 +1,4 @@
-//! A copy of the memberships, stored next to the log.
+//! A copy of the cluster membership entries, stored outside the Raft log.
 //!
 //! The file `members` duplicates the memberships in the log: the one at its base and all later ones, with their
 //! indices. It is needed if the log cannot be read. It shows whether this node is the only voter *before* anything is
@@ -17,7 +17,7 @@ use crate::fault::Faults;
 
 const MAGIC: &[u8; 8] = b"rnacosMB";
 
-/// Memberships with their indices, ascending.
+/// Cluster memberships with their log indices, in ascending order.
 pub(crate) type Memberships = Vec<(Index, Configuration)>;
 
 /// Returns whether `node` is the only voter, so that no other node could restore what it has lost.

@@ -11,8 +11,8 @@ pub const SYNC_BUCKETS_US: [u64; 14] = [
 /// Upper bounds of the buckets for batch sizes, in entries. There is one more bucket for larger values.
 pub const BATCH_BUCKETS: [u64; 9] = [1, 2, 4, 8, 16, 64, 256, 1_024, 4_096];
 
-/// A histogram: a non-cumulative count for each bucket, the last one for values above all bounds, and the number and
-/// sum of all values.
+/// A histogram with non-cumulative bucket counts, plus the count and sum of all values. The last bucket holds the
+/// values above all bounds.
 #[derive(Debug)]
 pub struct Histogram<const N: usize> {
     bounds: &'static [u64],

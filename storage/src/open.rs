@@ -2,7 +2,7 @@
 //! recovery.
 //!
 //! The order matters. Nothing is truncated, moved or overwritten before the possible data loss is recorded in the log
-//! checkpoint file (`checkpoint`, with the node's identity, vote and fsync position) and synced. Otherwise the directory
+//! checkpoint file (`mark`, with the node's identity, vote and fsync position) and synced. Otherwise the directory
 //! would look healthy after a second crash, although data was lost.
 //!
 //! 1. scan both databases and check the permissions, read-only; check identity, version and checkpoint;
@@ -97,7 +97,7 @@ struct OpenContext {
     suspicion: Option<Boot>,
     /// The evidence of data loss, if it was found during this startup.
     reason: Option<String>,
-    /// The best known memberships: first those from the file `members`, later those of the log itself.
+    /// The best available memberships: initially read from the file `members`, then replaced by those in the log.
     memberships: Memberships,
     one_slot_bad: bool,
     repairs_state: bool,
@@ -266,7 +266,8 @@ impl OpenContext {
             let count = removed.len();
             self.findings
                 .push(RecoveryFinding::EntriesRemoved { after: last, count });
-            // After corruption, these entries may be the only copy of acknowledged writes.
+            // After corruption, the entries to be removed may be the only copy of acknowledged writes, so quarantine
+            // the original log.
             if let Some(reason) = self.reason.clone() {
                 return Ok((self.rewrite_log(log, &change, reason)?, hard_state));
             }

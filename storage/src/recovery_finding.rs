@@ -65,7 +65,7 @@ pub enum RecoveryFinding {
         /// Path to which the file was moved.
         moved: PathBuf,
     },
-    /// A snapshot file cannot be used.
+    /// A snapshot file is corrupt and cannot be used.
     #[error("snapshot {0} is corrupt; moved it to quarantine")]
     SnapshotDamaged(PathBuf),
     /// The interrupted installation of a snapshot was completed.

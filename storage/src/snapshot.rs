@@ -165,8 +165,8 @@ impl Snapshots {
         created
     }
 
-    /// Checks whether there is enough disk space for the rows of `view`. If necessary, the previous snapshot is
-    /// deleted, since the tables and the log contain all of its data.
+    /// Checks whether there is enough disk space for a snapshot of `view`. If necessary, deletes the previous snapshot,
+    /// since the state tables and the log contain all of its data.
     fn ensure_disk_space(&self, view: &TablesView) -> Result<(), InsufficientSpace> {
         if self
             .0
@@ -176,7 +176,8 @@ impl Snapshots {
         {
             return Ok(());
         }
-        // The tables may contain many removed or replaced rows, so only the size that will be written counts.
+        // The tables may contain many deleted or overwritten rows, so count only the live rows that the snapshot will
+        // contain.
         let rows = view.all_user_rows().map_while(Result::ok);
         let needed_bytes = rows
             .map(|(key, value)| (key.len() + value.len() + ROW_OVERHEAD_BYTES) as u64)
@@ -296,7 +297,8 @@ impl Snapshots {
         }
         self.check_failpoint(FailPoint::SnapshotWrite)?;
         if chunk.offset == 0 && !chunk.data.is_empty() {
-            // Dropping the previous receiver deletes its file, which has the same name.
+            // Drop the previous snapshot receiver first, because dropping it deletes a temporary file with the same
+            // name.
             *receiver = None;
             self.0
                 .disk_budget

@@ -20,7 +20,7 @@ pub const RESERVE_BYTES: u64 = 512 << 20;
 /// For volumes smaller than this, the default free-space reserve is a tenth of their size.
 const SMALL_VOLUME_BYTES: u64 = 5 << 30;
 
-/// For this long after a write has filled the volume, other failed writes are assumed to have the same cause.
+/// Time after a disk-full error during which other write failures are also attributed to a full disk.
 const DISK_FULL_WINDOW: Duration = Duration::from_secs(10);
 
 /// Size of a volume.
@@ -66,13 +66,13 @@ pub(crate) struct DiskBudget {
 /// Disk space reserved for compactions, which write new tables before they delete the old ones.
 #[derive(Default)]
 struct CompactionReservations {
-    /// Maximum size written by the next compaction; excludes a running compaction.
+    /// Maximum number of bytes that the next compaction will write, excluding any running compaction.
     due_bytes: u64,
     running: Option<RunningCompaction>,
 }
 
 struct RunningCompaction {
-    /// Maximum size written by this compaction.
+    /// Maximum number of bytes that the running compaction will write.
     cost_bytes: u64,
     /// Free bytes when the compaction started.
     free_bytes: u64,
@@ -192,7 +192,7 @@ impl DiskBudget {
         self.measure(0).map_or(u64::MAX, |seen| seen.free_bytes)
     }
 
-    /// Sets the maximum size written by the next compaction.
+    /// Reserves disk space for the maximum output of the next compaction.
     pub(crate) fn reserve_for_next_compaction(&self, due_bytes: u64) {
         self.lock_compaction_reservations().due_bytes = due_bytes;
     }
@@ -318,9 +318,9 @@ impl SpaceMonitor {
         self.last_measurement.free_bytes
     }
 
-    /// Size of the rows that must be removed so that writes are accepted after the next compaction. `live_bytes` of the
-    /// `tables_bytes` survive a compaction. A removed row counts twice: it frees its space, and no compaction needs
-    /// space for it.
+    /// Size of the rows that must be deleted so that writes are accepted after the next compaction. `tables_bytes` is
+    /// the total table size, of which `live_bytes` survive a compaction. A deleted row counts twice: it frees its own
+    /// space, and reduces the space that compactions need.
     pub(crate) fn bytes_to_delete(&self, tables_bytes: u64, live_bytes: u64) -> u64 {
         let SpaceMeasurement {
             free_bytes,

@@ -136,7 +136,8 @@ struct BufferState {
     durable: LogBase,
     /// Set if there is not enough disk space for the sealed write buffer.
     flush_blocked: Option<InsufficientSpace>,
-    /// Whether the node is idle. False after startup and after a write buffer has filled up, until writes next pause.
+    /// Whether the node is idle. False after startup and after a write buffer has filled up, until the next pause in
+    /// writes.
     is_idle: bool,
     /// When the node last stopped being idle.
     busy_at: Instant,
@@ -157,7 +158,8 @@ struct BufferState {
 
 /// The failure that has stopped the store.
 struct Failure {
-    /// The error for the first caller. Later callers only learn that the store has failed.
+    /// The original error, returned by the first operation that sees the failure. Later operations only report that the
+    /// store has failed.
     error: Option<StorageError>,
 }
 
@@ -191,8 +193,8 @@ impl BufferedView {
     }
 }
 
-/// The store with its threads. Dropping it stops them after the current flush and compaction, and after any due
-/// compaction of large rows. Rows that are not stored yet are restored from the log.
+/// The store and its background threads. Dropping it stops the threads once the current flush and compaction, and any
+/// due compaction of large rows, are finished. Unflushed rows are restored from the log at the next startup.
 pub(crate) struct RunningStore {
     pub(crate) store: Arc<Store>,
     threads: Vec<JoinHandle<()>>,
@@ -334,7 +336,7 @@ impl Store {
     /// An earlier flush has failed, which is fatal.
     ///
     /// # Panics
-    /// If `point` is not higher than the current one: each range must be applied once and in order.
+    /// If `point` is not higher than the current applied position: each range must be applied once and in order.
     pub(crate) fn commit(&self, changes: Changes, point: LogBase) -> Result<(), StorageError> {
         let mut layers = self.lock_buffers();
         while layers.failure.is_none() && layers.must_wait_for_flush(self.buffered_bytes_max()) {
@@ -570,7 +572,7 @@ impl Store {
             let (levels, is_damaged) = (self.tree.levels(), self.verifier.is_state_damaged());
             let mut room = self.disk_budget.check_space_for_flush(bytes);
             if room.is_err() && self.disk_budget.is_compacting() {
-                // The compaction will free space when it finishes.
+                // Wait for the running compaction, which frees disk space when it finishes.
                 std::thread::sleep(STORE_POLL_INTERVAL);
                 continue;
             }
@@ -677,8 +679,9 @@ impl Store {
         keys.iter().map(stored_bytes).sum::<u64>() * count as u64 / keys.len().max(1) as u64
     }
 
-    /// Atomically applies these ascending changes of about `bytes`, and sets the applied log position to `point`. They
-    /// are durable when this returns. After [`StorageError::InsufficientSpace`], nothing has changed.
+    /// Atomically writes the changes (sorted by key, about `bytes` in size) as one sorted run, and sets the applied log
+    /// position to `point`. The changes are durable when this returns. After [`StorageError::InsufficientSpace`],
+    /// nothing has changed.
     pub(crate) fn write_sorted_run(
         &self,
         point: LogBase,

@@ -124,7 +124,8 @@ impl Verifier {
     }
 
     fn run(&self) {
-        // Use the wall clock, because it keeps running while a machine is suspended. If it is set back, a pass is due.
+        // Use the wall clock, because it keeps running while a machine is suspended. If the clock is set back, a
+        // verification pass starts immediately.
         let (mut started, mut interval) = (SystemTime::UNIX_EPOCH, Duration::ZERO);
         while self
             .wait(CLOCK_POLL_INTERVAL, |progress| progress.is_closing)

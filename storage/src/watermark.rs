@@ -27,8 +27,8 @@ pub struct Watermark {
     pub reserved: u64,
     /// Whether the service registry had data that clients will send again after a restart.
     pub in_use: bool,
-    /// Milliseconds by which the logical clock for instance records, which the high-water mark does not cover, was
-    /// ahead of the wall clock. 0 in files of earlier versions.
+    /// How far the logical clock for instance records was ahead of the wall clock, in milliseconds. The high-water mark
+    /// does not cover that clock. 0 in files of earlier versions.
     pub ahead_ms: u64,
 }
 

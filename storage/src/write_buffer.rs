@@ -59,15 +59,15 @@ struct Rows {
     rows: Vec<Row>,
     /// The bytes of all distinct keys, concatenated.
     keys: Vec<u8>,
-    /// The values of each commit.
+    /// One buffer per commit, which holds the values of the commit's rows.
     values: Vec<Bytes>,
-    /// Index in `rows` of the newest row of each key. A hash table, because nearly all rows are only written
-    /// and looked up.
+    /// Index in `rows` of the newest row for each key. A hash table suffices, because nearly all rows are only written
+    /// and looked up, not scanned.
     newest: HashTable<usize>,
     hasher: RandomSeedHashBuilder,
     /// Sorted keys of the tables that were scanned. Maintained starting with the first scan of a table.
     ordered: HashMap<u8, BTreeSet<Bytes>>,
-    /// Total size of the newest row of each key.
+    /// Total size of the live rows (the newest row for each key).
     bytes: usize,
     /// Size of the overwritten rows.
     replaced_bytes: usize,

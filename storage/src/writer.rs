@@ -77,7 +77,7 @@ const SYNCED_POSITION_LAG_TIME: Duration = Duration::from_secs(1);
 const SYNCED_POSITION_IDLE_DELAY: Duration = Duration::from_millis(100);
 
 /// Minimum interval between two measurements of free disk space. A busy writer commits thousands of batches per second,
-/// and no disk can lose its entire free-space reserve within this time.
+/// and the free-space reserve cannot be used up within this interval.
 const SPACE_MEASURE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Idle time after which the memtables are flushed.
@@ -90,12 +90,13 @@ const PERIODIC_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// block.
 #[derive(Debug)]
 pub enum WriterEvent {
-    /// This write and all earlier ones are durable, so `then_send` may be sent. There is one event for all
-    /// writes that one sync made durable.
+    /// The log write with this token and all earlier writes are durable, so `then_send` may be sent. One event covers
+    /// all writes that share an fsync.
     Persisted {
         /// Token of the last write.
         token: Token,
-        /// Messages that depend on these writes, in order. Acknowledgements that a later one implies are omitted.
+        /// Raft messages that had to wait for these writes, in order. An acknowledgement is omitted if a later one
+        /// supersedes it.
         then_send: Vec<(NodeId, Message)>,
     },
     /// An incoming snapshot was rejected, and its file was deleted. The following [`WriterEvent::Persisted`] omits the
@@ -133,8 +134,8 @@ impl SnapshotRejection {
         match error {
             StorageError::SnapshotDamaged { reason, .. } => Ok(SnapshotRejection::Damaged(reason)),
             StorageError::InsufficientSpace(no_room) => Ok(SnapshotRejection::InsufficientSpace(no_room)),
-            // Another writer has filled the volume since the last measurement. The incomplete file can be discarded
-            // without data loss.
+            // Something else has filled the volume since the last free space check. The incomplete snapshot file can be
+            // discarded without data loss.
             error if error.is_disk_full() => Ok(SnapshotRejection::InsufficientSpace(
                 InsufficientSpace::disk_full(chunk.meta.size_bytes - chunk.offset),
             )),
@@ -545,7 +546,7 @@ impl<'a> Writer<'a> {
         let stays = removed_from.prev();
         let synced = match self.state.wal.entry(stays)? {
             Some(entry) if stays > self.state.base.id.index => entry_position(&entry),
-            // The remaining log has no entry at that index. It begins at its compaction point, which is durable.
+            // The log no longer has an entry at that index, so use the compaction point, which is durable.
             _ => self.state.base,
         };
         Ok(Some(LogCheckpoint { synced, ..mark }))
@@ -626,7 +627,7 @@ impl<'a> Writer<'a> {
         self.state.members_path.parent().unwrap_or(Path::new("."))
     }
 
-    /// Publishes to readers and metrics which part of the log is durable.
+    /// Publishes the durable index range of the log to readers and metrics.
     fn publish_durable_range(&self) {
         let first = self.state.base.id.index.next();
         self.state.first.store(first.0, Ordering::Release);

@@ -178,7 +178,8 @@ fn failed_flush_is_fatal_and_reported_to_all_callers() {
     node.close();
 }
 
-/// Commits `count` MiB while a flush is blocked, until `reached` commits have completed and `look` has returned.
+/// Commits `count` MiB while a flush is blocked. The flush is unblocked once `reached` commits have completed and the
+/// callback `look` has returned.
 fn commit_during_blocked_flush(
     volume: Volume,
     count: u64,
@@ -325,7 +326,8 @@ fn compactions_preserve_rows() {
     node.close();
 }
 
-/// A scan keeps one block of each sorted run in memory, and a block is as large as its largest row.
+/// Large rows make scans expensive: a scan keeps one block of each sorted run in memory, and a block is as large as its
+/// largest row.
 #[test]
 fn sorted_runs_with_large_rows_are_compacted_before_restart() {
     const ROW_BYTES: usize = 10_000_000;

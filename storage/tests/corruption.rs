@@ -18,7 +18,7 @@ use crate::support::{
 /// last entries are above the recorded fsync position if `marked` is false.
 struct SampleDataDir {
     dir: tempfile::TempDir,
-    /// Start offsets of the batches of this run, followed by the end offset.
+    /// Start offset of each sample batch in the journal file, followed by the end offset of the last batch.
     batches: Vec<usize>,
     journal: PathBuf,
 }

@@ -87,7 +87,7 @@ fn lock_is_held_until_last_handle_is_dropped() {
     assert!(DataDir::open(dir.path()).is_ok());
 }
 
-/// A newly spawned child process has copies of all open files of its parent, including the lock file.
+/// Simulates a newly spawned child process, which briefly keeps its parent's open files, including the lock file.
 #[test]
 fn open_waits_for_lock_being_released() {
     let dir = temp_dir();

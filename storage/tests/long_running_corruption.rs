@@ -78,7 +78,8 @@ fn corrupt_older_log_journal_is_reported_as_data_loss_and_ends_log() {
             .iter()
             .any(|finding| matches!(finding, RecoveryFinding::Damage { .. }))
     );
-    // The rows were synced up to 6, so the log is reset to that index. No entry after the hole is used.
+    // The state tables were synced up to index 6, so the log is reset to that index. No entry after the corrupt part is
+    // used.
     assert_eq!(node.recovered.base.id.index, Index(6));
     assert_eq!(node.recovered.last.index, Index(6));
     node.append(1, &[b"from the leader"]).unwrap();

@@ -124,7 +124,7 @@ fn reader_limits_bytes_and_reports_compacted_entries() {
 fn queued_writes_share_fsync_and_complete_in_order() {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1]);
-    // The first commit waits until everything else is queued.
+    // Block the first commit until all other writes are queued.
     let (open_gate, gate) = std::sync::mpsc::channel::<()>();
     let gate = std::sync::Mutex::new(gate);
     let faults = storage::fault::Faults::new(move |point| {
@@ -144,7 +144,7 @@ fn queued_writes_share_fsync_and_complete_in_order() {
             ..Persist::default()
         }));
     }
-    // An overwrite in the same queue: one final operation per key.
+    // Overwrite an entry that is still queued; only the final operation for each key must be written.
     let truncate_from = Some(node.last.id.index);
     node.last = before_last;
     let entries = node.next_entries(1, &[b"kept"]);

@@ -345,7 +345,8 @@ fn slow_deletions_are_stored_once_compaction_fits() {
     let (mut node, free_bytes) = node_with_blocked_compaction(dir.path(), 100);
     let state = dir.path().join("state");
     let full = allocated_bytes(&state);
-    // A check of the volume starts by reporting the free bytes, so the second report follows a complete check.
+    // Each disk space check starts by updating the free-bytes metric, so two updates prove that one check has
+    // completed.
     let mut delete_slowly = |row| {
         apply(&mut node, row, None);
         for _ in 0..2 {

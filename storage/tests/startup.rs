@@ -19,8 +19,8 @@ const THREE_NODES: &[u64] = &[1, 2, 3];
 /// Number of entries after the initial membership entry. Each becomes a row of table 1.
 const ROWS: u64 = 400;
 
-/// A stopped node whose state has all entries in a table. With `is_cut`, the log is compacted and cannot rebuild that
-/// state.
+/// The data directory of a stopped node that has applied all entries and flushed them to an SST file. With `is_cut`,
+/// the log is compacted, so the state cannot be rebuilt from it.
 fn sample_data_dir(ids: &[u64], is_cut: bool) -> tempfile::TempDir {
     let dir = temp_dir();
     init_data_dir(dir.path(), ids);
@@ -149,8 +149,8 @@ fn single_node_starts_once_missing_file_is_restored() {
     );
 }
 
-/// Uses a symlink to itself, which no user can open. File permissions would not work if the test runs as
-/// root.
+/// Simulates an unreadable file with a symlink to itself, which no user can open. File permissions would have no effect
+/// if the test runs as root.
 #[test]
 fn unreadable_file_aborts_startup_without_changes() {
     let dir = sample_data_dir(THREE_NODES, true);
@@ -339,7 +339,7 @@ fn single_node_survives_bit_flip_and_loses_only_the_corrupt_block() {
     assert!(is_data_intact(dir.path(), storage::StateLayout::default()).unwrap());
     let opened = open(dir.path()).unwrap();
     assert_eq!(opened.recovered.applied, Index(ROWS + 1));
-    // A block has 16 rows.
+    // Only the corrupt block, which holds 16 rows, is lost.
     assert!((ROWS - 20..ROWS).contains(&readable_rows(&opened.tables)));
     for row in opened.tables.scan(Table(1), &[]).skip(1) {
         let (key, value) = row.unwrap();

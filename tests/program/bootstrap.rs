@@ -60,7 +60,7 @@ fn static_peer_list_bootstraps_one_cluster_and_wiped_node_rejoins() {
     let http = write_node_settings(dir.path(), "");
     let place = |number: usize| dir.path().join(format!("node-{number}"));
     let start = |number: usize| Node::start(&place(number), "env", http[number]);
-    // The node that bootstraps the cluster is missing, so the others wait.
+    // The bootstrap node is not running yet, so the other nodes wait for it.
     let others = [1, 2].map(|number| {
         let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
         program.env_clear().args(["-e", "env"]).current_dir(place(number));
@@ -124,8 +124,8 @@ fn static_peer_list_bootstraps_one_cluster_and_wiped_node_rejoins() {
     }
 }
 
-/// The Helm chart of r-nacos gives every pod the address of the first one. Here the nodes listen on IPv6 only, and the
-/// address is spelled in two ways.
+/// The Helm chart of r-nacos gives every pod the first pod's address to join. In this test, the nodes listen on IPv6
+/// only, and the address is written in two notations.
 #[test]
 fn nodes_joining_first_node_form_cluster_on_ipv6() {
     let dir = TempDir::new().expect("a directory");

@@ -385,7 +385,7 @@ fn history_lists_published_versions_with_messages() {
     node.stop();
 }
 
-/// Scripts that start a container wait for `health`, and then log in immediately.
+/// Scripts that start a container wait until `rnacos health` succeeds, and then log in immediately.
 #[test]
 fn healthy_node_accepts_first_administrator_login() {
     let dir = TempDir::new().expect("a directory");

@@ -207,7 +207,7 @@ async fn approval_rules_apply_to_declared_object_types() {
                 || (kind.approval_scope() == ApprovalScope::IfNamed && is_named);
             let rejection = is_covered.then_some("must approve");
             if let Some(write) = sample.write {
-                // A namespace can be renamed.
+                // Approval rules do not apply to renaming a namespace.
                 let rejection = rejection.filter(|_| kind != StoredKind::Namespace);
                 table.add_response(
                     kind,

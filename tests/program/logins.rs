@@ -123,7 +123,7 @@ fn password_change_revokes_sessions_by_default() {
     let admin = login(&node, ADMIN_CREDENTIALS).expect("a login");
     let shop = create_reader_and_log_in(&node, &admin);
 
-    // The password is changed by another user, by the user, and by a command.
+    // The password is changed in three ways: by another user, by the user themselves, and with the CLI.
     let [others, own] = ["/v1/auth/users", "/v3/auth/user"];
     send_change_request(
         &node,
@@ -147,7 +147,7 @@ fn password_change_revokes_sessions_by_default() {
         "--password-stdin",
         "--keep-logins",
     ];
-    // With a byte order mark and CRLF, as PowerShell pipes it.
+    // The password input has a byte order mark and CRLF, as when PowerShell pipes it.
     run(dir, &command, "\u{feff}Long-enough-4\r\n");
     let url = format!("http://shop:Long-enough-4@127.0.0.1:{http}");
     let reported = run(dir, &["config", "ls", "--url", &url], "");
@@ -209,7 +209,7 @@ fn running_applications_stay_logged_in_after_restore() {
         ],
         "",
     );
-    // The new cluster can revoke the logins of the old one.
+    // The restored cluster can revoke tokens that the original cluster issued.
     let admin = login(&node, ADMIN_CREDENTIALS).expect("a login");
     send_change_request(
         &node,

@@ -10,7 +10,7 @@ use support::test_server::TestServer;
 const PROPOSALS_PATH: &str = "/nacos/v3/console/rnacos/proposals";
 const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
 
-/// A server with the config `a`. rita may read it; will and wanda may write it.
+/// A server with the config `a`. The user `rita` may read it; `will` and `wanda` may write it.
 struct ProposalFixture {
     server: TestServer,
     rita: String,

@@ -135,7 +135,7 @@ fn released_settings_and_flags_still_exist() {
         let listed: BTreeSet<&str> = own
             .split(|sign: char| !sign.is_ascii_alphanumeric() && sign != '-' && sign != '_')
             .collect();
-        // The help of a subcommand lists only the relevant flags, but the subcommand accepts all.
+        // The help of a subcommand lists only the relevant flags, but the subcommand still accepts the unlisted ones.
         let unlisted = names.difference(&listed);
         let missing: Vec<_> = unlisted.clone().filter(|name| !all.contains(**name)).collect();
         assert!(
@@ -165,7 +165,7 @@ fn released_metrics_still_exist() {
     }
 }
 
-/// Routes whose status was wrong in a release, with the correct status and the reason.
+/// Routes whose HTTP status was wrong in a released version, with the correct status and the reason.
 const CORRECTED_ROUTE_STATUSES: [(&str, &str, u64); 0] = [];
 
 /// Requests each route without parameters on an otherwise empty server, and compares the status.

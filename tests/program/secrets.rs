@@ -75,7 +75,7 @@ fn replica_cluster_leaks_no_secret() {
             main.http_address()
         ),
     );
-    // Sent over HTTP, because the command would strip the credentials itself.
+    // Send the request over HTTP, because the CLI would strip the credentials from the URL itself.
     let follow = format!(
         "/nacos/v3/console/rnacos/follow?url=http://nacos:{PASSWORD_IN_URL}@{}&readOnly=true&namespaces=public\
          &username=nacos&password={PASSWORD}",

@@ -92,8 +92,8 @@ fn data_next_to_quoted_directory_stays_in_use() {
     assert!(read_log(&dir).contains("That data is not used"));
 }
 
-/// The first node gets its token from the environment, with quotes. The others treat the quotes as part of the token,
-/// as the release did.
+/// The first node gets a quoted cluster token from the environment. The other nodes treat the quotes as part of the
+/// token, as the earlier release did.
 #[test]
 fn nodes_with_quoted_cluster_token_interoperate() {
     let unpacked = unpack_release_fixture(RELEASE);

@@ -69,7 +69,7 @@ fn recorded_exchanges() -> Vec<RecordedExchange> {
             all.push(RecordedExchange {
                 method: case["method"].as_str().unwrap_or("GET").to_owned(),
                 path: case["path"].as_str().expect("a path").to_owned(),
-                // The `accessToken` parameter is described once for all routes.
+                // Omit `accessToken`, which the document describes once for all routes.
                 names: names.filter(|name| name != "accessToken").collect(),
                 status,
                 media: response["ctype"].as_str().unwrap_or_default().to_owned(),
@@ -218,8 +218,8 @@ fn operation_id(route: &Route) -> String {
     route.method.as_str().to_ascii_lowercase() + if name.is_empty() { "Root" } else { &name }
 }
 
-/// The name of a path variable, by the segment before it. The route table calls all of them `{key}`, and must continue
-/// to do so because its paths are labels of metrics.
+/// Names of path variables, keyed by the preceding path segment. The route table uses `{key}` for every variable, which
+/// must not change because its paths are metric labels.
 const PATH_VARIABLES: &[(&str, &str)] = &[
     ("agent-skills", "skill"),
     ("assets", "file"),

@@ -452,7 +452,7 @@ fn every_test_binary_has_timeout() {
 fn cargo_metadata() -> serde_json::Value {
     let metadata = Command::new(env!("CARGO"))
         .args(["metadata", "--format-version", "1", "--locked", "--offline"])
-        // Packages of other platforms may be missing on this machine.
+        // Restrict the metadata to the host platform, because packages for other platforms may not be downloaded.
         .args(["--filter-platform", &host_target_triple()])
         .current_dir(repository_root())
         .output()

@@ -139,8 +139,8 @@ async fn wrong_passwords_are_rate_limited_and_correct_ones_pass() {
             .status,
         200
     );
-    // Some SDKs send their password with each request. Clients that still use the old password do not lock out those
-    // that were restarted with the new one.
+    // Some SDKs send their password with each request. After a password change, clients that still send the old
+    // password must not lock out clients that use the new one.
     let admin = access_token_for(&server, "nacos").await;
     create_user(&server, &admin, "shop", "public:*:*", "r").await;
     let change = format!(
@@ -423,7 +423,7 @@ async fn scripts_authenticate_with_api_tokens() {
             == 400
     );
 
-    // The history names the token that was used.
+    // The config history records the name of the API token that was used.
     let created = post_with_token(&server, tokens, &make("ci", "ROLE_ADMIN"), &admin).await;
     let created: Value = serde_json::from_str(&created.body).expect("a token");
     let ci = created["data"]["token"].as_str().expect("a token").to_owned();

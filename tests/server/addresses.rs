@@ -6,7 +6,8 @@ use support::test_server::TestServer;
 
 const IPV6_LONG_FORM: &str = "%5Bfd00:0:0:0:0:0:0:A%5D";
 
-/// Routes with an `ip` parameter that does not identify an instance. They query listeners, or the node of a client.
+/// Routes whose `ip` parameter does not identify an instance. They look up config listeners, or the node that is
+/// responsible for a client.
 const NON_INSTANCE_ROUTES: [&str; 4] = ["/cs/", "/distro", "/publisher/list", "/core/"];
 
 #[tokio::test]

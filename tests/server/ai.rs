@@ -143,7 +143,7 @@ async fn operators_manage_mcp_servers_over_http() {
     })
     .await;
 
-    // Read the server as a gateway does: find the summaries, then read the version.
+    // Read the MCP server as a gateway does: search for the version lists, then read the config of one version.
     let configs = "/nacos/v1/cs/configs";
     let search = encode_form(&[
         ("search", "blur"),
@@ -212,7 +212,7 @@ async fn agents_are_found_with_both_card_formats() {
         let query = json!({"namespaceId": "public", "agentName": card["name"]});
         let found = send_grpc_request(&mut client, "QueryAgentCardRequest", &query).await;
         let found = &found["agentCardDetailInfo"];
-        // Regardless of the released card format, both old and new clients find an address.
+        // Whichever agent card format was published, both old and new clients find the agent's URL.
         assert!(found["url"].is_string(), "{found}");
         assert!(found["supportedInterfaces"][0]["url"].is_string(), "{found}");
         assert_eq!(found["version"], card["version"]);

@@ -127,7 +127,8 @@ async fn release_requires_permission_for_each_referenced_service() {
             .await;
         assert_eq!(rejected.body["errorCode"], 403, "{server}: {rejected:?}");
     }
-    // A name cannot escape into another group, because it is encoded in the service name.
+    // An MCP server name cannot refer to a service in another group, because it is encoded before it becomes a service
+    // name.
     assert_ok(
         &site
             .release_mcp_server(&site.dana, &other_group, Some(&address))

@@ -255,7 +255,7 @@ async fn migrating_applications_stay_visible_on_both_sides() {
     server.close().await;
 }
 
-/// A busy machine can only increase the duration, so one run within the limit shows that the server meets it.
+/// Machine load can only prolong a duplicate listing, so the test passes if any one run stays within the time limit.
 #[tokio::test(flavor = "multi_thread")]
 async fn duplicate_listings_are_short_lived() {
     let mut times = Vec::new();
@@ -265,8 +265,8 @@ async fn duplicate_listings_are_short_lived() {
     }
 }
 
-/// Migrates the applications of many services and back, and returns the longest time for which the mock Nacos listed an
-/// address twice because two clients had registered it.
+/// Migrates the applications of many services to this server and back. Returns the longest time for which the mock
+/// Nacos listed an address twice because two clients had registered it.
 async fn longest_duplicate_listing() -> Duration {
     const SERVICE_COUNT: u16 = 40;
     let nacos = MockNacos::start();

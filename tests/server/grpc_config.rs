@@ -318,7 +318,7 @@ async fn listen_echoes_changed_keys_verbatim() {
         json!({"resultCode": 200, "errorCode": 0, "success": true, "requestId": "9",
             "changedConfigs": [key("old", "public"), key("old", "PUBLIC"), key("gone", "")]})
     );
-    // The format of the Java SDK: without tenant, MD5 and `listen`.
+    // A listen request as the Java SDK sends it, without a tenant, an MD5 or the `listen` field.
     let body = br#"{"configListenContexts":[{"group":"g","dataId":"same","tenant":null,"md5":null}]}"#;
     let response = client
         .send_raw_request(ConfigBatchListenRequest::TYPE, body)
@@ -365,7 +365,7 @@ async fn changes_are_pushed_in_sdk_format_and_then_readable() {
             version,
             "read your notification"
         );
-        // The Go SDK acknowledges with another type and `success: false`.
+        // The Go SDK acknowledges a config push with a different response type and `success: false`.
         client.acknowledge(&push, "NotifySubscriberResponse").await;
     }
     writer.publish("app", "3").await;

@@ -152,7 +152,8 @@ async fn send_auth_delete(server: &TestServer, admin: &str, target: &str) {
 pub(crate) async fn wait_for_permission_check(server: &TestServer, admin: &str) {
     static CALL_COUNTER: std::sync::atomic::AtomicUsize = std::sync::atomic::AtomicUsize::new(0);
     let number = CALL_COUNTER.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-    // Once the second client has lost its permissions, the check that revoked those of the first client is complete.
+    // Use two probe clients in turn: once the second has lost its permissions, the check that revoked the first
+    // client's permissions has completed.
     for part in ["first", "second"] {
         let name = format!("{part}-{number}");
         let mut witness =

@@ -375,7 +375,7 @@ async fn subscriber_sees_clusters_of_latest_subscription() {
     publisher
         .send_request(&batch_register_request("shop", &[84]))
         .await;
-    // The next push is about another service.
+    // The next push must be for another service, which proves that no push for `shop` was sent.
     subscriber.send_request(&subscribe_request("other", "")).await;
     publisher.send_request(&register_request("other", 1)).await;
     assert_eq!(

@@ -294,8 +294,8 @@ async fn receive_datagram(socket: &UdpSocket) -> (Value, Value, std::net::Socket
 }
 
 /// A Java SDK 1.4 lists a service and provides its UDP port. It is then notified of additional instances, uncompressed
-/// at first, and compressed when the list is longer. Acknowledged notifications are counted. Clients that only claim to
-/// be subscribed get none.
+/// at first, and compressed when the list is longer. Acknowledged notifications are counted. Clients that are not
+/// eligible for UDP push, for example because they report another IP address, get none.
 #[tokio::test(flavor = "multi_thread")]
 async fn v1_sdks_are_notified_over_udp() {
     let server = start_server().await;

@@ -405,7 +405,7 @@ async fn health_state_and_metrics_report_healthy_node() {
             .is_some_and(|kind| kind.starts_with("text/plain; version=0.0.4"))
     );
     for family in engine::metrics::names::FAMILIES {
-        // tests/server/metrics.rs checks the metrics of three nodes.
+        // Skip the peer metrics here; tests/server/metrics.rs checks them on a three-node cluster.
         let of_others = family.name.contains("_peer_");
         assert!(
             of_others || metrics.body.contains(&format!("# TYPE {} ", family.name)),

@@ -30,7 +30,8 @@ fn certificate(name: &str) -> CertificateDer<'static> {
     CertificateDer::from_pem_file(fixture_path(&format!("{name}.cert.pem"))).expect("a certificate")
 }
 
-/// Sends a request over TLS as a client that only trusts the first certificate. Returns the beginning of the response.
+/// Sends a request over TLS as a client that trusts only the fixture certificate `first`. Returns the beginning of the
+/// response.
 async fn send_tls_request(server: &TestServer, own: Option<&str>) -> io::Result<String> {
     let mut stream = connect(server.address(), "localhost", certificate("first"), own).await?;
     let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
@@ -118,7 +119,7 @@ async fn send_grpc_request(stream: TlsStream<TcpStream>) -> Result<String, h2::E
         .body(())
         .expect("a request");
     let (response, mut body) = client.send_request(request, false)?;
-    // An empty message.
+    // Send an empty gRPC message.
     body.send_data(vec![0; 5].into(), true)?;
     let response = response.await?;
     let header = |name| {

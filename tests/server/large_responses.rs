@@ -217,7 +217,7 @@ async fn large_config_is_identical_on_every_route() {
             group: "g".into(),
             ..ConfigQueryRequest::default()
         };
-        // Both versions have the same length.
+        // Publish two config versions of the same length.
         for version in ["1", "2"] {
             let content = format!("{version}: \"\u{8ba2}\\\u{1}\"\n").repeat(20_000);
             let publish = ConfigPublishRequest {

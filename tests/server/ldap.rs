@@ -177,7 +177,7 @@ async fn ldap_groups_map_to_roles_with_local_permissions() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn local_user_is_authenticated_only_locally() {
-    // The directory has accounts with the names of local users.
+    // The LDAP directory has accounts with the same names as local users.
     let entries = [
         ldap_account("nacos", "theirs", "ops"),
         ldap_account("ann", "theirs", "ops"),
@@ -196,7 +196,7 @@ async fn local_user_is_authenticated_only_locally() {
         "their passwords never leave the server"
     );
 
-    // `ann` is a different name, but it must not be mistakable for `Ann`.
+    // The LDAP account `ann` is rejected, because it could be mistaken for the local user `Ann`.
     let rejected = log_in(&test_server, "ann", "theirs").await;
     assert!(
         rejected.status == 403 && rejected.body.contains("another user has the same name"),
@@ -265,7 +265,7 @@ async fn unknown_and_locked_users_are_rejected() {
     put(&test_server, &format!("{USERS_PATH}/lock"), &lock(false), &admin).await;
     assert_eq!(get(&test_server, CONFIG_PATH, &ann).await.status, 403);
     let ann = login_token(&test_server, "ann", "one").await;
-    // A local password would outlive the external account.
+    // An external user cannot set a local password, because it would stay valid after the external account is removed.
     let own = put(
         &test_server,
         "/nacos/v1/auth/users",

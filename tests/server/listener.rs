@@ -8,7 +8,7 @@ use self::helpers::{
 };
 use support::wait::wait_until;
 
-/// A poll that misses a change ends without a result, so it cannot pass by accident.
+/// A long poll that misses the change times out with an empty result, so the test cannot pass by accident.
 #[tokio::test(flavor = "multi_thread")]
 async fn change_wakes_poll_and_reports_only_changed_config() {
     let node = Node::start(&[]).await;
@@ -207,7 +207,7 @@ async fn disconnected_client_is_removed() {
     client.wait_for_pending_polls(1).await;
     poll.abort();
     client.wait_for_pending_polls(0).await;
-    // Only the request for the metrics itself is in progress.
+    // The only request in flight is the metrics request itself.
     let alone = "\nrnacos_http_requests_in_flight 1\n";
     wait_until("nothing is in flight", async || {
         client.send("GET", "/metrics", "").await.body.contains(alone)

@@ -131,8 +131,8 @@ async fn send_pipelined(client: &mut Client, frames: impl IntoIterator<Item = By
     with_timeout("the answers", join_all(answers)).await
 }
 
-/// Returns a server that limits 127.0.0.2 to four writes per second, a client at that address, and the registrations
-/// that use up its burst.
+/// Returns a server that limits 127.0.0.2 to four writes per second, a client at that address, and registration
+/// requests that exhaust the client's burst allowance.
 async fn server_with_write_limit() -> (TestServer, (Client, Stream), Vec<Bytes>) {
     let server = TestServer::open(&[CONSOLE_AUTH_DISABLED]).await;
     response_data(&server.post(LIMITS_PATH, "address=127.0.0.2&writes=4").await);
@@ -332,8 +332,8 @@ async fn rate_limits_require_feature_level_4() {
     server.close().await;
 }
 
-/// The test repeatedly blocks the only thread of its server, which simulates overload on any machine.
-/// Searches then take long, and so have a high cost.
+/// The test repeatedly blocks the server's only thread, which simulates overload on any machine. Searches then take a
+/// long time, so they count as expensive requests.
 #[tokio::test]
 async fn overloaded_server_throttles_flood_only_if_other_clients_are_active() {
     const SEARCH_REQUEST: &str = "GET /nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9";

@@ -186,7 +186,8 @@ async fn ambiguous_request_is_rejected() {
     }
     let plain = "/v3/admin/cs/config?namespaceId=prod&groupName=g&dataId=a&content=1&dryRun=true";
     assert_eq!(site.send(&site.admin, "POST", plain, "").await.0, 400);
-    // Older routes ignore unknown fields, but not one that would turn a publish into a deletion.
+    // Older routes ignore unknown fields, but reject a misspelled `content` field, which would turn a publish into a
+    // deletion.
     let misspelled = json!([{"groupName": "g", "dataId": "a", "Contents": "1"}]);
     let proposed = json!({"changes": misspelled}).to_string();
     let proposals = "/v3/console/rnacos/proposals";

@@ -90,7 +90,7 @@ impl MockReceiver {
                 };
                 let head =
                     format!("HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n");
-                // The server may have stopped reading.
+                // Ignore write errors: the webhook sender may have stopped reading the response.
                 drop(socket.write_all(head.as_bytes()).await);
                 drop(socket.write_all(&vec![b'x'; length]).await);
             }
@@ -284,7 +284,8 @@ async fn size_limited_receiver_gets_smaller_messages() {
     server.close().await;
 }
 
-/// A new leader resumes webhook delivery where its predecessor stopped. Here it is the same server after a restart.
+/// A new leader resumes webhook delivery where its predecessor stopped. In this test, the new leader is the same server
+/// after a restart.
 #[tokio::test(flavor = "multi_thread")]
 async fn import_is_delivered_completely_across_leader_restart() {
     const COUNT: usize = 1_000;
@@ -415,7 +416,7 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
 async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
     let (server, receiver) = (TestServer::open(&SETTINGS).await, MockReceiver::open().await);
     *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Busy;
-    // The form escapes the `%` of `%23` once more.
+    // The `%` of `%23` is escaped again, because the URL is sent as a form field.
     let url = receiver.url.replace("://", "://ci:hidden%2523@");
     add_webhook(&server, &url, "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D").await;
     publish(&server, "a", "1").await;

@@ -245,7 +245,8 @@ async fn remove_entry(
         (kind.name_parameter(), name),
     ];
     params.extend(part);
-    // The route that deletes an entire prompt or skill ignores the version parameter.
+    // The route that deletes an entire prompt or skill ignores the version parameter, so versions are deleted through
+    // `/versions`.
     let end = if part.is_some() && matches!(kind, AiEntryKind::Prompt | AiEntryKind::Skill) {
         "/versions"
     } else {
@@ -402,9 +403,9 @@ async fn put_prompt(
     ))
 }
 
-/// Returns the variables of the latest version as JSON, for use with a new template. If the newest version is
-/// offline and has the same template, returns its variables instead, so that the template is not published
-/// twice.
+/// Returns the variables of the prompt's latest version as JSON, for use with a new template. If the highest version is
+/// offline and already has this template, returns that version's variables instead, so that the template is not
+/// published twice.
 async fn template_variables(
     context: &mut Context,
     name: &str,

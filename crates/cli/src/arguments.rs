@@ -329,7 +329,7 @@ where
     if let Some(Command::Dev(command)) = arguments.command {
         return load_dev_settings(command, flags, file);
     }
-    // The file may be a pipe, so it is read only once.
+    // The settings file may be a pipe, so it is read only once.
     let (path, in_file) = (file.unwrap_or(Path::new(".env")), OnceCell::new());
     let read_file = |wanted: &Path| {
         read_file(wanted).inspect(|text| {

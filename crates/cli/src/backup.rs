@@ -61,7 +61,7 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
     let is_included = |is_left_out: bool| if is_left_out { "false" } else { "true" };
     let params = [
         ("users", is_included(command.without_users)),
-        // Version 0.3 servers include some secrets unless both parameters are sent.
+        // rnacos 0.3 includes some secrets in the backup unless both `users` and `secrets` are sent.
         ("secrets", is_included(is_for_others)),
     ];
     if file.as_os_str() == "-" {

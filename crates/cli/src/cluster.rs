@@ -110,7 +110,7 @@ fn to_json(response: &Result<ClusterOutcome, Failure>) -> String {
         Err(Failure::Failed(sentence)) => outcome("not-done", sentence),
         Err(Failure::Unknown(sentence)) => outcome("unknown", sentence),
     }
-    // Cannot fail, since all keys are strings.
+    // Serialization cannot fail, because all map keys are strings.
     .unwrap_or_default()
 }
 

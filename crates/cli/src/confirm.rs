@@ -15,7 +15,8 @@ pub(crate) enum ConfirmationSource {
     TerminalOrScript,
 }
 
-/// Shows what would be done and asks for confirmation. Both go to standard error, because standard output may be a file.
+/// Shows the planned changes and asks for confirmation. Both are written to standard error, because standard output may
+/// be redirected to a file.
 pub(crate) fn confirm(shown: &str, by: ConfirmationSource) -> Result<(), Failure> {
     print_error(shown.trim_end());
     if by == ConfirmationSource::Terminal && !io::stdin().is_terminal() {

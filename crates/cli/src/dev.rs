@@ -31,7 +31,7 @@ const DEFAULTS: [(&str, &str); 5] = [
     ("RUST_LOG", "error"),
 ];
 
-/// Settings that would make the server use files or nodes that outlive it.
+/// Settings that would make the temporary server use persistent files or other nodes.
 const PERSISTENT_SETTINGS: [&str; 5] = [
     "RNACOS_DATA_DIR",
     "RNACOS_CONFIG_DB_DIR",
@@ -243,8 +243,8 @@ impl ShutdownTriggers {
     /// Completes when the server must shut down. Must not be called again after that.
     ///
     /// # Errors
-    /// Standard input reached EOF while the caller `is_starting`. Usually this means that it was never connected to a
-    /// pipe.
+    /// Standard input reached EOF during startup (`is_starting`). Usually this means that standard input was never
+    /// connected to a pipe.
     ///
     /// # Cancel safety
     /// Cancel safe.

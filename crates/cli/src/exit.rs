@@ -11,11 +11,11 @@ pub enum Exit {
     /// The command succeeded.
     #[default]
     Success = 0,
-    /// The command failed, or its result is negative.
+    /// The command failed, or its result is negative (for example, `config diff` found differences).
     Failed = 1,
     /// The command line is invalid.
     InvalidArguments = 2,
-    /// It is unknown whether the command took effect or still will.
+    /// The outcome is unknown: the command may have taken effect, or may take effect later.
     Unknown = 3,
     /// The cluster has a problem.
     NeedsAttention = 4,

@@ -129,7 +129,7 @@ struct Import {
     /// Whether the server has recorded the imported MD5s as the last-synced state.
     stores_base: bool,
     filter: ImportFilter,
-    /// Topics of import notices that do not apply, because the server's settings already satisfy them.
+    /// Topics of the import notices to suppress, because the server's settings already meet their requirements.
     satisfied_topics: Vec<Topic>,
 }
 

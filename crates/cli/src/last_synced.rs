@@ -100,9 +100,9 @@ impl LastSyncedState {
             .map(|agreed| (agreed.local, agreed.remote))
     }
 
-    /// Compares the MD5s of an item with its last synced MD5s. If there is a last-synced state but no entry, both sides
-    /// have created the item since the last sync, or it changed before its entry was stored. A difference is then a
-    /// conflict.
+    /// Determines which side changed an item, by comparing its MD5s with the last-synced MD5s. If the last-synced state
+    /// exists but has no entry for the item, either both sides created the item since the last sync, or the item
+    /// changed before its entry was stored. Different MD5s are then a conflict.
     pub(crate) fn changes_since_last_sync(
         &self,
         entry: Option<(Md5, Md5)>,
@@ -129,8 +129,8 @@ impl LastSyncedState {
         self.updates.extend(gone.map(|about| (about.clone(), None)));
     }
 
-    /// Saves the updated last-synced MD5s on the server. The other entries are reassigned to the registry ID of this
-    /// address, so that all entries share one ID.
+    /// Saves the updated last-synced MD5s on the server. Unchanged entries are reassigned to the target registry's
+    /// current ID, so that all entries share one registry ID.
     pub(crate) async fn store(&self, own: &mut Client) {
         let unchanged = self
             .entries

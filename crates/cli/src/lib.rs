@@ -121,7 +121,7 @@ enum Failure {
     Backup(#[from] BackupError),
     #[error("{0}")]
     Failed(String),
-    /// It is unknown whether the command took effect or still will.
+    /// The outcome is unknown: the command may have taken effect, or may take effect later.
     #[error("{0}")]
     Unknown(String),
 }
@@ -140,12 +140,13 @@ fn run(mut command: Command, mut settings: Settings, selection: &ServerSelection
         Ok(runtime) => runtime,
         Err(error) => return report_failure(error),
     };
-    // If the output of a cluster change is lost, the command can safely be retried.
+    // If a cluster command cannot print its result, the outcome is reported as unknown; retrying the command is safe.
     let without_output = match command {
         Command::Cluster(_) => Exit::Unknown,
         _ => Exit::Failed,
     };
-    // Standard output carries the data itself, so a JSON error must not be appended to partial data.
+    // A backup streamed to standard output must not be followed by a JSON error, which would be appended to the partial
+    // data.
     let is_streamed = match &command {
         Command::Backup(command) => command.file.as_deref() == Some(Path::new("-")),
         _ => false,

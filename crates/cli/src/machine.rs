@@ -72,7 +72,8 @@ async fn set_instances_enabled(
             .with_stderr_message(Some(format!("rnacos: {reason}")))
             .with_failure_exit_code(true));
     }
-    // With a new duration, instances that are already offline are included, to update their end time.
+    // If a duration is given, instances that are already offline are included, to update the time at which they come
+    // back online.
     let differ = |it: &&ServiceInstance| it.is_taken_out == is_enabled || time.is_some();
     let chosen: Vec<_> = found.iter().filter(differ).collect();
     let mut count = context

@@ -67,7 +67,7 @@ impl Output {
     }
 
     pub(crate) fn json(value: &impl Serialize) -> Output {
-        // Cannot fail, since all keys are strings.
+        // Serialization cannot fail, because all map keys are strings.
         let mut text = serde_json::to_vec_pretty(value).unwrap_or_default();
         text.push(b'\n');
         Output::text(text)
@@ -177,7 +177,7 @@ pub(crate) fn sanitize_line(text: &str) -> String {
 }
 
 fn push_sanitized_line(line: &mut String, text: &str) {
-    // Without an early exit, the compiler vectorizes this loop.
+    // `fold` has no early exit, unlike `all`, so the compiler can vectorize this check.
     let is_plain = text
         .bytes()
         .fold(true, |is_plain, byte| is_plain & (b' '..=b'~').contains(&byte));

@@ -52,7 +52,8 @@ impl ServerSelection {
                         "the node with data directory {directory} uses HTTP port {port}, not {}",
                         network.http_port
                     );
-                    // Unless the data directory was given as a flag, the port takes precedence.
+                    // The configured HTTP port takes precedence over the data directory, unless the directory was given
+                    // as a flag.
                     if !self.is_set_by_flag(&DATA_DIR_SETTINGS) {
                         warn(reason);
                         return Ok(());

@@ -16,7 +16,7 @@ const GROUPS_MAX: usize = 5;
 /// # Errors
 /// The ID is the display name of a namespace and nothing is stored under it, or the server does not respond.
 pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(), Failure> {
-    // Nacos calls the default namespace "", but in a script this is usually a variable that is not set.
+    // In Nacos, an empty ID means the default namespace, but in a script it usually comes from an unset variable.
     if id.trim().is_empty() {
         warn("the namespace ID is empty, which selects the namespace public");
     }
@@ -26,7 +26,7 @@ pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(),
     let all = match client.namespaces().await {
         Ok(all) => all,
         Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
-        // The command itself reports a failed login or a missing leader.
+        // Ignore errors such as a failed login or a missing leader here: the command's own request reports them.
         Err(_) => return Ok(()),
     };
     let all: Vec<_> = all.iter().map(|it| (it.id.as_str(), it.name.as_str())).collect();
@@ -43,7 +43,7 @@ pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(),
 }
 
 async fn namespace_has_data(client: &mut Client, id: &str) -> bool {
-    // Prompts and skills are neither configs nor services.
+    // Prompts and skills are not included in the config and service counts, so check them separately.
     for kind in domain::ai::resource::Kind::ALL {
         if client
             .resource_names(kind, id)

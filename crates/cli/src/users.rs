@@ -17,9 +17,9 @@ use engine::clock;
 use engine::local_command::{self, LocalCommand, LocalResponse, NOT_FOUND_ERROR_PREFIX, WARNING_PREFIX};
 use engine::settings::Settings;
 
-/// Timeout for the node's response. A change needs a majority of the nodes.
+/// Timeout for the node's response. It allows time for a quorum to commit the change.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
-/// Interval for polling for the response, and for other commands to finish.
+/// Poll interval while waiting for the node's response or for another command to finish.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Runs `rnacos user …`.

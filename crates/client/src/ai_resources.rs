@@ -120,7 +120,7 @@ impl Client {
                 state: match row["status"].as_str() {
                     Some("online") => State::Online,
                     Some("offline") => State::Offline,
-                    // Versions under review count as drafts, because clients receive neither.
+                    // Versions under review count as drafts, because neither is served to clients.
                     _ => State::Draft,
                 },
                 labels: labels.map(|(label, _)| label.clone()).collect(),

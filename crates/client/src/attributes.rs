@@ -159,9 +159,9 @@ impl Attributes {
         all.into_iter().filter(|(_, value)| !value.is_empty()).collect()
     }
 
-    /// Fills unset attributes from `other`, so that copying a config does not delete the description or tags
-    /// of the target config. An empty encrypted data key counts as set, because the key belongs to the
-    /// content.
+    /// Fills unset attributes from `other`, so that copying a config does not delete the description or tags of the
+    /// target config. An empty encrypted data key counts as set, because a data key is valid only for the content that
+    /// it encrypted.
     #[must_use]
     pub fn with_fallback(self, other: &Attributes) -> Attributes {
         let Attributes {

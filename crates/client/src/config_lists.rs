@@ -16,8 +16,7 @@ use domain::model::{Md5, Md5Hex};
 /// Number of rows per page.
 const CONFIG_LIST_PAGE_SIZE: usize = 500;
 
-/// Maximum size of the config list that rnacos returns in its compact format, in bytes: more than 3,000,000
-/// configs.
+/// Maximum size in bytes of the compact config list that rnacos returns; enough for more than 3,000,000 configs.
 const COMPACT_LIST_BYTES_MAX: usize = 256 << 20;
 
 /// A config in a list. Lists can have hundreds of thousands of entries, so short strings are stored inline.

@@ -12,7 +12,7 @@ use super::{
 };
 use domain::model::Md5;
 
-/// An MD5 that matches no content. Servers compare it only if the config exists.
+/// An MD5 that matches no content. Servers check an MD5 precondition only if the config exists.
 const UNMATCHABLE_MD5: &str = "00000000000000000000000000000000";
 
 /// A config as read from a server: content, MD5 and attributes.

@@ -78,7 +78,8 @@ fn error_from_message(response: &HttpResponse, code: Option<i64>, reported: &str
         _ if response.status.is_success() => {
             "the server rejected the request without giving a reason".to_owned()
         }
-        // If the route existed, the response would contain a message that names the missing item.
+        // A 404 or 405 without a message means that the route does not exist: an existing route would name the missing
+        // item.
         _ if matches!(status, 404 | 405) => {
             format!(
                 "the server does not support this operation (HTTP {})",
@@ -110,7 +111,7 @@ pub(super) fn readable_message(reported: &str) -> String {
         let column = rest.split('\'').next().unwrap_or_default();
         return format!("the value is too long for column {column} in the Nacos database");
     }
-    // The innermost cause is the last one.
+    // In nested Java exception messages, the root cause comes last.
     let cause = match reported.rsplit_once("caused: ") {
         Some((_, cause)) => cause.trim_end_matches(';'),
         None => &reported,

@@ -72,8 +72,8 @@ impl Client {
                 Ok(Some(row)) => return Ok(parse_gray_version(&row).into_iter().collect()),
                 Ok(None) => break,
                 Err(ClientError::NotFound(_)) => return Ok(Vec::new()),
-                // Not every version of API v3 has both routes, and Nacos requires a name for the gray version
-                // route.
+                // Some API v3 servers do not have both the beta and the gray route, and the Nacos gray route requires
+                // the name of a gray version.
                 Err(ClientError::Refused(text))
                     if path.ends_with("/gray") || text.contains("does not support this operation") =>
                 {

@@ -94,8 +94,8 @@ impl GrpcChannel {
     }
 
     /// Runs the bidirectional stream: sends the messages from `waiting` and passes each server message to `pushes`.
-    /// Returns the reason why the stream ended. Nacos sends its headers only with its first message, so callers run
-    /// this in a task.
+    /// Returns the reason why the stream ended. Nacos sends the response headers only with its first message, so this
+    /// must run in a separate task.
     pub(super) async fn run_stream(
         mut self,
         waiting: mpsc::Receiver<Bytes>,

@@ -91,7 +91,8 @@ impl Client {
         if first_field_as_string(&row, &["opType"]).trim() != "U" {
             return Ok(parse_history_content(&row));
         }
-        // Read the config first: a concurrent change then has a history row, which provides the content.
+        // Read the current config before the history: if the config changes in between, the new history row provides
+        // the content.
         let current = self.get_config(key).await?;
         if let Some(next) = self.next_history_id(key, number).await? {
             return Ok(parse_history_content(&self.fetch_history_row(key, next).await?));

@@ -110,8 +110,9 @@ impl Default for Limits {
 pub struct AddressRule(Arc<dyn Fn(IpAddr, u16) -> bool + Send + Sync>);
 
 impl AddressRule {
-    /// Allows the addresses and ports for which `allows` returns true. It is called with the resolved address that is
-    /// connected to. Behind a proxy, which resolves names itself, it is called only for IP addresses in URLs.
+    /// Allows the addresses and ports for which `allows` returns true. `allows` receives the resolved IP address that
+    /// the client connects to. A proxy resolves host names itself, so with a proxy only literal IP addresses in URLs
+    /// are checked.
     pub fn new(allows: impl Fn(IpAddr, u16) -> bool + Send + Sync + 'static) -> AddressRule {
         AddressRule(Arc::new(allows))
     }
@@ -253,7 +254,7 @@ impl HttpClient {
     async fn send(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
         let mut request = self.prepare_request(request)?;
         let within = self.route.limits.response;
-        // An idle connection may have been closed. hyper then returns the request unsent.
+        // The server may have closed the idle connection. In that case, hyper returns the request without sending it.
         let open = self.connection.take().filter(SendRequest::is_ready);
         let is_new = open.is_none();
         let mut open = match open {

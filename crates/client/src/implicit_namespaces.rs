@@ -15,8 +15,8 @@ const NAMESPACE_IDS_MAX: usize = 10_000;
 /// Maximum number of Nacos 3 clients whose services are queried, with one request each.
 const CLIENTS_MAX: usize = 20_000;
 
-/// With at most this many Nacos clients, each is queried for its services even if the known namespaces
-/// account for all services.
+/// If Nacos has at most this many clients, each client is queried for its services even if the known namespaces account
+/// for all services.
 const FULL_SCAN_CLIENTS_MAX: usize = 500;
 
 /// Namespaces that contain configs or services but were never created.
@@ -46,7 +46,7 @@ impl NamespaceIdSet {
 }
 
 impl Client {
-    /// The namespaces in use that are not among `created`, as far as the server reports them.
+    /// Returns the namespaces that are in use but not in `created`, as far as the server reports them.
     ///
     /// # Errors
     /// The server does not respond.

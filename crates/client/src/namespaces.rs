@@ -54,8 +54,8 @@ impl Client {
             .unwrap_or_default())
     }
 
-    /// Lists all namespaces with their descriptions. Nacos before 2.2 omits these from its list, which costs one
-    /// request per namespace.
+    /// Lists all namespaces with their descriptions. Nacos before 2.2 omits descriptions from its list, so each
+    /// namespace needs an additional request.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.

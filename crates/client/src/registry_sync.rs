@@ -68,7 +68,7 @@ impl FullInstance {
             ip: first_field_as_string(row, &["ip"]),
             port: u16::try_from(port).unwrap_or_default(),
             weight: row.get("weight").and_then(Value::as_f64).unwrap_or(1.0),
-            // Lists that span several services call this field `valid`.
+            // In instance lists that span several services, the `healthy` field is named `valid`.
             healthy: flag("healthy").or(flag("valid")).unwrap_or(true),
             enabled: flag("enabled").unwrap_or(true),
             ephemeral: flag("ephemeral"),
@@ -495,8 +495,8 @@ impl Client {
             ("clusterName", &one.cluster),
             ("ephemeral", "true"),
         ];
-        // If the heartbeat describes the instance, a server registers an unknown instance as enabled. Without
-        // that description, r-nacos registers the instance without metadata.
+        // If a heartbeat includes the instance data (`beat`), the server registers an unknown instance as enabled.
+        // Without that data, r-nacos registers the instance without metadata.
         let data = (one.enabled || product == Product::RNacos).then_some(("beat", beat.as_str()));
         let params = [&params[..], data.as_slice()].concat();
         let response = self
@@ -539,8 +539,8 @@ impl Client {
         Ok(connected.collect())
     }
 
-    /// Subscribers of a service: address, application and SDK, where known. Clusters that sync with the server are
-    /// excluded if it reports the SDK.
+    /// Returns the subscribers of a service: address, application and SDK, where known. If the server reports the SDK,
+    /// rnacos clusters that sync with the server are excluded.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
@@ -565,7 +565,8 @@ impl Client {
         if !found.is_empty() {
             return Ok(found);
         }
-        // r-nacos supports only this form of the request. Nacos rejects it or finds no subscribers.
+        // r-nacos requires the group and service name as separate parameters. Nacos rejects that form or finds no
+        // subscribers.
         match self.request_v1_json(Method::GET, path, &apart).await {
             Ok(found) => Ok(parse_subscribers(&found)),
             Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => Err(error),

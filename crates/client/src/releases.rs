@@ -42,7 +42,7 @@ impl ReleaseOptions {
         }
     }
 
-    /// The options as parameters, for requests whose body has a Nacos format.
+    /// Returns the release options as request parameters, for requests whose body has a Nacos-defined format.
     pub fn params(&self, reason: &str) -> Vec<(&'static str, String)> {
         let fields = self.non_default_fields(reason).into_iter();
         let text = |value: Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -88,7 +88,7 @@ pub struct UndoResult {
     pub undoes: Vec<u64>,
     /// The config versions that the reverted releases changed.
     pub changes: Vec<RevertedVersion>,
-    /// Number of Raft log entries that the revert takes. With more than one, it is not atomic.
+    /// Number of Raft log entries that the revert needs. A revert with more than one entry is not atomic.
     pub entries: usize,
     /// The new release that reverts the releases in `undoes`.
     #[serde(flatten)]

@@ -128,7 +128,7 @@ impl ClusterSettings {
     }
 
     fn from_api_json(row: &Value) -> ClusterSettings {
-        // Nacos 1 returns two fields for the health check port, with the value in the first.
+        // Nacos 1 returns two fields for the health check port; `defCkport` contains the actual value.
         let port = first_field_as_string(row, &["defCkport", "healthyCheckPort", "defaultCheckPort"]);
         ClusterSettings {
             checker: ClusterSettings::normalize_checker(&row["healthChecker"]),

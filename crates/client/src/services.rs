@@ -151,7 +151,7 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn instances(&mut self, key: ResourceKey<'_>) -> Result<Vec<Instance>> {
         let Some(clusters) = self.cluster_names(key).await? else {
-            // r-nacos: this is the list for applications, which omits disabled instances.
+            // On r-nacos, fall back to the client API's instance list, which omits disabled instances.
             let response = self
                 .request_v1_json(Method::GET, "/v1/ns/instance/list", &service_params(key))
                 .await?;
@@ -182,8 +182,9 @@ impl Client {
             Ok(Some(settings)) => Ok(Some(settings.cluster_names)),
             Ok(None) | Err(ClientError::Refused(_)) if self.is_v1_only => Ok(None),
             Ok(None) => Ok(Some(Vec::new())),
-            // During startup, a server knows the persistent instances before it knows all clusters. Without a cluster
-            // name, rnacos lists all instances or reports why it cannot. Nacos 3 would list only the cluster DEFAULT.
+            // During startup, a server knows the persistent instances before it knows all clusters. Given an empty
+            // cluster name, rnacos lists all instances or returns an error, whereas Nacos 3 would list only the cluster
+            // DEFAULT.
             Err(error @ ClientError::Refused(_)) => match self.server_info().await?.major_minor_version() {
                 (0, _) => Ok(Some(vec![String::new()])),
                 _ => Err(error),
@@ -312,7 +313,7 @@ impl Client {
                 first_field_as_string(row, &["port"]),
             ),
             is_enabled: is(row, "enabled"),
-            // rnacos 0.3 does not report this field.
+            // rnacos 0.3 does not report `takenOut`.
             is_taken_out: row["takenOut"].as_bool().unwrap_or(!is(row, "enabled")),
             is_healthy: is(row, "healthy"),
             others: row.get("others").and_then(Value::as_u64).unwrap_or_default(),

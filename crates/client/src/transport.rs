@@ -389,7 +389,7 @@ impl Transport {
         let Some(token) = &self.token else {
             return request;
         };
-        // Nacos and this server read the first header, r-nacos the second.
+        // Nacos and rnacos read the `Authorization` header; r-nacos reads `accessToken`.
         request
             .header(AUTHORIZATION, format!("Bearer {token}"))
             .header("accessToken", token)

@@ -80,7 +80,7 @@ pub struct WatchConnection {
     sender: RequestSender,
     acks: mpsc::Sender<Bytes>,
     pushes: mpsc::Receiver<Result<Payload>>,
-    /// Runs the stream and the health checks. Aborted on drop.
+    /// The background task that runs the gRPC stream and the health checks. Aborted on drop.
     _task: JoinSet<()>,
 }
 
@@ -191,8 +191,8 @@ impl WatchConnection {
         })
     }
 
-    /// Listens to a config. `md5` is the known version; empty if there is none. Returns whether the config already
-    /// differs from it.
+    /// Listens to a config. `md5` is the MD5 of the client's current version; empty if it has none. Returns whether the
+    /// server's version already differs.
     ///
     /// # Errors
     /// The server rejects the request, or the connection fails.

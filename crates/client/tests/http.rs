@@ -190,7 +190,7 @@ async fn proxy_receives_absolute_url_and_credentials() {
 
 #[tokio::test]
 async fn proxy_login_is_retried_without_decoding() {
-    // The password is `%41`.
+    // The proxy accepts only the literal password `%41`.
     let (at, _) =
         start_test_server(
             |asked| match asked.contains("proxy-authorization: Basic bWU6JTQx\r\n") {

@@ -45,7 +45,7 @@ pub fn without_nulls(mut object: Object) -> Object {
 }
 
 /// Extracts the name from `NAME::VERSION`, the service name of an MCP server or agent version. Both parts may contain
-/// colons, so two pairs can produce the same string. The service belongs to the pair with the longest name.
+/// colons, so the split can be ambiguous; the last `::` is used, which gives the longest name.
 pub fn name_from_service_name(service: &str) -> Option<&str> {
     service.rsplit_once("::").map(|(name, _)| name)
 }

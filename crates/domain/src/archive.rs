@@ -129,8 +129,8 @@ pub trait Source: Read + Seek + Send {}
 
 impl<T: Read + Seek + Send> Source for T {}
 
-/// Where and how the content of a zip entry is stored. The index of the `zip` crate needs ten times as much
-/// memory, which matters with hundreds of thousands of configs.
+/// Location and compression of a zip entry's content. Used instead of the `zip` crate's index, which needs ten times as
+/// much memory; this matters with hundreds of thousands of configs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EntryLocation {
     /// Position of the first byte in the file.

@@ -83,7 +83,7 @@ kinds! {
     NamespaceSetting: "namespace settings",
     /// The quota of a namespace or group.
     Quota: "quotas",
-    /// A switch of the service registry.
+    /// A naming switch (a global setting of the service registry).
     Switch: "switches",
     /// A webhook and its position in the audit log.
     Webhook: "webhooks",
@@ -138,16 +138,16 @@ pub enum WriteAccess {
 pub enum BackupInclusion {
     /// The data is included in every backup.
     All,
-    /// Only backups that include users, because the object kind is personal data.
+    /// Included only in backups that contain users, because the objects are personal data.
     WithUsers,
-    /// No backups, because the object kind is meaningful only in the cluster that wrote it.
+    /// Excluded from all backups, because the objects are meaningful only in the cluster that wrote them.
     None,
 }
 
-/// The part of an object kind that a backup without secrets must omit.
+/// The data that a backup without secrets must omit for an object kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SecretRedaction {
-    /// No part is omitted. Secrets that users put into config content or metadata are not considered.
+    /// Nothing is omitted. Secrets that users put into config content or metadata are not redacted.
     None,
     /// Only the secret field that the string describes is omitted from each row.
     Part(&'static str),
@@ -320,7 +320,7 @@ impl StoredKind {
                 A::FollowFinish,
             ],
             Audit => &[A::AuditLost],
-            // The server or applications write these object kinds during normal operation.
+            // Not audited: the server or applications write these object kinds during normal operation.
             Membership | Session | History | Instance | SigningSecret | Lock => &[],
         }
     }
@@ -353,7 +353,8 @@ impl StoredKind {
     /// Returns the part of this object kind that a backup without secrets omits.
     pub fn secret_redaction(self) -> SecretRedaction {
         match self {
-            // A restored cluster would accept the tokens of the original. The URL of a chat webhook contains its token.
+            // With these secrets, a restored cluster would accept the original cluster's tokens. The URL of a chat
+            // webhook contains its access token.
             Token | SigningSecret | Webhook => SecretRedaction::Whole,
             User => SecretRedaction::Part("password hash"),
             Follow => SecretRedaction::Part("password"),
@@ -365,8 +366,8 @@ impl StoredKind {
         }
     }
 
-    /// Whether approval rules apply to this object kind. They also cover deleting a namespace and relaxing a
-    /// rule.
+    /// Whether approval rules apply to this object kind. Deleting a namespace and relaxing an approval rule also
+    /// require approval.
     pub fn approval_scope(self) -> ApprovalScope {
         match self {
             Namespace | Config | Variant | ApprovalRule => ApprovalScope::Yes,

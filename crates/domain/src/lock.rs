@@ -23,7 +23,7 @@ pub const NAME_BYTES_MAX: usize = 1_024;
 /// Kind of a lock. It determines what happens when the holder acquires the lock again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
-    /// The lock of Nacos 3.0: acquiring it again is rejected, and any client that knows its name can release it.
+    /// The Nacos 3.0 lock: it is not reentrant, and any client that knows its name can release it.
     Plain,
     /// The holder can acquire the lock again, and must release it as many times.
     Reentrant,
@@ -32,7 +32,7 @@ pub enum Kind {
 }
 
 impl LockEdit {
-    /// The lock that a client's operation affects; `None` for lease expiry, which affects several.
+    /// The key of the lock that a client's operation affects; `None` for lease expiry, which can affect several locks.
     pub fn lock_key(&self) -> Option<&LockKey> {
         match self {
             LockEdit::Acquire { lock, .. }
@@ -86,7 +86,7 @@ pub struct Holder {
     pub connection: Box<str>,
     /// How many times the holder has acquired the lock.
     pub count: u32,
-    /// Time from the latest renewal to the end of the lease.
+    /// Lease duration in milliseconds, counted from the latest renewal.
     pub lease_ms: u64,
     /// Fencing token: the log index of the entry that granted the lock. It is higher than that of all earlier holders.
     pub token: u64,

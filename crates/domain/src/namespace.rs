@@ -75,7 +75,7 @@ pub struct Summary {
     pub config_count: usize,
     /// The nominal config quota that Nacos displays; see [`NOMINAL_CONFIG_QUOTA`].
     pub quota: u32,
-    /// 0 for the default namespace, 2 for all others.
+    /// The Nacos namespace type: 0 for the default namespace, 2 for all others.
     pub kind: u8,
 }
 
@@ -226,8 +226,8 @@ pub enum Colour {
 pub struct Settings {
     /// Colour of the namespace.
     pub colour: Option<Colour>,
-    /// Config keys, such as database addresses, that keep their values when the console copies content from another
-    /// environment.
+    /// Environment-specific config keys, such as database addresses. They keep their values when the console copies
+    /// content from another environment.
     pub may_differ: BTreeSet<String>,
 }
 

@@ -34,7 +34,7 @@ pub const WRITE_COST: u32 = 5;
 /// A response is charged one cost unit (one read) for each full block of this many bytes.
 pub const RESPONSE_BYTES_PER_COST_UNIT: usize = 64 << 10;
 
-/// Burst allowance of a client limit: the requests allowed for this duration may pass without delay.
+/// Burst allowance of a client limit: a client may send this duration's worth of requests without delay.
 const LIMIT_BURST: Duration = Duration::from_secs(10);
 /// Maximum number of clients tracked for fair-share quotas, and separately for limits. Additional clients are not
 /// delayed until an entry is free.
@@ -184,7 +184,7 @@ impl AdmissionController {
         verdict
     }
 
-    /// Calls `look` for each rate of each client limit that applies to the request.
+    /// Calls `look` for each rate limiter of each client limit that applies to the request.
     fn for_each_rate_limiter(
         &mut self,
         request: &Request<'_>,

@@ -36,8 +36,8 @@ pub const COMMENTS_MAX: usize = 100;
 /// equals the retention period of the history.
 pub const PROPOSAL_RETENTION_MS: i64 = 30 * 86_400_000;
 
-/// Returns whether a value is the default. Fields of feature level 4 are omitted while they are unset, so that level 3
-/// rows serialize to the same bytes.
+/// Returns whether a value is the default. Fields added in feature level 4 are not serialized while unset, so that rows
+/// written at level 3 keep the same bytes.
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
@@ -82,8 +82,8 @@ pub struct Comment {
 pub struct ScheduledTime {
     /// Unix time in milliseconds.
     pub at_ms: i64,
-    /// Whether the permissions of the scheduling user are checked at that time. False while the cluster requires no
-    /// logins.
+    /// Whether the scheduling user's permissions are checked at the scheduled time. False while authentication is
+    /// disabled.
     pub is_guarded: bool,
 }
 
@@ -121,8 +121,8 @@ pub struct Proposal {
     pub configs: Vec<ProposedChange>,
     /// The approval rules that the proposal sets, if it changes no configs.
     pub rules: Option<ProposedRules>,
-    /// For a proposal that sets rules: the rules at the time it was opened. It cannot be published if they have changed
-    /// since.
+    /// For a proposal that sets approval rules: the rules in effect when it was opened. The proposal cannot be
+    /// published if they have changed since.
     pub old_rules: Vec<Rule>,
     /// All users who have edited the proposal.
     pub editors: BTreeSet<String>,

@@ -79,7 +79,7 @@ pub enum Bug {
     NoGrace,
     /// `never-lagging`: a node that has caught up once never reports itself as lagging again.
     NeverLagging,
-    /// `revoked-writes`: a write does not carry the revision of the access data that was checked.
+    /// `revoked-writes`: a write omits the revision of the users and permissions against which it was authorized.
     RevokedWrites,
     /// `clock-trusted`: a node trusts its own wall clock, even if it jumps or the other members disagree.
     ClockTrusted,
@@ -138,7 +138,8 @@ pub fn is_enabled(bug: Bug) -> bool {
     selected_bug() == Some(bug)
 }
 
-/// Milliseconds that this node adds to the time of a publish when applying it; always 0 without the feature.
+/// Clock skew in milliseconds that this node adds to a publish time when applying it; always 0 without the
+/// `seeded-bugs` feature.
 #[cfg(not(feature = "seeded-bugs"))]
 #[must_use]
 pub const fn publish_time_skew_ms() -> i64 {

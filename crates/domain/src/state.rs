@@ -90,7 +90,7 @@ pub const KEY_BYTES_MAX: usize = 4_096;
 /// Maximum number of history rows that one command removes (about 10 ms), so that the entries after it are not delayed.
 pub const TRIM_ROWS_MAX: u32 = 1_000;
 
-/// Maximum number of excess rows that one publish removes after the history limit of a config was lowered.
+/// Maximum number of excess history rows that one publish removes after the history limit of a config was lowered.
 const HISTORY_TRIM_PER_PUBLISH_MAX: u64 = 64;
 
 /// Maximum size in bytes of the metadata override of an instance, across all patches. A patch that would exceed it is
@@ -107,9 +107,9 @@ pub struct State {
     membership: Option<(Index, Configuration)>,
     /// Current feature level of the cluster. Commands that require a higher one are rejected.
     level: u32,
-    /// Highest feature level supported by this server. It stops when the cluster moves to a higher one.
+    /// Highest feature level supported by this server. The server stops if the cluster moves to a higher level.
     supported: u32,
-    /// The last applied entry. The next one must continue the chain of checksums from here.
+    /// The last applied log entry. The next entry must continue its checksum chain.
     applied: LogBase,
     /// Config keys with a history but no stable version. For all other keys, a write needs no table lookup to
     /// find its range of history rows.
@@ -325,7 +325,7 @@ impl LoadedState {
             .map(row_codec::read_feature_level)
             .transpose()?;
         let level = level.unwrap_or(FEATURE_LEVEL_MIN);
-        // Checked first, because rows written at a higher level may not be readable.
+        // Check the feature level first, because rows written at a higher level may not be readable.
         if level > supported {
             return Err(OpenError::FeatureLevel {
                 found: level,

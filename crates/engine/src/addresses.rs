@@ -49,8 +49,8 @@ impl CountedConnection {
         self.address
     }
 
-    /// Rank of this connection among all connections from its client address, starting at 1. The rank only
-    /// decreases when the number of connections falls below it.
+    /// Position of this connection among the open connections from its client address, starting at 1. It is assigned on
+    /// accept, and capped at the current number of those connections.
     pub fn rank(&self) -> usize {
         let count = self.addresses.lock_counts().get(&self.address).copied();
         self.number.min(count.unwrap_or_default())

@@ -64,8 +64,8 @@ pub struct BackupItemCounts {
     pub instances: u64,
     /// Number of users.
     pub users: u64,
-    /// Number of rows that contain a secret. The manifest cannot be trusted here: version 0.3 left secrets in
-    /// backups created without users.
+    /// Number of rows that contain a secret. Counted instead of taken from the manifest, because version 0.3 left
+    /// secrets in backups created without users.
     #[serde(skip)]
     pub secrets: u64,
 }

@@ -32,8 +32,8 @@ pub const INSTANCE_BYTES: usize = 600;
 
 /// Lower bound of the gRPC connection limit.
 pub const CONNECTIONS_MIN: usize = 16_384;
-/// Number of instance records that a node always accepts from its own clients, regardless of how many records it stores
-/// for other nodes.
+/// Number of service instances that a node always accepts from its own clients, regardless of how many it replicates
+/// from other nodes.
 pub const OWN_RECORDS_MIN: usize = 1_000_000;
 /// Minimum memory budget for listeners. Subscriptions have a separate minimum of the same size.
 pub const WATCH_BYTES_MIN: usize = 256 << 20;
@@ -67,7 +67,7 @@ pub struct Capacity {
 }
 
 impl Default for Capacity {
-    /// Sets each memory budget to its minimum.
+    /// Creates limits with each memory budget at its minimum.
     fn default() -> Capacity {
         Capacity::new(0, CONNECTIONS_MIN, usize::MAX)
     }
@@ -148,7 +148,8 @@ impl Capacity {
         self.watch_bytes_counter(of).fetch_sub(bytes, Relaxed);
     }
 
-    /// Memory usage of the node when every budget is exhausted. It exceeds [`Capacity::memory_bytes`] on small nodes.
+    /// Memory usage of the node if every budget were fully used. On small nodes this exceeds
+    /// [`Capacity::memory_bytes`].
     pub fn total_budget_bytes(&self) -> usize {
         let parts = [
             BASELINE_MEMORY_BYTES,

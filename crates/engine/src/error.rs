@@ -16,8 +16,8 @@ pub enum Error {
     Missing {
         /// Name of the parameter in the request.
         name: &'static str,
-        /// Type of the parameter as Nacos names it in its response. Empty for a field of a form object, for
-        /// which the response has a different message.
+        /// Type of the parameter as Nacos names it in its error response. Empty for a form field, for which Nacos uses
+        /// a different message.
         kind: &'static str,
     },
     /// A parameter cannot be converted to its type.

@@ -1,6 +1,6 @@
-//! The runtime below the service layer: the node loop, links between nodes, the registry, push notifications, and
-//! shared infrastructure such as settings, logging and TLS. This crate does not interpret client requests.
-//! docs/internals/architecture.md describes the modules and their allowed dependencies.
+//! The runtime below the service layer: the raft event loop, peer connections, the service registry, push
+//! notifications, and shared infrastructure such as settings, logging and TLS. This crate does not interpret client
+//! requests. docs/internals/architecture.md describes the modules and their allowed dependencies.
 
 pub mod addresses;
 pub mod atomic_file;

@@ -72,7 +72,7 @@ pub struct Limits {
     pub connections_max: usize,
     /// Additional connections reserved for peers.
     pub peer_reserve: usize,
-    /// Timeout from the accept to the end of the HTTP/2 preface.
+    /// Timeout from accepting a connection until its HTTP/2 preface is complete.
     pub preface_timeout: Duration,
     /// Timeout from the end of the preface to the first request.
     pub first_request_timeout: Duration,
@@ -121,7 +121,7 @@ pub trait Handler: Send + Sync + 'static {
     fn open(self: Arc<Self>, line: &Arc<ConnectionHandle>) -> Arc<dyn ConnectionHandler>;
 }
 
-/// One connection, as seen by its [`Handler`].
+/// Handles the client requests of one connection. Created by [`Handler`].
 pub trait ConnectionHandler: Send + Sync {
     /// Returns the future that handles a request. The connection's task polls it once, so that requests which complete
     /// immediately need no task of their own. Otherwise it is spawned as a task, which is dropped when the listener
@@ -236,7 +236,7 @@ impl Listener {
         self
     }
 
-    /// Lowers the connection limit below [`Limits::connections_max`] while the memory budget requires it.
+    /// Enables the memory budget, which may lower the connection limit below [`Limits::connections_max`].
     #[must_use]
     pub fn with_capacity(mut self, capacity: Arc<Capacity>) -> Listener {
         self.capacity = Some(capacity);
@@ -630,8 +630,8 @@ impl ListenerState {
         }
     }
 
-    /// Prepares a connection for HTTP/2. The flag is true if only peers may use it, because it is plaintext and clients
-    /// must use TLS.
+    /// Prepares a connection for HTTP/2. The returned flag is true if only peers may use the connection, because it is
+    /// plaintext and clients must use TLS.
     async fn prepare_connection(&self, wire: ConnectionStream) -> io::Result<(Http2Connection, bool)> {
         let wire = wire.prepare(self.tls.as_deref()).await?;
         let tls_is_required = self.tls.as_ref().is_some_and(|tls| tls.is_required());
@@ -679,8 +679,8 @@ impl OpenConnectionGuard {
         server
             .lock_connections()
             .insert(connection.id, connection.clone());
-        // IMPORTANT: the stop signals are checked after the connection was added to the list, because a
-        // shutdown that began earlier did not notify it.
+        // IMPORTANT: check the stop signals after adding the connection to the list, because a shutdown that began
+        // earlier has not notified this connection.
         if server.clients.has_begun() {
             connection.send_command(ConnectionCommand::DisconnectClients);
         }

@@ -15,9 +15,9 @@ pub use self::address::{LocalNode, NodeAddress};
 pub use self::watcher::DirectoryWatcher;
 use crate::platform;
 
-/// The request file, written by the command. The node removes it after responding.
+/// Name of the request file, which the CLI command writes. The node removes it after responding.
 const REQUEST_FILE: &str = "errand";
-/// The response file, written by the node. The command removes it after reading it.
+/// Name of the response file, which the node writes. The CLI command removes it after reading it.
 const RESPONSE_FILE: &str = "errand.answer";
 
 /// Prefix of the error for removing an item that does not exist. Commands recognize it, also in responses from version

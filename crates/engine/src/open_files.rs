@@ -11,8 +11,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// below twice this number, half of the limit is reserved.
 const RESERVED_FILE_DESCRIPTORS: usize = 1_024;
 
-/// Maximum number of connections reserved for each protocol (HTTP and gRPC). The actual quota is a fraction of the
-/// total.
+/// Upper bound on the connections reserved for each protocol (HTTP and gRPC). The actual reservation is a fraction of
+/// the total connection limit.
 const PROTOCOL_RESERVE_MAX: usize = 1_024;
 const PROTOCOL_RESERVE_DIVISOR: usize = 8;
 

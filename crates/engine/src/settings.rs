@@ -58,30 +58,30 @@ const DEFAULT_DATA_DIR: &str = "nacos_db";
 /// All settings of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Ports and sockets.
+    /// Settings for ports and sockets.
     pub network: Network,
-    /// The data directory.
+    /// Settings for the data directory and backups.
     pub storage: Storage,
-    /// Cluster and peers.
+    /// Settings for cluster membership and peer connections.
     pub cluster: Cluster,
     /// Config store settings.
     pub config: Config,
     /// Service registry settings.
     pub naming: Naming,
-    /// The DNS port; `None` if there is none.
+    /// DNS server settings; `None` if the DNS port is disabled.
     pub dns: Option<Dns>,
-    /// Authentication and authorization.
+    /// Authentication and authorization settings.
     pub access: Access,
-    /// Logging, timeouts and metrics.
+    /// Operational settings: logging, timeouts and metrics.
     pub operation: Operation,
     /// Warnings about settings carried over from Nacos or an earlier version that the operator should change.
     pub carried: Vec<String>,
 }
 
-/// Ports and sockets.
+/// Settings for ports and sockets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Network {
-    /// Address on which both ports listen.
+    /// Address on which the HTTP and gRPC ports listen.
     pub host: IpAddr,
     /// HTTP port; 0 for any free port.
     pub http_port: u16,
@@ -99,7 +99,7 @@ pub struct Network {
     pub grpc_connections_max: usize,
     /// Whether large gRPC messages are compressed for clients that support compression.
     pub compress: bool,
-    /// Proxies and NAT gateways whose headers with the client's address are trusted.
+    /// Proxies and NAT gateways that are trusted to report the client's address in a request header.
     pub trusted_proxies: Vec<Subnet>,
     /// Cross-site origins whose pages may write without authentication.
     pub allowed_origins: Vec<String>,
@@ -141,7 +141,7 @@ pub struct Storage {
     pub disk_reserve_bytes: Option<u64>,
     /// Interval at which expired history and audit rows are removed.
     pub retention_interval: Duration,
-    /// Automatic backups.
+    /// Settings for automatic backups; `None` if they are disabled.
     pub backups: Option<Backups>,
     /// Token with which backup scripts written for r-nacos authenticate.
     pub backup_token: Option<Secret>,
@@ -150,7 +150,7 @@ pub struct Storage {
 /// Default of `RNACOS_AUDIT_DAYS`.
 pub const AUDIT_DAYS_DEFAULT: u32 = 90;
 
-/// Automatic backups.
+/// Settings for automatic backups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Backups {
     /// The backup directory.
@@ -161,7 +161,7 @@ pub struct Backups {
     pub keep: usize,
 }
 
-/// Cluster and peers.
+/// Settings for cluster membership and peer connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cluster {
     /// Display name of the cluster.
@@ -187,7 +187,7 @@ pub struct Cluster {
     pub token: Option<Secret>,
     /// Highest feature level allowed by the operator; `None` for the level supported by all members.
     pub feature_level_max: Option<u32>,
-    /// Why this node must not bootstrap a cluster, and what to do.
+    /// If set, this node must not bootstrap a cluster. Contains the error message with the reason and the fix.
     pub founding_refusal: Option<String>,
 }
 
@@ -232,8 +232,8 @@ pub struct Naming {
     pub check_networks: Vec<Subnet>,
     /// Ports that health checks may access.
     pub check_ports: Vec<RangeInclusive<u16>>,
-    /// Networks of proxies. If a proxy fails, the instances behind it are retained until their clients have
-    /// reconnected.
+    /// Networks of proxies between clients and this node. If a proxy fails, the instances registered through it are
+    /// retained until their clients have reconnected.
     pub keep_lost: Vec<Subnet>,
     /// Whether services without instances are kept if they were created explicitly or have settings.
     pub keep_empty_services: bool,
@@ -253,7 +253,7 @@ pub enum HealthChecks {
     All,
 }
 
-/// Logging, timeouts and metrics.
+/// Operational settings: logging, timeouts and metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
     /// Timeout for a write or a linearizable read.
@@ -329,8 +329,8 @@ pub enum LogFormat {
 pub struct LoadedSettings {
     /// The validated server settings.
     pub settings: Settings,
-    /// Warnings about unknown names and settings without effect. They are logged after logging has started. They
-    /// exclude those in [`Settings::carried`], which the running server repeats.
+    /// Warnings about unknown setting names and settings without effect, logged once logging has started. Excludes
+    /// those in [`Settings::carried`], which the running server repeats.
     pub warnings: Vec<String>,
     /// Output of `--print-settings`.
     pub printed: String,

@@ -131,8 +131,8 @@ impl SharedJson {
         large.compressed.get_or_init(compress).await;
     }
 
-    /// Compresses a gRPC frame that consists of `head`, the shared prefix and `tail`. The second part of the result is
-    /// shared. `None` if the prefix is not compressed.
+    /// Builds a gzip-compressed gRPC frame from `head`, the shared prefix and `tail`. The second element of the result
+    /// is shared between responses. `None` if the prefix is not compressed.
     pub fn gzip_frame(&self, head: &[u8], tail: &[u8]) -> Option<[Bytes; 3]> {
         let shared = self.large.as_ref()?.compressed.get()?.as_ref()?;
         let head = head.get(PREFIX_BYTES..)?;
@@ -249,7 +249,7 @@ mod tests {
             assert!(!json.needs_compression());
             let plain = json.shared_prefix().expect("a large list");
             let mut blocks = Vec::new();
-            // A client chooses the length of its request ID.
+            // The per-message bytes can have any length, because the client chooses the request ID.
             for own in [0, 1, 65_535, 65_536, 200_000] {
                 let (head, tail) = (vec![b'h'; own], vec![b't'; own]);
                 let pieces = json

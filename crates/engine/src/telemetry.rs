@@ -126,7 +126,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
     };
     let mut levels = LEVELS.lock().unwrap_or_else(PoisonError::into_inner);
     let Some(levels) = &mut *levels else {
-        // This server is embedded in another program, which controls logging.
+        // Logging was not started by this server: it is embedded in another program, which controls the log levels.
         return Ok(());
     };
     let mut changed = levels.set.clone();
@@ -425,7 +425,7 @@ mod tests {
             let mut line = writer.make_writer();
             line.write_all(b"line\n").expect("a log line never fails");
         }
-        // One line may be in the process of being written.
+        // Allow for one line that the writer thread has already dequeued.
         assert!(dropped_lines() - before >= 99);
         drop(release);
         drop(writer);

@@ -310,8 +310,8 @@ impl Tls {
             });
         };
         let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
-        // Clients can use the peer server name (SNI) too, for example as the name of a Kubernetes Service.
-        // Their certificate is therefore verified after the handshake.
+        // A client may send the same server name (SNI) as peers do, for example if a Kubernetes Service has that name.
+        // Its certificate is then verified after the handshake.
         let may_be_node = start.client_hello().server_name() == Some(peer::PEER_SERVER_NAME);
         if !may_be_node {
             let stream = start.into_stream(configs.strict.clone()).await?;
@@ -352,7 +352,7 @@ impl Tls {
                 self.configs.store(new.clone());
                 new
             }
-            // Cannot happen, since the same settings were accepted with the previous certificate.
+            // Unreachable in practice: rustls accepted the same settings with the previous certificate.
             Err(_) => configs,
         }
     }

@@ -121,7 +121,7 @@ fn run_standby_thread() {
         for _ in 0..SPARE_POLL_ROUNDS {
             for task in ready_tasks() {
                 let _within = task.runtime.enter();
-                // The panic hook has logged the message.
+                // A panic can be ignored here, because the panic hook has already logged it.
                 if !matches!(catch_unwind(AssertUnwindSafe(|| task.poll())), Ok(Poll::Pending)) {
                     lock(&task.worker).wake_by_ref();
                 }

@@ -57,7 +57,7 @@ pub enum Transport<'a> {
     Tcp,
 }
 
-/// Result of the caller's lookup of a name.
+/// Result of looking up a queried name in the service registry.
 #[derive(Clone, Debug)]
 pub enum Lookup {
     /// The DNS data found for the queried name.
@@ -156,7 +156,7 @@ impl Zone {
     }
 }
 
-/// The response code for a query that is not served, regardless of its name.
+/// Returns the error response code for a query that is unsupported regardless of the queried name; `None` otherwise.
 fn rejection_code(question: &Question) -> Option<ResponseCode> {
     let query = &question.query;
     if question.edns.is_some_and(|edns| edns.version > 0) {
@@ -198,7 +198,8 @@ impl ResponseBuilder<'_> {
                 {
                     let ports = &service.targets().ports;
                     let is_whole = self.srv.write(self.zone, ports, self.client_ip, &mut self.reply);
-                    // Over TCP the truncation flag would make resolvers discard the only response that they can get.
+                    // Set the truncation flag only over UDP. Over TCP, resolvers would discard the response and have no
+                    // way to retry.
                     if !is_whole && self.is_udp {
                         self.reply.mark_truncated();
                         return Outcome::Truncated;
@@ -253,8 +254,8 @@ impl ResponseBuilder<'_> {
         if all.len() <= fitting {
             self.order.extend(0..all.len());
         } else if self.is_udp {
-            // No truncation flag: a client needs only one address, and would otherwise connect over TCP for each
-            // lookup.
+            // Do not set the truncation flag: a client needs only one address, and would otherwise retry every lookup
+            // over TCP.
             self.order.extend(index::sample(random, all.len(), fitting));
         } else {
             self.order

@@ -55,7 +55,7 @@ pub struct LdapAuthenticator {
 /// The result of checking a user name and password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LdapOutcome {
-    /// The credentials are valid for the account with this ID. Its login data was passed to the caller, in
+    /// The credentials are valid for the account with this ID. Its login data was passed to the `enter` callback, in
     /// this call or an earlier one.
     Authenticated(Box<str>),
     /// The credentials are invalid.
@@ -153,7 +153,7 @@ impl LdapAuthenticator {
         password.is_empty() || !is_valid_user_name(user) || self.cached_outcome(user, password).is_some()
     }
 
-    /// Evicts credentials from the cache, because the caller no longer knows their account.
+    /// Evicts credentials from the cache. Used when their account is no longer known to the server.
     pub fn evict_credentials(&self, user: &str, password: &str) {
         self.lock_cache().evict_credentials(user, password);
     }

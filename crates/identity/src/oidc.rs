@@ -266,7 +266,8 @@ impl OidcAuthenticator {
             Some(token) => self.track_availability(self.provider.user_info(token).await)?,
             None => None,
         };
-        // Otherwise the user info could describe another user (OpenID Connect Core 1.0, section 5.3.2).
+        // Use the user info only if its `sub` matches the ID token; otherwise it could describe another user (OpenID
+        // Connect Core 1.0, section 5.3.2).
         let info = info
             .filter(|info| info["sub"] == claims["sub"])
             .unwrap_or_default();
@@ -442,7 +443,7 @@ impl OidcAuthenticator {
         }
     }
 
-    /// The source name under which accounts of this provider are stored.
+    /// The identity source under which accounts of this provider are stored.
     pub fn account_source(&self) -> &str {
         self.settings.provider.source()
     }

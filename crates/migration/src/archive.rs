@@ -19,7 +19,7 @@ const CONTENT_BYTES_MAX: usize = 64 << 20;
 const NO_CONFIGS_LISTED_SUFFIX: &str = "it lists no configs";
 
 /// Reads a zip file whose configs belong to `namespace`. Nacos exports encrypted configs without their data key, and as
-/// plaintext if it has the plugin. They are skipped unless `decrypts` is true.
+/// plaintext if it has the encryption plugin. Such configs are skipped unless `decrypts` is true.
 ///
 /// # Errors
 /// The file has another format or is corrupt.
@@ -107,8 +107,8 @@ pub fn is_utf16(text: &str) -> bool {
     text.bytes().filter(|byte| *byte == 0).count() > text.len() / 4
 }
 
-/// The config attributes stored in the archive. A type that can be inferred from the Data ID may have been
-/// guessed rather than set.
+/// Returns the config attributes stored in the archive. A config type that can be inferred from the Data ID is cleared,
+/// because it may have been guessed rather than set.
 fn archived_attributes(about: &ConfigDescriptor) -> Attributes {
     let mut attributes = Attributes::from(&about.attributes);
     if attributes.kind == infer_config_type_name(&about.data_id) {

@@ -166,7 +166,8 @@ impl ImportBatcher {
                 is_failure: true,
             });
         }
-        // Nacos shows the configs of a namespace that was never created only to users who know its ID.
+        // Create the namespaces that are in use but were never created. Nacos shows their configs only to users who
+        // know the ID.
         let undeclared = self
             .used_namespaces
             .difference(&self.declared_namespaces)
@@ -220,7 +221,7 @@ impl ImportBatcher {
             ITEMS_MAX
         };
         let is_full = self.batch_bytes + bytes > BATCH_BYTES || self.batch.items.len() >= items_max;
-        // rnacos servers before 0.4 reject the entire batch if it contains a prompt or a skill.
+        // Batch prompts and skills separately, because rnacos servers before 0.4 reject any batch that contains one.
         let sort = |item: &Item| (matches!(item, Item::Resource(_)), is_account(item));
         let is_full = is_full || self.batch.items.last().map(sort) != Some(sort(&item));
         let full = (is_full && !self.batch.items.is_empty()).then(|| {

@@ -126,8 +126,8 @@ pub struct Config {
     /// Earlier changes of the config, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<PastChange>,
-    /// Whether the import source reports that the config has no beta version. If so, a previously imported
-    /// beta version has been stopped.
+    /// Whether the import source reports that the config has no beta version. If so, any previously imported beta
+    /// release has been stopped in the source.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_no_beta: bool,
 }

@@ -55,8 +55,8 @@ fn instance_sync_key(name: &Name, ip: &str, port: u16, cluster: &str) -> SyncKey
     SyncKey::Persistent(service, Endpoint::new(ip, port, cluster))
 }
 
-/// Other registry IDs under which the last-synced state of an import source may be stored, such as the ID of
-/// its database. `md5s` are the MD5s of all its configs.
+/// Returns other registry IDs under which the last-synced state of an import source may be stored, such as the ID of
+/// the source's database. `md5s` are the MD5s of all configs in the source.
 pub fn previous_source_ids(base: &[LastSyncedEntry], md5s: &BTreeMap<Name, String>) -> Vec<RegistryId> {
     matching_registries(base, &[], |key| {
         Md5::from_hex(md5s.get(&Name::new(key.namespace(), key.group(), key.data_id()))?)
@@ -93,8 +93,8 @@ impl Drift {
         }
     }
 
-    /// The import result for an item that is skipped because it was changed or deleted only in the target.
-    /// Without `overwrites`, a changed item still fails the command, like any other difference.
+    /// Returns the import result for an item that is skipped because it was changed or deleted only in the target.
+    /// Unless `overwrites` is set, a changed item still makes the import fail, like any other difference.
     pub fn result_if_skipped(self, overwrites: bool) -> Option<ItemImportResult> {
         let (reason, is_newer) = match self {
             Drift::Changed => (

@@ -196,7 +196,7 @@ impl ServerReader<'_> {
 
     async fn read_ai_resource(&mut self, kind: resource::Kind, namespace: &str, name: &str) -> Result<()> {
         let mut versions = self.client.resource_versions(kind, namespace, name).await?;
-        // In Nacos, each version starts as a draft, and only one draft can exist at a time.
+        // Emit the draft last: in Nacos, each version starts as a draft, and only one draft can exist at a time.
         versions.sort_by_key(|copy| copy.state == resource::State::Draft);
         for mut copy in versions {
             copy.content = self.client.resource_content(&copy).await?;

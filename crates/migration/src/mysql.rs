@@ -80,7 +80,7 @@ pub async fn read(
             "Nacos does not store services in its database; import them from the Nacos URL",
         ))
         .await?;
-    // The result of disconnecting does not matter.
+    // Errors while disconnecting are ignored.
     drop(reader.connection.disconnect().await);
     Ok(())
 }

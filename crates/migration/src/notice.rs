@@ -32,7 +32,7 @@ pub enum Topic {
     Decrypted,
     /// Applications use a namespace that was never created.
     Uncreated,
-    /// The source server does not report all namespaces that are in use but were never created.
+    /// The source server cannot list all namespaces that are in use but were never created.
     UntoldNamespaces,
     /// The source server has a MySQL database, or does not report its database type.
     Database,

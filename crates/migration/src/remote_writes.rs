@@ -36,7 +36,8 @@ pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -
     if done.is_some() {
         return Ok(());
     }
-    // API v1 of Nacos 2 creates only persistent services, in which applications cannot register.
+    // Use API v2 for a new ephemeral service: API v1 of Nacos 2 creates only persistent services, which reject
+    // ephemeral instances.
     if is_new && service.ephemeral {
         match client.request_v1(verb.clone(), "/v2/ns/service", &params).await {
             Err(ClientError::NotFound(_)) if client.server_version().await?.starts_with("2.") => {

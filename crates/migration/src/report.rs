@@ -76,8 +76,8 @@ impl From<Outcome> for ItemImportResult {
 /// The result of an import: item counts and names per outcome.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// Maximum number of names listed per outcome and for skipped items; `None` lists all. With a maximum,
-    /// unchanged items are only counted, unless their result has a reason.
+    /// Maximum number of item names listed per outcome and for skipped items; `None` lists all. If set, unchanged items
+    /// are counted but not listed, unless their result has a reason.
     names_max: Option<usize>,
     /// Per outcome, the total number of items and the number listed in `items`.
     counts: BTreeMap<Outcome, (usize, usize)>,
@@ -100,7 +100,7 @@ pub struct Report {
     pub differing: Option<Vec<String>>,
 }
 
-/// The report of an import. While the import runs, it has only counts.
+/// The JSON form of an import report. While the import is running, it contains only counts.
 #[derive(Debug, Serialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -243,7 +243,7 @@ impl Report {
         self.differing = Some(differing.map(|(name, _)| name.to_string()).collect());
     }
 
-    /// A report with only what [`Report::compare_with_target`] needs.
+    /// Returns a copy of the report with only the data that [`Report::compare_with_target`] needs.
     pub fn clone_for_comparison(&self) -> Report {
         Report {
             md5s: self.md5s.clone(),

@@ -24,7 +24,7 @@ pub async fn skipped_namespace_data(
     more: &[(StoredKind, &'static str)],
 ) -> Result<Vec<SkippedItem>> {
     let counts = namespace_counts(source, namespace).await?;
-    // Name and description do not count as contents of a namespace.
+    // Exclude the namespace's own name and description, which do not count as its contents.
     let named = more
         .iter()
         .copied()

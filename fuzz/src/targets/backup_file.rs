@@ -16,7 +16,7 @@ use crate::alloc::assert_memory_limit;
 use crate::damage::FileCorruption;
 use crate::input::FuzzInput;
 
-/// Memory allowed in addition to the input: twice a manifest of the maximum length, plus buffers.
+/// Memory allowed in addition to the input: twice the maximum manifest size, plus buffers.
 const OVERHEAD_BYTES: usize = (2 << 20) + (64 << 10);
 
 /// Checks that intact backups round-trip and corrupt backups are rejected.

@@ -1,8 +1,8 @@
-//! `engine::cluster`: frames with raft messages between nodes.
+//! `engine::cluster`: frames that carry Raft messages between nodes.
 //!
-//! * Any bytes give an error, or a message that encodes to a frame with the same meaning.
-//! * A generated message round-trips, or is rejected if it is inconsistent: entries that are damaged or not linked, or
-//!   memberships whose voters are not members.
+//! * Arbitrary bytes decode to an error, or to a message that re-encodes to an equivalent frame.
+//! * A generated message round-trips, or is rejected if it is inconsistent: it has corrupt entries, a broken checksum
+//!   chain, or a membership whose voters are not members.
 //! * If bits of a frame are flipped or the frame is truncated, the decoded entries are still entries that were sent.
 //! * Memory usage is bounded by the input size times the worst-case expansion of protobuf decoding.
 
@@ -65,7 +65,7 @@ fn encode_frame(message: &Message) -> Vec<u8> {
     out[LENGTH_PREFIX_BYTES..].to_vec()
 }
 
-/// Whether the Raft message has valid entry checksums and memberships, as a correct peer's always does.
+/// Whether the Raft message has valid entry checksums and memberships, as every message from a correct peer does.
 fn is_well_formed_message(message: &Message) -> bool {
     match &message.body {
         Body::Append(append) => has_valid_checksum_chain(append),

@@ -1,7 +1,7 @@
-//! `domain::state`: the commands in the log.
+//! `domain::state`: the commands in the Raft log.
 //!
-//! * Any bytes decode to an error, or to an envelope that round-trips, except for its feature level, since a server
-//!   writes its own. All keys in it can be stored and round-trip.
+//! * Arbitrary bytes decode to an error, or to a command envelope that round-trips. The feature level is an exception,
+//!   since a server always writes its own level. All keys in the command can be stored and round-trip.
 //! * A generated command round-trips.
 //! * Memory usage is bounded by the input size times the worst-case expansion of protobuf decoding.
 
@@ -24,7 +24,7 @@ use raft::{Boot, Incarnation, NodeId};
 use crate::alloc::assert_memory_limit;
 use crate::input::FuzzInput;
 
-/// Maximum memory per byte of input. An empty element of a list has two bytes and takes up to 216 in memory.
+/// Maximum memory per input byte. An empty list element takes two bytes on the wire and up to 216 bytes in memory.
 /// Reallocating a list briefly needs both the old and the new buffer.
 const MEMORY_PER_INPUT_BYTE_MAX: usize = 384;
 

@@ -1,6 +1,6 @@
-//! `migration::r_nacos`: data directories, whose last entries may be damaged after a crash.
+//! `migration::r_nacos`: r-nacos data directories, whose last log entries may be corrupt after a crash.
 //!
-//! Any bytes after the header of a log give an error or items, and never a panic.
+//! Reading a log with arbitrary bytes after its header returns items or an error, and never panics.
 
 use std::fs;
 
@@ -8,7 +8,7 @@ use migration::r_nacos::read_data_dir;
 
 use super::temp_dir;
 
-/// The `index` file of a node with log 1 and no snapshot: an eight-byte header, then the message.
+/// The r-nacos `index` file of a node with one log file and no snapshot: an eight-byte header, then a protobuf message.
 const INDEX_FILE_BYTES: &[u8] = &[0, 0, 0, 0, 0, 0, 0, 0, 4, 0x0a, 2, 8, 1];
 
 /// Checks that reading an r-nacos log with arbitrary content does not panic.

@@ -107,7 +107,8 @@ impl DnsFixture {
             Zone::new("nacos", 5, Host::Address(CLIENT_ADDRESS)),
             AddressRateLimits::default(),
         );
-        // The second response is one byte over the size that is exempt from rate limiting, so it drains the budget.
+        // The response to the second query is one byte larger than the size exempt from rate limiting, so it uses up
+        // the rest of the address's rate limit budget.
         for (name, kind) in [("wide.g.nacos.", RecordType::AAAA), ("nacos.", RecordType::SOA)] {
             let message = encode_message(&build_query(name, kind));
             while respond(

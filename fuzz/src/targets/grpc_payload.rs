@@ -19,12 +19,12 @@ use proto::nacos::{self, HEADERS_MAX, Message, Payload, PayloadError, wire};
 use crate::alloc::assert_memory_limit;
 use crate::input::FuzzInput;
 
-/// Maximum memory per byte of JSON. `{},` can become an [`Instance`] of about 250 bytes, and a growing list briefly
-/// takes three times the memory of its elements.
+/// Maximum memory per byte of JSON. The three bytes `{},` can parse to an [`Instance`] of about 250 bytes, and a
+/// growing list briefly takes three times the memory of its elements.
 const JSON_EXPANSION_MAX: usize = 320;
 
-/// Maximum memory per byte of protobuf. An empty header of two bytes is stored as four numbers, and a growing list
-/// briefly takes three times the memory of its elements.
+/// Maximum memory per byte of protobuf. An empty header takes two bytes on the wire and four integers in memory, and a
+/// growing list briefly takes three times the memory of its elements.
 const PAYLOAD_EXPANSION_MAX: usize = 64;
 
 /// Fixed memory allowance on top of the limit that scales with the input size.
@@ -39,8 +39,8 @@ pub fn check(data: &[u8]) {
 }
 
 fn check_frame_stream(data: &[u8]) {
-    // The limit is twice the received bytes, since the last chunk exists while it is copied to the message. Memory
-    // reserved for a partial message is added to that, but must not depend on the announced length.
+    // Allow twice the received bytes, since the last chunk stays in memory while it is copied into the message. Also
+    // allow the memory reserved for a partial message, which must not depend on the declared length.
     let bound = 3 * data.len() + (64 << 10) + FIXED_OVERHEAD_BYTES;
     let (whole, end) = assert_memory_limit("frames", bound, || split_frames(data, data.len().max(1)));
     let size = 1 + usize::from(data.len() as u8 % 7);
@@ -72,7 +72,7 @@ fn check_payload(data: &[u8]) {
     let bound = PAYLOAD_EXPANSION_MAX * data.len() + FIXED_OVERHEAD_BYTES;
     let ours = assert_memory_limit("a payload", bound, || Payload::decode(bytes));
     if let Ok(ours) = &ours {
-        // None of these functions may panic, for any message.
+        // No accessor of a decoded payload may panic.
         let headers = ours
             .headers()
             .filter(|(key, _)| ours.header(key).is_some())
@@ -131,7 +131,7 @@ fn check_json_messages(text: &[u8]) {
     if let Some(ack) = parse_json::<Ack<'_>>(text) {
         let _ = ack.is_success();
     }
-    // The values that clients report about themselves can be any JSON, including null.
+    // The metric values that a client reports can be any JSON, including null.
     drop(parse_json::<ClientConfigMetricResponse<'_>>(text));
 }
 
@@ -163,7 +163,7 @@ fn contains_json_null(value: &serde_json::Value) -> bool {
     }
 }
 
-/// Checks that the server reads a request as the client has encoded it. The request is generated from the input.
+/// Generates a request from the fuzz input, and checks that the server decodes exactly what the client encoded.
 fn check_generated_request(data: &[u8]) {
     let mut input = FuzzInput::new(data);
     let headers: Vec<(String, String)> = (0..input.number_below(4))

@@ -1,10 +1,10 @@
-//! `storage::codec`: the records of the log, on disk and between nodes.
+//! `storage::codec`: Raft log records, as stored on disk and sent between nodes.
 //!
-//! * Any bytes give an error, or a record that encodes to exactly the bytes from which it was read. Both decoders
-//!   agree. A truncated record gives an error.
+//! * Arbitrary bytes decode to an error, or to a record that re-encodes to exactly the same bytes. Both decoders
+//!   agree. A truncated record is an error.
 //! * An encoded record round-trips, regardless of the bytes that follow it.
-//! * Every flipped bit of a record is detected: by an error, or by a length that leaves trailing bytes, which every
-//!   reader rejects.
+//! * Every flipped bit in a record is detected: it causes an error, or a wrong length that leaves trailing bytes, which
+//!   every reader rejects.
 //! * Decoding takes no more memory than the size of the input.
 
 use bytes::Bytes;

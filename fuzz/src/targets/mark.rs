@@ -21,8 +21,8 @@ const SLOT_STRIDE_BYTES: usize = SLOT_STRIDE as usize;
 /// Offset where the fields of a checkpoint slot end. A flag (true if non-zero) and zero padding follow.
 const FIELDS_END: usize = 136;
 
-/// Maximum number of flipped bits in a checkpoint slot. At this length its crc32 detects every change of
-/// fewer than six bits.
+/// Maximum number of bits to flip in a checkpoint slot. For data of this length, CRC-32 detects every error of fewer
+/// than six bits.
 const BIT_FLIPS_MAX: usize = 3;
 
 /// Checks that the newest valid slot of the log checkpoint file is selected and that corrupt slots are detected.

@@ -1,4 +1,4 @@
-//! `domain::model` and `domain::config`: names and strings from clients, as far as they are validated outside the
+//! `domain::model` and `domain::config`: validation of client-supplied names and strings, excluding the checks in the
 //! private adapters of `http`.
 //!
 //! * An accepted name has only characters that Nacos allows, is not too long, and can be stored under a unique key. It

@@ -1,8 +1,11 @@
 //! `engine::discovery::wire`: naming replication frames between nodes, including forwarded requests.
 //!
-//! * Any bytes give an error, a message of an unknown kind, or a message that encodes to a frame with the same meaning.
-//! * Memory usage is bounded by the input size times the worst-case expansion of protobuf decoding. Large frames have
-//!   a lower limit, which that module tests itself: a change takes about 200 bytes, and as few as two on the wire.
+//! * Arbitrary bytes decode to an error, a message of an unknown type, or a message that re-encodes to an equivalent
+//!   frame.
+//! * Memory usage is bounded by the input size times the worst-case expansion of protobuf decoding: a change takes
+//!   about
+//!   200 bytes in memory, and as few as two on the wire. Large frames have a stricter limit, tested in the `wire`
+//!   module.
 
 use std::sync::Arc;
 

@@ -51,7 +51,7 @@ pub fn check(data: &[u8]) {
     node.process_effects();
 }
 
-// --- the disk -------------------------------------------------------------------------------------
+// --- simulated disk -------------------------------------------------------------------------------
 
 /// Contents of the simulated disk.
 #[derive(Clone, Debug, Default)]
@@ -69,7 +69,7 @@ impl SimulatedDisk {
         Index(self.log.last_index())
     }
 
-    /// Performs a write. The fields are applied in the order that the contract of [`Persist`] requires.
+    /// Applies a write to the simulated disk, field by field in the order that [`Persist`] requires.
     fn write(&mut self, persist: &Persist, boot: Boot) {
         if let Some(chunk) = persist.chunk.as_ref().filter(|chunk| chunk.last) {
             self.snapshot = Some(chunk.meta.clone());
@@ -150,9 +150,9 @@ impl SimulatedDisk {
         }
     }
 
-    /// True if the log writer would abort the process instead of writing entries with a different checksum chain. Only
-    /// a faulty leader can cause this, and only if entries are replaced whose predecessor is no longer in memory. In
-    /// all other cases the core drops such entries itself.
+    /// True if the log writer would abort the process because the entries break the checksum chain. Only a faulty
+    /// leader can cause this, by replacing entries whose predecessor is no longer in memory. In all other cases the
+    /// Raft core drops such entries itself.
     fn would_abort_on_write(&self, persist: &Persist) -> bool {
         let Some((from, first)) = persist.truncate_from.zip(persist.entries.first()) else {
             return false;
@@ -208,7 +208,7 @@ impl SimulatedDisk {
     }
 }
 
-// --- the node -------------------------------------------------------------------------------------
+// --- simulated node -------------------------------------------------------------------------------
 
 /// A Raft node with its simulated disk and state machine.
 struct SimulatedNode {
@@ -368,7 +368,8 @@ impl SimulatedNode {
         self.raft.step(Step::Applied(self.applied));
     }
 
-    /// Completes a disk read: correctly, with `Loaded::Gone`, or with entries that are not from the log.
+    /// Completes a pending disk read with the correct data, with `Loaded::Gone`, or with entries that are not in the
+    /// log.
     fn complete_disk_read(&mut self, input: &mut FuzzInput<'_>) {
         if self.loads.is_empty() {
             return;
@@ -588,8 +589,8 @@ impl SimulatedNode {
         self.status = now;
     }
 
-    /// Checks that everything a message reports is on disk when it is sent. `is_cut` means that the same write has
-    /// truncated the log, so an acknowledgement may refer to an entry that the leader has since replaced.
+    /// Checks that all state reported in a message is on disk when the message is sent. `is_cut` is true if the same
+    /// write truncated the log; an acknowledgement may then refer to an entry that the leader has since replaced.
     fn assert_durable_before_send(&mut self, to: NodeId, message: &Message, is_cut: bool) {
         assert!(to != OWN_ID, "a message to itself");
         assert!(message.sender.id == OWN_ID && message.sender.boot == Boot(self.boot));
@@ -664,8 +665,8 @@ fn small_limits_config(input: &mut FuzzInput<'_>) -> Config {
     }
 }
 
-/// Initial states: a bootstrap node, a member of a three-node cluster, a joint membership, and a node without any data;
-/// healthy or suspected of data loss, with a log that starts at the beginning or later.
+/// Returns an initial disk state: a bootstrap node, a member of a three-node cluster, a joint membership, or an empty
+/// node. The node may be suspected of data loss, and its log may be compacted.
 fn initial_disk(choice: u8) -> SimulatedDisk {
     let mut disk = SimulatedDisk {
         suspicion: (choice & 0x30 == 0x30).then_some(Boot(1)),

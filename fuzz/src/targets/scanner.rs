@@ -1,10 +1,10 @@
 //! `storage::journal::scan`, which checks fjall's journals (WAL files) before fjall reads them.
 //!
-//! * For any bytes the scan agrees with a simple reader of the documented format (below) about which batches are
-//!   intact. An intact part is also intact by itself. Zeros after it change nothing. The scan allocates nothing.
-//! * From a damaged journal (flipped bits, zeroed sectors, truncation) the scan returns a prefix of what was written,
-//!   and never other data. If an intact batch follows the damage, the scan reports this. That distinguishes damage from
-//!   an incomplete write.
+//! * For arbitrary bytes, the scan and the reference reader below agree on which batches are intact. The intact prefix
+//!   also scans as intact on its own. Trailing zeros do not change the result. The scan allocates nothing.
+//! * For a corrupt journal (flipped bits, zeroed sectors, truncation), the scan returns a prefix of the written data,
+//!   and never other data. The scan also reports any intact batch after the corruption, which distinguishes corruption
+//!   from a torn write.
 
 use storage::journal::{BatchItem, JournalScan, scan, scan_items};
 
@@ -24,7 +24,7 @@ pub fn check(data: &[u8]) {
     check_generated_wal_file(data);
 }
 
-// --- any bytes ------------------------------------------------------------------------------------
+// --- arbitrary bytes ------------------------------------------------------------------------------
 
 fn check_raw_bytes(data: &[u8]) {
     let found = assert_memory_limit("scan", 0, || scan(data));
@@ -131,12 +131,12 @@ fn parse_reference_batch(data: &[u8]) -> Option<(u64, usize, Vec<Operation>)> {
     (is_end && is_trailer && count > 0).then_some((sequence, at + 13, operations))
 }
 
-// --- a journal ------------------------------------------------------------------------------------
+// --- generated WAL files --------------------------------------------------------------------------
 
 /// A generated fjall WAL file, with the offsets of its batches.
 struct GeneratedWalFile {
     bytes: Vec<u8>,
-    /// Beginning and end of each batch, and the number of operations up to its end.
+    /// Start and end offset of each batch, and the cumulative number of operations at its end.
     batches: Vec<(usize, usize, usize)>,
     operations: Vec<Operation>,
 }
@@ -244,8 +244,8 @@ fn encode_batch(sequence: u64, operations: &[Operation]) -> Vec<u8> {
     out
 }
 
-/// Seed inputs: WAL files of a few batches, intact and corrupted, and nested batch headers, which are the
-/// worst case for the search for intact batches after a corruption.
+/// Seed inputs: intact and corrupted WAL files with a few batches, and nested batch headers, which are the worst case
+/// when scanning for intact batches after a corruption.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let put = |key: &[u8], value: &[u8]| (1, key.to_vec(), value.to_vec(), false);
     let mut journal = encode_batch(5, &[put(b"a", b"one"), put(b"b", b"two")]);

@@ -10,7 +10,7 @@ use crate::alloc::assert_memory_limit;
 use crate::damage::FileCorruption;
 use crate::input::FuzzInput;
 
-/// Memory allowed in addition to the input: all files, and a vector that grows by doubling.
+/// Memory allowed in addition to the input: the unpacked files, plus the overhead of a vector that grows by doubling.
 const UNPACKING_BYTES: usize = 3 * UNPACKED_BYTES_MAX;
 
 /// Checks that unpacking a skill archive respects the size and path limits, and that skills round-trip.
@@ -68,7 +68,7 @@ fn build_zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     let (mut out, mut index) = (Vec::new(), Vec::new());
     for (path, content) in files {
         let size = (content.len() as u32).to_le_bytes();
-        // Version 2.0, no flags, not compressed, with the earliest date that the format supports.
+        // Zip header fields: version 2.0, no flags, no compression, and the earliest supported date.
         let mut head = vec![20, 0, 0, 0, 0, 0, 0, 0, 0x21, 0];
         head.extend(crc32fast::hash(content).to_le_bytes());
         head.extend([size, size].concat());

@@ -1,9 +1,9 @@
-//! `storage::snapshot::SnapshotStream`: snapshot files of this node and of others.
+//! `storage::snapshot::SnapshotStream`: snapshot files, created locally or received from other nodes.
 //!
-//! * For any bytes the rows have strictly ascending keys, nothing is returned after an error, and the memory stays
-//!   within a small multiple of the input.
-//! * An intact file returns its last applied entry, its membership and its rows. A corrupted one (flipped bits, zeroed
-//!   sectors, truncation, trailing bytes) returns a prefix of its rows and then an error, never a regular end.
+//! * For arbitrary bytes, the rows have strictly ascending keys, nothing is returned after an error, and memory usage
+//!   stays within a small multiple of the input.
+//! * An intact file returns its last applied entry, its membership and its rows. A corrupted file (flipped bits, zeroed
+//!   sectors, truncation, trailing bytes) returns a prefix of its rows and then an error, never a normal end of stream.
 
 use raft::{Checksum, Configuration, EntryId, Incarnation, Index, LogBase, Member, NodeId, Term};
 use storage::snapshot::SnapshotStream;

@@ -1,6 +1,7 @@
 //! `migration::r_nacos`: r-nacos export files, which may come from an untrusted source.
 //!
-//! * Any bytes give an error, or items that round-trip through JSON, the form in which they are sent to the server.
+//! * Arbitrary bytes parse to an error, or to items that round-trip through JSON, the format in which they are
+//!   imported.
 //! * Memory usage stays within a multiple of the input, regardless of the declared lengths.
 
 use migration::item::{Item, SourceEvent};
@@ -8,7 +9,7 @@ use migration::r_nacos::{MAGIC, read_export_file};
 
 use crate::alloc::assert_memory_limit;
 
-/// Maximum memory per byte of input: each version of a config becomes a change with all its attributes.
+/// Maximum memory per input byte. Each config version is parsed into a change record that has all config attributes.
 const MEMORY_PER_INPUT_BYTE_MAX: usize = 1_024;
 
 /// Checks that an r-nacos export file is parsed in bounded memory and that its items round-trip through JSON.

@@ -77,9 +77,9 @@ struct DataDirImage {
     /// All directories below the root, including empty ones, which fjall needs.
     directories: Vec<PathBuf>,
     files: Vec<FileImage>,
-    /// Entries starting at index 1.
+    /// The written log entries, starting at index 1.
     entries: Vec<Entry>,
-    /// Position of each batch in the WAL file, and its last index.
+    /// Start and end offset of each batch in the WAL file, and the index of its last log entry.
     batches: Vec<(usize, usize, Index)>,
     /// Path of the WAL file in `wal/`.
     journal: String,
@@ -281,8 +281,8 @@ impl RunningLogWriter {
     }
 }
 
-/// Creates a data directory. `is_closed`: the writer was shut down cleanly, so the recorded fsync position is at the
-/// end of the log. `is_cut`: a snapshot was taken halfway, and the log starts after it.
+/// Creates a data directory image. If `is_closed`, the log writer is shut down cleanly, so the recorded fsync position
+/// is at the end of the log. If `is_cut`, a snapshot is taken halfway, and the log is compacted up to it.
 fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
     let dir = super::temp_dir();
     let mut directory = DataDir::open(dir.path()).expect("a folder");
@@ -420,7 +420,7 @@ fn newest_wal_file(database: &Path) -> PathBuf {
     journals.max().expect("a journal")
 }
 
-/// Returns the content without trailing zeros.
+/// Reads a file, omitting its trailing zeros.
 fn read_without_trailing_zeros(path: &Path) -> Vec<u8> {
     let mut bytes = fs::read(path).expect("readable");
     let end = bytes

@@ -1,5 +1,5 @@
-//! Applications that each keep an instance registered, which must appear in every list. Some use HTTP, some gRPC, and
-//! one has registered over gRPC and sends nothing afterwards.
+//! Simulated applications. Each keeps an instance registered, which must appear in every instance list. Some use HTTP,
+//! some use gRPC, and one registers over gRPC and then stays idle.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -26,7 +26,8 @@ use crate::upgrade::RETRY_WINDOW;
 use crate::verdict::{DurationSamples, Report};
 
 const SERVICE: &str = "logins";
-/// Application counts, in numbering order: HTTP applications first, then gRPC applications, then the idle one.
+/// Number of applications of each type. HTTP applications are numbered first, then gRPC applications, then the idle
+/// one.
 const HTTP_APPLICATIONS: u32 = 3;
 const GRPC_APPLICATIONS: u32 = 3;
 const TOTAL_APPLICATIONS: u32 = HTTP_APPLICATIONS + GRPC_APPLICATIONS + 1;
@@ -158,7 +159,7 @@ impl Applications {
     /// Gives all applications credentials. The gRPC applications are restarted with them.
     pub(super) async fn log_in(&self, login: AccessToken) {
         *self.shared.login.write().unwrap_or_else(PoisonError::into_inner) = Some(login);
-        // After its pause, each application picks up the credentials, reconnects, and closes the old connection.
+        // Wait until each application has picked up the credentials, reconnected, and closed its old connection.
         sleep((REQUEST_INTERVAL + CONNECTION_OVERLAP) * 3 * self.shared.timeout_multiplier).await;
     }
 

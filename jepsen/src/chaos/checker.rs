@@ -22,8 +22,8 @@ const VISITED_STATES_MAX: usize = 3_000_000;
 pub enum CheckResult {
     /// Some order of the operations is consistent with all responses.
     Linearizable,
-    /// No order is consistent with all responses. The message names the operation that could not be linearized in the
-    /// longest attempt.
+    /// No order of the operations is consistent with all responses. The message names the operation at which the
+    /// longest partial linearization failed.
     Violation(String),
     /// The search gave up, because too many operations with unknown outcomes overlap.
     Undecided,
@@ -161,14 +161,16 @@ impl LinearizedSet {
 /// Cache of the (linearized operations, state) pairs that were already visited.
 #[derive(Debug, Default)]
 struct VisitedCache {
-    /// For each set of known operations and state: the sets of unknown operations that were linearized to reach it.
+    /// Maps (linearized operations with known outcomes, register state) to the sets of operations with unknown outcomes
+    /// that were linearized to reach that pair.
     unknown_sets: HashMap<(Vec<u64>, RegisterState), Vec<Vec<u64>>>,
     count: usize,
 }
 
 impl VisitedCache {
-    /// Caches a pair. Returns false if it can be pruned: the same known operations and state were already reached with
-    /// a subset of these unknown operations, which allows at least the same continuations.
+    /// Caches a (linearized operations, state) pair. Returns false if the search can prune it: the same known
+    /// operations and state were already reached with a subset of these unknown-outcome operations, which allows at
+    /// least the same continuations.
     fn insert(&mut self, placed: &LinearizedSet, state: RegisterState) -> bool {
         let spent = self
             .unknown_sets
@@ -188,7 +190,7 @@ impl VisitedCache {
     }
 }
 
-/// The invocation or the return of an operation. Unknown operations have no return.
+/// The invocation or the return of an operation. An operation with an unknown outcome has no return event.
 #[derive(Debug, Clone, Copy)]
 struct HistoryEvent {
     operation: usize,
@@ -303,8 +305,8 @@ impl<'a> LinearizationSearch<'a> {
                 at = self.next[at];
                 continue;
             }
-            // This operation has returned, so it must have taken effect, but it is not linearized. The last choice was
-            // wrong.
+            // This operation has returned, so it must have taken effect, but it is not linearized yet. The search must
+            // backtrack.
             if taken.len() >= deepest {
                 (deepest, stuck) = (taken.len(), operation);
             }
@@ -322,9 +324,10 @@ impl<'a> LinearizationSearch<'a> {
         CheckResult::Linearizable
     }
 
-    /// Undoes the last choice. Returns the position at which the search resumes, and the state at that point.
+    /// Undoes the last linearized operation. Returns the event at which the search resumes, and the register state at
+    /// that point.
     ///
-    /// A read is undone together with the preceding choice. A read changes nothing, so if it is valid at one point,
+    /// A read is undone together with the operation before it. A read changes nothing, so if it is valid at one point,
     /// linearizing it later cannot yield additional results.
     fn backtrack(
         &mut self,
@@ -349,7 +352,7 @@ impl<'a> LinearizationSearch<'a> {
             .is_none_or(|before| placed.unknown[before / 64] & (1 << (before % 64)) != 0)
     }
 
-    /// Removes an invocation and its return from the list.
+    /// Removes an operation's invocation and return events from the event list.
     fn remove_operation(&mut self, place: usize) {
         self.unlink(place);
         let back = self.return_of[self.events[place].operation];

@@ -146,7 +146,7 @@ pub struct Clients {
 }
 
 impl Clients {
-    /// Starts `count` clients.
+    /// Starts `count` clients that read and write the registers.
     #[must_use]
     pub fn start(
         count: usize,
@@ -207,7 +207,7 @@ struct ClientWorker {
 impl ClientWorker {
     async fn run(mut self, stop: Arc<AtomicBool>) {
         while !stop.load(Ordering::Relaxed) {
-            // Often the same register is used again, so that a compare-and-set can follow a read.
+            // Often reuse the same register, so that a compare-and-set can follow a read.
             if !self.rng.chance(SAME_REGISTER_PERCENT) {
                 self.slot = self.rng.next_below(REGISTERS);
             }
@@ -253,7 +253,7 @@ impl ClientWorker {
         let answer = match action {
             Action::Read => match client.get(&id, true).await {
                 Outcome::Done(None) => OperationResult::Value(ABSENT),
-                // Content that no client wrote maps to a value that matches no write.
+                // Map content that no client wrote to a value that was never written.
                 Outcome::Done(Some(found)) => {
                     OperationResult::Value(decode_value(&found).unwrap_or(u32::MAX))
                 }

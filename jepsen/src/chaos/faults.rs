@@ -63,7 +63,7 @@ pub(super) enum Fault {
     PowerLeader,
     PowerOne,
     PowerAll,
-    /// The disk of the leader is filled until its free space is below the reserve.
+    /// The leader's disk is filled until its free space is below the reserved minimum.
     FillLeader,
     FillAll,
 }
@@ -71,10 +71,10 @@ pub(super) enum Fault {
 /// Minimum cluster size for partitions that form a multi-node minority or a ring.
 const MINORITY_FAULT_NODES_MIN: usize = 5;
 
-/// Fault, its group, its name, and the minimum number of nodes.
+/// A fault, its group, its name, and the minimum number of nodes that it needs.
 pub(super) type FaultSpec = (Fault, FaultGroup, &'static str, usize);
 
-/// All faults. The first fault of each group comes before the second one of any group.
+/// All faults, ordered so that the list starts with one fault from each group.
 const FAULTS: [FaultSpec; 20] = [
     (Fault::KillLeader, FaultGroup::Kill, "kill leader", 1),
     (Fault::IsolateLeader, FaultGroup::Partition, "isolate leader", 1),
@@ -132,8 +132,8 @@ impl FaultSchedule {
         }
     }
 
-    /// Returns the next fault. The first pass begins with one fault of each group, so that a short run has all
-    /// groups.
+    /// Returns the next fault. The first cycle begins with one fault from each group, so that even a short run covers
+    /// all groups.
     pub(super) fn next_fault(&mut self, rng: &mut SeededRng) -> Option<FaultSpec> {
         if self.pass.is_empty() {
             let mut all: Vec<_> = FAULTS

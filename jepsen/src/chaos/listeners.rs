@@ -233,8 +233,8 @@ impl Listener {
             return;
         }
         self.notifications.fetch_add(1, Ordering::Relaxed);
-        // Values are unique, so reading the same value again is an error. An absent register may have been created and
-        // deleted again in between.
+        // Written values are unique, so reading the same value after a change notification is an error. An absent
+        // register is an exception: it may have been created and deleted in between.
         if had == Some(found) && found != ABSENT {
             self.record_error(format!(
                 "node {} reported a change to register {key}, but its value is still {found}",

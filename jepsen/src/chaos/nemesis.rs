@@ -23,8 +23,8 @@ const FAULT_DURATION_MS: (u64, u64) = (800, 5000);
 /// Additional duration of a disk-full fault, in milliseconds, since servers check the free space only periodically.
 const DISK_FULL_EXTRA_MS: u64 = 1500;
 
-/// Free space on a nearly full disk: one value below the reserve (a tenth of the disk), one below a quarter of the
-/// reserve.
+/// Free bytes left by a disk-full fault. The first value is below the server's reserved minimum (a tenth of the disk),
+/// the second below a quarter of that minimum.
 const REMAINING_FREE_BYTES: [u64; 2] = [100 << 20, 24 << 20];
 
 /// Initial period without faults, so that there is data to lose.
@@ -58,8 +58,7 @@ enum HealAction {
 }
 
 impl HealAction {
-    /// Returns the components that are unavailable during the fault. A nearly full disk makes nothing unavailable to
-    /// other nodes.
+    /// Returns the components that are unavailable during the fault. A nearly full disk does not count as an outage.
     fn outages(&self) -> Vec<Outage> {
         match self {
             Self::Start(places) | Self::PowerOn(places) => {
@@ -83,7 +82,7 @@ struct ActiveFault {
     undo: HealAction,
 }
 
-/// Injects faults chosen by a seed.
+/// Injects faults in an order determined by the seed.
 #[derive(Debug)]
 pub struct Nemesis {
     rng: SeededRng,
@@ -234,7 +233,7 @@ impl Nemesis {
                     let node = &mut ground.cluster.nodes[place];
                     // Another fault may have killed the process meanwhile, and the node may have been started again.
                     if node.is_running() && node.pid() == pid {
-                        // Another fault may also have paused the process. A paused process cannot exit.
+                        // Another fault may have paused the process. Resume it, since a paused process cannot exit.
                         node.resume()?;
                         let ended = node.wait_for_exit(ground.shutdown_timeout).await?;
                         let (id, seconds) = (place + 1, ground.shutdown_timeout.as_secs());
@@ -256,7 +255,7 @@ impl Nemesis {
                 }
                 HealAction::FreeSpace(places) => {
                     ground.disks.free_space(&places)?;
-                    // A server may have stopped because its disk was full. An operator would start it again.
+                    // A server may have exited because its disk was full. Restart it, as an operator would.
                     start_nodes(ground, &places)?;
                 }
             }
@@ -320,8 +319,7 @@ fn partition_links(
             .filter(|(from, to)| from != to && cut(*from, *to))
             .collect::<Vec<_>>()
     };
-    // Positions relative to the leader. With five nodes the leader and the next node are neighbours and form the
-    // minority.
+    // Node positions relative to the leader. With five nodes, the leader and the next node form the minority.
     let step = |place: usize| (place + count - leader) % count;
     let is_near = |place: usize| step(place) < count.div_ceil(2) - 1;
     match fault {
@@ -357,9 +355,9 @@ mod tests {
         assert_eq!(cuts(Fault::MuteLeader, 3), [(1, 0), (1, 2)]);
         assert_eq!(cuts(Fault::DeafOne, 3), [(0, 2), (1, 2)]);
         assert_eq!(cuts(Fault::OneLink, 3), [(1, 2), (2, 1)]);
-        // Nodes 1 and 2 against nodes 0, 3 and 4: six links in both directions.
+        // Nodes 1 and 2 are separated from nodes 0, 3 and 4: six links, each cut in both directions.
         assert_eq!(cuts(Fault::LeaderInMinority, 5).len(), 12);
-        // Each of the five nodes reaches two others, so two directions from each node are cut.
+        // Each of the five nodes reaches only two others, so two outgoing links of each node are cut.
         let ring = cuts(Fault::MajoritiesRing, 5);
         assert!((0..5).all(|place| ring.iter().filter(|(from, _)| *from == place).count() == 2));
     }

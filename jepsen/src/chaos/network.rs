@@ -47,7 +47,7 @@ pub enum PartitionMethod {
 #[derive(Debug)]
 pub struct Network {
     links: Links,
-    /// Number of active faults that cut each direction. The direction is healed when the last of them ends.
+    /// Number of active faults that cut each directed link. A link is healed when the last of these faults ends.
     cuts: HashMap<(usize, usize), usize>,
 }
 
@@ -60,8 +60,8 @@ enum Links {
     Proxy(PartitionProxy),
 }
 
-/// If namespaces are requested and allowed, re-executes the command inside one and does not return. Otherwise returns
-/// the method to use.
+/// If network namespaces are requested and allowed, re-executes this process inside one and does not return. Otherwise
+/// returns the partition method to use.
 pub fn enter_network_namespace(kind: PartitionMethod) -> anyhow::Result<PartitionMethod> {
     if kind == PartitionMethod::Cutter {
         return Ok(PartitionMethod::Cutter);
@@ -70,8 +70,8 @@ pub fn enter_network_namespace(kind: PartitionMethod) -> anyhow::Result<Partitio
         run_ip_command(&["link", "set", "lo", "up"])?;
         return Ok(PartitionMethod::Namespaces);
     }
-    // Root may also mount disks. A separate mount namespace ensures that they are unmounted when the harness exits, for
-    // any reason.
+    // As root, the harness may also mount disks. A separate mount namespace ensures that they are unmounted when the
+    // harness exits for any reason.
     let options = if rustix::process::geteuid().is_root() {
         "-nm"
     } else {
@@ -132,7 +132,7 @@ impl Network {
         }
     }
 
-    /// Drops all packets from one node to another, until [`Self::heal`] was called as often as this function.
+    /// Drops all packets from one node to another, until each call has been undone by [`Self::heal`].
     pub fn cut(&mut self, from: usize, to: usize) -> anyhow::Result<()> {
         let count = self.cuts.entry((from, to)).or_insert(0);
         *count += 1;
@@ -193,9 +193,9 @@ impl Network {
 impl Drop for Network {
     fn drop(&mut self) {
         if let Links::Namespaces { holders } = &self.links {
-            // The next run of this process creates its own network. A namespace disappears some time after its last
-            // process, so the links are deleted by name. Links of a namespace that has already disappeared no longer
-            // exist.
+            // Delete the links explicitly: the next run in this process creates its own network, and the kernel removes
+            // a namespace only some time after its last process exits. Ignore errors, since the links of a removed
+            // namespace no longer exist.
             for place in 0..holders.len() {
                 let _ = run_ip_command(&["link", "del", &link_name(place)]);
             }

@@ -112,7 +112,8 @@ async fn proxy_connection(
     behind: SocketAddr,
 ) {
     let pids = shared.pids.lock().unwrap_or_else(PoisonError::into_inner).clone();
-    // Connections from other processes are never cut, such as those of tools, or of the first node to itself.
+    // Connections that do not come from another node, such as those from CLI tools or from the first node to itself,
+    // are never cut.
     let from = find_connecting_node(dialler, &pids).unwrap_or(to);
     let Ok(back) = TcpStream::connect(behind).await else {
         return;

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use super::history::{Action, FaultSpan, Operation, OperationResult};
 
-/// Template of the page. It draws on a canvas, because a run has tens of thousands of operations. The wheel zooms,
-/// dragging moves, and pointing at an operation shows its details. The page loads nothing from other sites.
+/// Template of the HTML timeline. It draws on a canvas, because a run has tens of thousands of operations. Scroll to
+/// zoom, drag to pan, and hover over an operation for details. The page loads no external resources.
 const PAGE_TEMPLATE: &str = include_str!("timeline.html");
 
 /// Placeholder in the HTML template that is replaced with the history as JSON.
@@ -25,7 +25,7 @@ pub fn write(
         "operations": operations.iter().map(operation_row).collect::<Vec<_>>(),
         "faults": faults,
     });
-    // A `<` in the data could end the script early.
+    // Escape `<`, which could close the `<script>` element early.
     let data = data.to_string().replace('<', "\\u003c");
     out.write_all(PAGE_TEMPLATE.replacen(DATA_PLACEHOLDER, &data, 1).as_bytes())
 }

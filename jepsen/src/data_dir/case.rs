@@ -18,7 +18,7 @@ const STRAY_FILE_NAMES: [&str; 2] = [".nfs0001", "notes.txt"];
 /// cannot simulate. In debug builds, the Rust standard library calls `fcntl` as a check before `close`.
 const EXCLUDED_SYSCALLS: [&str; 2] = ["close", "fcntl"];
 
-/// An OS error: its name and its message.
+/// An OS error: its errno name and its message.
 pub type Errno = (&'static str, &'static str);
 
 /// The error for a file without read permission.
@@ -149,8 +149,8 @@ impl Corruption {
     }
 }
 
-/// Returns the number of occurrences of `text` in the file, and the offset of the middle one, whose block contains no
-/// other kind of row.
+/// Returns the number of occurrences of `text` in the file, and the offset of the middle occurrence, which is in an SST
+/// block with only one kind of row.
 fn middle_occurrence(text: &str, content: &FileContent) -> Option<(usize, usize)> {
     let found: Vec<usize> = memchr::memmem::find_iter(&content.used, text).collect();
     found.get(found.len() / 2).map(|at| (found.len(), *at))
@@ -231,8 +231,8 @@ pub fn syscall_faults(calls: &[Syscall], dir: &Path) -> Vec<Fault> {
     places.into_iter().flat_map(with_errors).collect()
 }
 
-/// Shuffles the cases by the seed, interleaving samples and fault types. Faults in frequently repeated system
-/// calls tend to come late, since they would otherwise dominate a short run.
+/// Shuffles the cases with the seed, interleaving sample directories and fault types. Faults in frequently repeated
+/// system calls tend to be ordered last, since they would otherwise dominate a short run.
 #[must_use]
 pub fn shuffle_and_interleave(cases: Vec<FaultCase>, seed: u64) -> Vec<FaultCase> {
     let lot = |case: &FaultCase| {

@@ -38,12 +38,12 @@ pub struct ObservedBehavior {
     pub starts: Vec<StartAttempt>,
     /// False if the node never made the system call that should have failed.
     pub fault_happened: bool,
-    /// Names in the quarantine directory (`aside/`) at the end.
+    /// Names of the files in the quarantine directory (`aside/`) at the end of the test case.
     pub quarantined: Vec<String>,
-    /// SST and WAL files that are neither in place nor in the quarantine directory at the end, or the stray file if
-    /// it is no longer in place.
+    /// SST and WAL files that are neither at their original path nor in the quarantine directory at the end of the test
+    /// case. Also includes the stray file if it was moved or deleted.
     pub lost: Vec<PathBuf>,
-    /// True if the fault corrupted a table that is still in place at the end.
+    /// True if the fault corrupted an SST file that is still at its original path at the end of the test case.
     pub damaged_table_stays: bool,
     /// Output of other nodes that have exited.
     pub exited_peers: Vec<String>,
@@ -62,7 +62,7 @@ pub struct StartAttempt {
     pub output: String,
 }
 
-/// The data that a node serves. The strings describe the first or last failed request.
+/// How much of its data a node serves. The string in a variant describes a failed request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ServedData {
     /// The node serves all configs, their history and the audit log, and accepts writes.
@@ -221,7 +221,7 @@ fn check_single_node(
     last: &StartAttempt,
 ) -> Result<&'static str, String> {
     let refuses = last.end != ProcessOutcome::Running;
-    // A serving node may compact tables, but a database that it quarantines must be complete.
+    // A serving node may remove SST files by compaction, but a database that it quarantines must keep all its files.
     let is_moved = |lost: &&PathBuf| {
         let database = lost.iter().next().unwrap_or_default().to_string_lossy();
         seen.quarantined
@@ -287,7 +287,8 @@ fn check_inspection(inspection: &InspectCommandResult) -> Result<(), String> {
     ))
 }
 
-/// Compares a response with the expected one. Returns `None` if they match, and `failed` for an error.
+/// Compares a response with the expected one. Returns `None` if they match, and the result of `failed` if the request
+/// failed.
 pub fn compare_response(
     question: &ExpectedResponse,
     response: Outcome<Reply>,

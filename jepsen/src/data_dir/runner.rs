@@ -1,5 +1,5 @@
-//! Runs a case and records the behaviour of the node. This module decides only how long to observe; [`super::checker`]
-//! evaluates the result.
+//! Runs a fault case and records the node's behaviour. This module decides only how long to observe the node;
+//! [`super::checker`] evaluates the result.
 
 use std::ffi::OsString;
 use std::fs::{self, File, Permissions};
@@ -33,7 +33,7 @@ pub struct CaseRunner {
     others: Vec<Node>,
     /// Expected responses for the initial configs, and for those published during the test case.
     configs: Vec<ExpectedResponse>,
-    /// SST and WAL files that are also removed when a node starts with the intact directory.
+    /// SST and WAL files that the node deletes at startup even if the directory is intact.
     obsolete: Vec<PathBuf>,
 }
 
@@ -72,7 +72,8 @@ impl CaseRunner {
         &self.sample
     }
 
-    /// Traces startup until the first write, and returns the possible faults of its system calls.
+    /// Traces the node's startup until its first write, and returns the faults that can be injected into the traced
+    /// system calls.
     pub async fn startup_syscall_faults(&mut self) -> anyhow::Result<Vec<Fault>> {
         self.set_up_case(&self.sample.image().clone())?;
         self.node.spec.wrapper =
@@ -311,7 +312,7 @@ impl CaseRunner {
 
     /// Sends every recorded read request once, and publishes a config, to see what the node serves.
     async fn probe_served_data(&mut self, client: &mut Client) -> ServedData {
-        // A member may lag until it reports that it is healthy.
+        // A cluster member may serve stale data until it reports that it is healthy.
         if !self.others.is_empty() {
             match client.call("GET", "/health").await {
                 Outcome::Done(Reply { status: 200, .. }) => {}
@@ -362,8 +363,8 @@ impl CaseRunner {
         Ok(start)
     }
 
-    /// Restores all data directories, and starts the other nodes. Restoring only one directory would be
-    /// detected as an outdated copy.
+    /// Restores the data directories of all nodes, and starts the other nodes. If only one directory were restored, the
+    /// cluster would detect it as an outdated copy.
     fn set_up_case(&mut self, image: &DataDirImage) -> anyhow::Result<()> {
         self.configs.clone_from(&self.sample.configs);
         for (other, (spec, image)) in self.others.iter_mut().zip(&self.sample.others) {

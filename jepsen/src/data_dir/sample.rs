@@ -1,5 +1,5 @@
-//! The initial data directories of the cases, and the responses that a node must return for them. Both are produced by
-//! real nodes.
+//! The initial data directories of the fault cases, and the responses that a node must return for them. Both are
+//! produced by real nodes.
 
 use std::fmt;
 use std::path::Path;
@@ -23,8 +23,8 @@ pub const AUDIT_TEXT: &str = "config.publish";
 
 const CONFIG_COUNT: usize = 5;
 
-/// Size of an old config version. It exceeds an SST block, and all old versions together make the log flush
-/// an SST file.
+/// Size of an old config version. It is larger than an SST block, and all old versions together make the log database
+/// flush an SST file.
 const OLD_VERSION_BYTES: usize = 20_000;
 
 /// Number of small writes, whose audit rows fill several blocks.
@@ -38,7 +38,7 @@ const MEGABYTES_MAX: usize = 250;
 const SYNCED_INDEX_OFFSETS: [usize; 2] = [84, 4_096 + 84];
 
 const SETTINGS: [(&str, &str); 2] = [
-    // The audit log is part of the console API.
+    // Disable console authentication, because the test reads the audit log through the console API.
     ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
     ("RNACOS_CONFIG_HISTORY_MAX", "6"),
 ];
@@ -167,7 +167,7 @@ impl SampleDataDirs {
         })
     }
 
-    /// The data directory of the last node.
+    /// Image of the last node's data directory, into which faults are injected.
     #[must_use]
     pub fn image(&self) -> &DataDirImage {
         &self.image
@@ -236,7 +236,7 @@ async fn write_old_data(client: &mut Client) -> anyhow::Result<()> {
 /// Waits for the log database to flush an SST file, which it does after ten seconds without writes.
 async fn wait_for_log_flush(dir: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + HEAL_TIMEOUT;
-    // Keyspace 0 is the list of keyspaces, which always has tables.
+    // Ignore keyspace 0: it stores the list of keyspaces, and always has SST files.
     let has_entries = |path: &Path| is_sst_file(path) && !path.starts_with("keyspaces/0");
     while data_dir_image::count_files(dir, "wal", has_entries)? == 0 {
         anyhow::ensure!(
@@ -300,7 +300,8 @@ async fn stop(cluster: &mut Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Queries the intact node. The response must have this status and contain `part`.
+/// Queries the intact node, and records its response as the expected one. The response must have this status and
+/// contain `part`.
 async fn record_response(
     client: &mut Client,
     target: String,

@@ -1,6 +1,6 @@
 //! Checks CLI commands that skip unchanged writes, and commands that save data (`config pull`, `backup`).
 //!
-//! Each writing command resets an item to its value from before the fault. On a stale node this looks like a
+//! Each write command resets a config or instance to its value from before the fault. On a stale node this looks like a
 //! no-op. If the command reports success, all nodes must have that value at the end.
 
 use std::fs;

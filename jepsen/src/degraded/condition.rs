@@ -163,7 +163,7 @@ impl DegradedCondition {
             | Self::SingleAhead
             | Self::SingleBehind => {
                 bed.set_clock(self.clock_offset_seconds())?;
-                // Longer than the intervals of all periodic jobs in this scenario.
+                // Wait longer than the interval of every periodic job in this scenario.
                 sleep(Duration::from_secs(5)).await;
             }
         }

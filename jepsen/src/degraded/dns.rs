@@ -1,4 +1,4 @@
-//! DNS checks: a stale node must not deny that a name exists, unless it cannot detect that it is stale.
+//! DNS checks: a stale node must not report a name as nonexistent, unless the node cannot detect that it is stale.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use super::session::Session;
 use super::testbed::DNS_PORT;
 use super::write_tracker::{TrackedItem, to_write_outcome};
 
-/// Services with a persistent instance registered before the fault and during it, respectively.
+/// Names of two services, whose persistent instances are registered before and during the fault, respectively.
 const EARLY_SERVICE: &str = "early";
 const LATE_SERVICE: &str = "late";
 const ADDRESS: &str = "198.51.100.250";

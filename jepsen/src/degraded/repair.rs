@@ -38,7 +38,7 @@ pub(super) async fn corrupt_other_nodes(bed: &mut Testbed) -> anyhow::Result<()>
     }
     for node in others {
         flip_bit(&bed.data_dir(node).join("state/keyspaces/1/tables"))?;
-        // A node deletes its snapshot when the log is compacted beyond it.
+        // Delete the snapshots, as a node itself does once its log is compacted beyond them.
         for snapshot in fs::read_dir(bed.data_dir(node).join("snapshots"))? {
             fs::remove_file(snapshot?.path())?;
         }

@@ -19,7 +19,8 @@ const ROLES_PATH: &str = "/nacos/v1/auth/roles";
 const PERMISSIONS_PATH: &str = "/nacos/v1/auth/permissions";
 const TOKENS_PATH: &str = "/nacos/v3/console/rnacos/access/tokens";
 
-/// Requests that grant the user its permission: paths and parameters. Each can be deleted with the same request.
+/// Paths and parameters of the requests that give the user write access. A DELETE with the same parameters revokes
+/// each.
 const GRANTS: [(&str, &[(&str, &str)]); 3] = [
     (USERS_PATH, &[("username", USER), ("password", PASSWORD)]),
     (ROLES_PATH, &[("username", USER), ("role", ROLE)]),

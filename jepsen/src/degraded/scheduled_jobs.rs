@@ -74,7 +74,7 @@ impl ScheduledJobs {
         Ok(schedules)
     }
 
-    /// Checks the releases, the history and the audit log on one node.
+    /// Checks the scheduled releases, the config history and the audit log on one node.
     pub(super) async fn verify(&self, admin: &Session) -> anyhow::Result<()> {
         for (key, expected) in [
             (DUE_RELEASE.0, 2),

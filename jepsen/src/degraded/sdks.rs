@@ -96,7 +96,8 @@ impl Applications {
         .await;
     }
 
-    /// Checks that a client configured with all nodes fails over from a lagging node, and is notified by the next one.
+    /// Checks that a client configured with all nodes fails over from a lagging node, and receives notifications from
+    /// the next node.
     pub(super) async fn check_failover(&self, trial: &ConditionTest, targets: &[NodeUnderTest]) {
         if targets.iter().any(|target| target.state == ReplicaState::Lagging) {
             for sdk in &self.sdks {
@@ -268,7 +269,7 @@ async fn register(sdk: &SdkProcess, node: usize, service: &str) -> anyhow::Resul
     expect_success(sdk.call(&naming_client(node), register).await?)
 }
 
-/// Publishes a config, or deletes it for `None`.
+/// Publishes a config, or deletes it if `content` is `None`.
 async fn write(sdk: &SdkProcess, client: &str, key: &str, content: Option<&str>) -> anyhow::Result<()> {
     let command = match content {
         Some(content) => json!({"op": "publish", "dataId": key, "group": GROUP, "content": content}),

@@ -100,7 +100,7 @@ impl Session {
         )?)
     }
 
-    /// Publishes a config, or deletes it for `None`.
+    /// Publishes a config, or deletes it if `content` is `None`.
     pub(super) async fn write(&self, key: &str, content: Option<&str>) -> Outcome<()> {
         let mut parameters = vec![("dataId", key), ("group", GROUP)];
         parameters.extend(content.map(|content| ("content", content)));

@@ -20,7 +20,7 @@ use crate::node::{Node, NodeSpec};
 
 pub(super) const DNS_PORT: u16 = 5353;
 const VOLUME_BYTES: u64 = 200 << 20;
-/// Free space on a volume in the low-space condition. The reserve is a tenth of the volume.
+/// Free space left on a volume in the low disk space condition. The server's reserved minimum is a tenth of the volume.
 const LOW_FREE_BYTES: u64 = 16 << 20;
 const FILLER_FILE: &str = "filler";
 
@@ -211,7 +211,8 @@ impl Testbed {
         Ok(())
     }
 
-    /// Fills volumes until their free space is below the reserve, and waits until the nodes detect this.
+    /// Fills the volumes of these nodes until their free space is below the reserved minimum, and waits until the nodes
+    /// detect this.
     pub(super) async fn fill_volumes(&self, nodes: &[usize]) -> anyhow::Result<()> {
         for volume in nodes.iter().map(|node| &self.volumes[*node]) {
             let filler = fs::File::create(volume.path().join(FILLER_FILE))?;
@@ -265,7 +266,7 @@ impl Testbed {
 
     /// Sets the clock of the affected node.
     pub(super) fn set_clock(&self, offset_seconds: i64) -> anyhow::Result<()> {
-        // The server must never read a half-written file.
+        // Write to a temporary file first, so that the server never reads a partial clock file.
         let draft = self.directory.join("clock.new");
         write!(fs::File::create(&draft)?, "{offset_seconds:+}")?;
         Ok(fs::rename(draft, self.directory.join("clock"))?)
@@ -300,7 +301,8 @@ fn configure_node(spec: &mut NodeSpec, backups: &Path) {
         &[
             ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
             ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
-            // Revoked users deliberately attempt to log in, from the same address as all other users.
+            // Raise the failed login limit: revoked users deliberately try to log in from the same address as all other
+            // users.
             ("RNACOS_LOGIN_FAILURES_PER_MINUTE", "10000"),
             ("RNACOS_DNS_HOST", &host),
             ("RNACOS_DNS_PORT", &DNS_PORT.to_string()),

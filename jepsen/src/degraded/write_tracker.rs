@@ -28,7 +28,7 @@ impl TrackedItem {
     }
 }
 
-/// The values that a read of a config or service may return. It is absent if it was never written.
+/// The values that a read of a config or service may return. An item that was never written is absent.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PossibleValues {
     acknowledged: Option<String>,
@@ -111,7 +111,7 @@ impl WriteTracker {
     }
 }
 
-/// Returns the outcome of an operation whose errors do not indicate whether it took effect.
+/// Converts a result to a write outcome. An error means that it is unknown whether the write took effect.
 pub(super) fn to_write_outcome<T>(result: anyhow::Result<T>) -> Outcome<()> {
     match result {
         Ok(_) => Outcome::Done(()),

@@ -17,7 +17,7 @@ use crate::node::{Node, POLL_INTERVAL};
 /// Size of the disk. The default reserve is a tenth of it.
 const DISK_BYTES: u64 = 1 << 30;
 
-/// Free space of the nearly full disk: below the reserve, but sufficient for the server to keep running.
+/// Free space left on the nearly full disk: below the reserved minimum, but enough for the server to keep running.
 const REMAINING_FREE_BYTES: u64 = 24 << 20;
 
 /// Maximum time until a server notices that the disk is full, or has been freed.
@@ -98,7 +98,7 @@ fn write_zeros(path: &Path, bytes: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Publishes repeatedly until the response is as expected. Returns its status and body.
+/// Publishes repeatedly until the server returns the expected response. Returns its status and body.
 async fn publish_until_expected_response(
     node: &Node,
     wanted: impl Fn(&Reply) -> bool,

@@ -15,7 +15,7 @@ use super::wire::{
     encode_http2_frame, encode_message, encode_reset, gzip_bomb,
 };
 
-/// All attacks with their descriptions. `logged`: the log must name the address of the attacker.
+/// All attacks. The flag is true if the server must log the attacker's address.
 pub(super) const ATTACKS: &[Attack] = &[
     define_attack("fuzzed bodies", true),
     define_attack("garbage in frames", true),
@@ -132,7 +132,7 @@ impl AttackContext {
             self.count_attempts(1);
             sleep(Duration::from_millis(5)).await;
         }
-        // An invalid frame on the stream ends the connection.
+        // An invalid gRPC frame on the bidirectional stream closes the connection.
         raw.send(&encode_data(1, &random_bytes(rng, 100), false)).await
     }
 
@@ -161,7 +161,7 @@ impl AttackContext {
         Ok(())
     }
 
-    /// Resets accepted streams a few at a time, in order to stay below the limit for rapid resets.
+    /// Resets accepted HTTP/2 streams a few at a time, to stay below the server's rapid reset limit.
     async fn send_slow_resets(&self) -> io::Result<()> {
         let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         let body = encode_message("ConfigQueryRequest", br#"{"dataId":"x","group":"g"}"#, false);
@@ -216,7 +216,7 @@ impl AttackContext {
         Ok(())
     }
 
-    /// Opens connections that stall in the middle of every possible protocol step.
+    /// Opens connections that each stall at a different stage of the protocol.
     async fn open_stalled_connections(&self) -> io::Result<()> {
         let mut held = Vec::new();
         for _ in 0..20 {
@@ -239,7 +239,7 @@ impl AttackContext {
         Ok(())
     }
 
-    /// Sends a thousand requests on each of several connections, each without its last bytes.
+    /// Sends 900 incomplete requests on each of several connections.
     async fn send_partial_requests(&self) -> io::Result<()> {
         let mut held = Vec::new();
         let max = encode_grpc_frame(&vec![b'x'; 64 << 10], false);
@@ -253,7 +253,8 @@ impl AttackContext {
                     max.get(..60 << 10).unwrap_or_default(),
                     false,
                 ));
-                // This client ignores HTTP/2 flow control. Half of a window is guaranteed to be available.
+                // This client ignores HTTP/2 flow control. At least half of the flow control window is always
+                // available.
                 if raw.send(&bytes).await.is_err() {
                     break;
                 }
@@ -280,8 +281,8 @@ impl AttackContext {
         let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         let long = "x".repeat(64 << 10);
         for _ in 0..20 {
-            // In order: a declared length of 11 MB; a list of 50,000 empty elements; deeply nested JSON; and a 64 KiB
-            // header. After the loop, a message on the stream also declares 11 MB.
+            // Send, in order: a message that declares 11 MB, a list of 50,000 empty elements, deeply nested JSON, and a
+            // 64 KiB header. After the loop, a message on the bidirectional stream also declares 11 MB.
             raw.send_request(&[0, 0, 0xb0, 0, 0, 1, 2, 3], &[]).await?;
             let many = [
                 br#"{"configListenContexts":["#.as_slice(),

@@ -78,7 +78,8 @@ pub(super) async fn connect_listener(
     }
 }
 
-/// Keeps an instance registered; never returns. After a lost connection it needs up to 10 s to register again.
+/// Runs a service provider that keeps an instance registered; never returns. After losing its connection, it waits up
+/// to 10 s before it registers again.
 pub(super) async fn run_provider(number: u16, http: SocketAddr) {
     let register = InstanceRequest {
         service_name: SERVICE.into(),

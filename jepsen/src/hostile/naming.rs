@@ -17,7 +17,7 @@ use super::attacks::AttackContext;
 use super::well_behaved::{ClientRecorder, ROUND_INTERVAL, SDK_TIMEOUT};
 use super::wire::{RawConnection, encode_message};
 
-/// Number of instances in a batch: ten times the limit, and nearly as many as fit into a message.
+/// Number of instances in an oversized batch: ten times the server's limit, and nearly as many as fit into one message.
 const OVERSIZED_BATCH_INSTANCES: usize = 100_000;
 /// Number of services to which a connection subscribes before it is replaced.
 const SUBSCRIPTIONS_PER_CONNECTION: u64 = 20_000;
@@ -47,8 +47,8 @@ impl AttackContext {
         Ok(())
     }
 
-    /// Repeatedly sends batches far above the instance limit, and batches at the limit. They exceed the HTTP/2 flow
-    /// control windows, so this attack must respect flow control, or the server would not read them.
+    /// Repeatedly sends batches at and far above the instance limit. They exceed the HTTP/2 flow control windows, so
+    /// this attack must respect flow control; otherwise the server would not read them.
     pub(super) async fn register_large_batches(&self) -> io::Result<()> {
         let opened = timeout(SDK_TIMEOUT, SdkClient::open(self.to, Arc::new(|_| {}))).await;
         let mut sdk = opened
@@ -99,7 +99,7 @@ impl AttackContext {
         Ok(())
     }
 
-    /// Watches patterns that match everything, are malformed, or consist of wildcards.
+    /// Starts fuzzy watches with patterns that match everything, are malformed, or consist only of wildcards.
     pub(super) async fn watch_patterns(&self, rng: &mut SeededRng) -> io::Result<()> {
         let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         let stars = "*a".repeat(500);

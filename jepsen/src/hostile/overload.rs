@@ -155,7 +155,7 @@ impl<'a> OverloadContext<'a> {
                 ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
             ],
             "proxy" => vec![("RNACOS_NAMING_KEEP_LOST", PROXY_ADDRESS)],
-            // wrk cannot choose its source address, so it sends one in a header, as a proxy would.
+            // wrk cannot choose its source address, so it sends the client address in a header, as a proxy would.
             _ => vec![("RNACOS_TRUSTED_PROXIES", "127.0.0.1")],
         };
         let mut specs = Cluster::node_specs(server, shares.len(), dir)?;
@@ -197,7 +197,7 @@ impl<'a> OverloadContext<'a> {
         }
     }
 
-    /// `wrk` reads or publishes one config as fast as it can.
+    /// Runs a request flood: `wrk` reads or publishes one config as fast as it can.
     async fn run_flood(&mut self) -> anyhow::Result<()> {
         let published = Client::new(self.leader, SDK_TIMEOUT).publish("flood", "x").await;
         anyhow::ensure!(published.is_success(), "{published:?}");
@@ -242,8 +242,8 @@ impl<'a> OverloadContext<'a> {
         Ok(())
     }
 
-    /// A Java program creates a new client for each call, until the node reaches its connection limit. Then other
-    /// applications start.
+    /// Runs a connection leak: a Java program creates a new client for each call, until the node reaches its connection
+    /// limit. Then other applications start.
     async fn run_connection_leak(&mut self) -> anyhow::Result<()> {
         let leaking = sdk::SdkProcess::start(SDKS[0], &self.plan.sdks, &self.dir.join("leaking"))?;
         let rejected = "rnacos_grpc_connections_refused_total{reason=\"too_many\"}";
@@ -286,7 +286,7 @@ impl<'a> OverloadContext<'a> {
         Ok(())
     }
 
-    /// Clients with TLS and credentials reconnect within one second, a third of them to each node.
+    /// Runs a reconnect storm: clients with TLS and credentials all reconnect within one second, a third to each node.
     async fn run_reconnect_storm(&mut self) -> anyhow::Result<()> {
         let form = format!("username=nacos&password={PASSWORD}");
         let Outcome::Done(login) = Client::new(self.leader, SDK_TIMEOUT)

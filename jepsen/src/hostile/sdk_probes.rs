@@ -1,4 +1,4 @@
-//! Released SDKs as well-behaved clients, whose requests are measured.
+//! Probe clients that use released SDKs and measure request latency.
 
 use std::net::SocketAddr;
 use std::path::Path;

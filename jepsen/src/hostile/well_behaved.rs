@@ -144,7 +144,7 @@ async fn measure_one_push(
     let late = |what: &str| format!("{what}: timed out after {} s", SDK_TIMEOUT.as_secs());
     let words = |error: CallError| error.to_string();
     listen(listener, key, last).await.map_err(words)?;
-    // A push for an earlier change may have arrived in the meantime.
+    // Discard any notification of an earlier change that arrived in the meantime.
     let _rung = timeout(Duration::from_millis(1), reported.notified()).await;
     let started = Instant::now();
     let wrote = timeout(SDK_TIMEOUT, publish(writer, key, next)).await;

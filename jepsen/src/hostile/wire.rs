@@ -30,7 +30,7 @@ const CANCEL: u32 = 8;
 
 /// Path of unary requests.
 pub(super) const UNARY_PATH: &str = "/Request/request";
-/// Path of the stream on which a client registers.
+/// gRPC path of the bidirectional stream, on which a client sets up its connection.
 pub(super) const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
 
 /// A connection for sending arbitrary bytes. It is closed on drop.
@@ -99,7 +99,7 @@ impl RawConnection {
         Ok(raw)
     }
 
-    /// Connects and registers like an SDK, on stream 1.
+    /// Connects and sends the connection setup request on stream 1, like an SDK.
     pub(super) async fn open_registered(
         from: Ipv4Addr,
         to: SocketAddr,
@@ -209,7 +209,7 @@ pub(super) fn encode_grpc_frame(bytes: &[u8], compressed: bool) -> Vec<u8> {
     framed
 }
 
-/// Encodes a Nacos envelope as a gRPC message: type name and JSON, or other bytes in place of the JSON.
+/// Encodes a Nacos `Payload` envelope with this type name and body as a gRPC message. The body need not be valid JSON.
 pub(super) fn encode_message(type_name: &str, json: &[u8], compressed: bool) -> Vec<u8> {
     let mut metadata = Vec::new();
     encode_protobuf_field(&mut metadata, 3, type_name.as_bytes());
@@ -221,7 +221,8 @@ pub(super) fn encode_message(type_name: &str, json: &[u8], compressed: bool) -> 
     encode_grpc_frame(&payload, compressed)
 }
 
-/// Zeros compressed with gzip at about 159 to 1: one literal byte, then copies of 258 bytes.
+/// Builds a gzip bomb of zeros with a compression ratio of about 159:1: one literal byte, then 258-byte
+/// back-references.
 pub(super) fn gzip_bomb(count: usize) -> Vec<u8> {
     let mut bits = BitWriter::default();
     // The last block, with fixed Huffman codes: the literal 0, then "copy 258 bytes from distance 1" (length code
@@ -284,7 +285,7 @@ fn encode_hpack_literal(block: &mut Vec<u8>, name: &[u8], value: &str) {
     hpack_string(block, value);
 }
 
-/// Encodes a HPACK string without compression. Its length has a prefix of seven bits.
+/// Encodes an HPACK string without Huffman coding. Its length is an integer with a 7-bit prefix.
 fn hpack_string(block: &mut Vec<u8>, text: &str) {
     let mut length = text.len();
     if length < 127 {

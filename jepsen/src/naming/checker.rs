@@ -55,11 +55,11 @@ const REPLICATION_WINDOW: Micros = 2 * SECOND;
 /// late on a busy machine.
 pub const EXPIRY_SLACK: Micros = 8 * SECOND;
 
-/// Minimum heartbeat timeout of the instances that are checked for going missing.
+/// Only instances with at least this heartbeat timeout are required to appear in every list.
 const CHECKED_TIMEOUT_MIN: Micros = 20 * SECOND;
 
-/// Time that clients need to re-register after all nodes were started. Until then the nodes must return the last known
-/// instances, or reject the query.
+/// Time that clients need to re-register after all nodes were restarted. Until then the nodes must return the last
+/// known instances, or reject the query.
 const REREGISTRATION_TIME: Micros = 6 * SECOND;
 
 /// Minimum number of instances that a service must have had for an empty list to count as an error. One or two may just
@@ -69,11 +69,11 @@ const PRIOR_INSTANCES_MIN: usize = 3;
 /// Time for which a node may be slow after a pause.
 const RESUME_SLACK: Micros = SECOND;
 
-/// Maximum skew between the nodes' wall clocks. Disconnected nodes order requests by these clocks. On one machine they
-/// differ by milliseconds, since each counts whole milliseconds from its own start.
+/// Maximum skew between the nodes' wall clocks, by which disconnected nodes order requests. Even on one machine the
+/// clocks differ by milliseconds, since each node counts whole milliseconds from its own start.
 const CLOCK_SKEW_MAX: Micros = 50_000;
 
-/// Violations that the naming checker found, and how much it checked.
+/// Violations that the naming checker found, and the number of checks that it performed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Findings {
     /// Violated guarantees.
@@ -136,7 +136,7 @@ fn check_missing_instances(
             continue;
         }
         let mut known: Option<Micros> = None;
-        // From this time on, every node knows the registration. It is recomputed after this node dies.
+        // Time from which every node must know the registration. It is recomputed after this node crashes.
         let taught = problems.next_fault_free_start(judged.acknowledged, QUIET_PERIOD) + QUIET_PERIOD;
         for seen in lists {
             if seen.answered >= judged.until {
@@ -189,7 +189,8 @@ fn check_missing_instances(
         else {
             continue;
         };
-        // The node may have queried another node about the instance, so the rule applies only if all nodes knew it.
+        // The node may have asked another node about the instance, so a 20404 response is a violation only if all nodes
+        // knew the instance.
         let all_knew = taught <= end.asked && !problems.was_any_node_dead(taught, end.asked);
         if all_knew && is_kept_alive(judged.registration, end.asked) {
             findings.violations.push(format!(
@@ -355,7 +356,7 @@ fn check_stale_instances(
     for gone in absence_periods(record, problems, service) {
         let heard_in_time = |keeper: &u32| first_shown.get(keeper).is_some_and(|first| *first < gone.from);
         let mut forgotten: Option<Micros> = None;
-        // A node that does not list the instance after this time has received all changes.
+        // After this time, a node that does not list the instance must have received all changes.
         let mut settled = problems.next_fault_free_start(gone.from, QUIET_PERIOD) + QUIET_PERIOD;
         let mut lacked_settled = false;
         let within = lists
@@ -425,8 +426,8 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
         let in_doubt = record.doubts.iter().any(|doubt: &IndeterminateRequest| {
             doubt.instance == life.instance && doubt.at + LATE_REQUEST_WINDOW >= end.asked && doubt.at <= to
         });
-        // Another node may have handled a heartbeat just before. If the two nodes were disconnected, its record may
-        // have the higher timestamp.
+        // Another node may have handled a heartbeat just before the deregistration. If the two nodes were disconnected,
+        // that heartbeat may have the higher timestamp.
         let hurried = life
             .answered
             .is_some_and(|answered| answered + CLOCK_SKEW_MAX > end.asked)
@@ -438,7 +439,7 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
             end.acknowledged.is_some() && problems.was_dead(end.node, from, from + REPLICATION_WINDOW);
         let deregistered = end.how == EndReason::Deregistered && end.acknowledged.is_some();
         let is_permanent = deregistered && !in_doubt && !untold;
-        // A late request may register the instance again, which then has to expire.
+        // A delayed request may register the instance again, and the instance must then expire first.
         let from_when = if in_doubt {
             from + LATE_REQUEST_WINDOW
         } else {
@@ -449,8 +450,8 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
             (false, ClientProtocol::Http) => life.expires + EXPIRY_SLACK,
             (false, ClientProtocol::Grpc) => SECOND,
         };
-        // An earlier connection of this client broke together with its node, whose records the others keep for the
-        // grace period.
+        // An earlier connection of this client broke when its node died. The other nodes keep that node's instances for
+        // the grace period.
         let kept_elsewhere = record.lives.values().any(|other| {
             let broke = other.end.is_some_and(|end| {
                 end.how == EndReason::Broken && end.asked + LOST_NODE_GRACE_PERIOD + EXPIRY_SLACK > from
@@ -480,7 +481,7 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
 
 /// Checks the timestamps of one service in the instance lists of one node.
 fn check_timestamps(node: usize, service: u32, lists: &[&ObservedList], findings: &mut Findings) {
-    // Compare each instance list with the highest-timestamp list received before it was requested.
+    // Compare each instance list with the newest list (by timestamp) that was received before it was requested.
     let mut by_answer = lists.to_vec();
     by_answer.sort_unstable_by_key(|seen| seen.answered);
     let mut read = by_answer.iter().peekable();

@@ -1,8 +1,8 @@
 //! The clients of a naming run. Each has one instance and simulates the behaviour of SDKs and their users.
 //!
 //! The clients have only the information that an SDK has. After a failed request they try the next node. After a broken
-//! connection, or a heartbeat that returns 20404, they re-register. The record contains their requests and the
-//! responses. Its last entries determine which instances must exist at the end.
+//! connection, or a heartbeat that returns 20404, they re-register. Their requests and responses are recorded, and the
+//! last ones determine which instances must exist at the end.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -84,7 +84,7 @@ pub struct SharedClientState {
     pub log: Arc<SharedRunRecord>,
     /// HTTP addresses of the nodes, by index.
     pub addresses: Vec<SocketAddr>,
-    /// Set at the end of the run: each client must then leave its instance registered or removed for good.
+    /// Set at the end of the run. Each client must then register or deregister its instance for the last time.
     pub settle: AtomicBool,
     /// Number of clients that have completed their final registration or deregistration.
     pub settled: AtomicUsize,
@@ -176,7 +176,7 @@ pub fn service_name(number: u32) -> String {
     format!("jepsen.naming.{number}")
 }
 
-/// Starts `count` clients, which run until they are aborted.
+/// Starts `count` naming clients, which run until they are aborted.
 #[must_use]
 pub fn start(count: usize, seed: u64, world: &Arc<SharedClientState>) -> Vec<JoinHandle<()>> {
     (0..count)
@@ -321,7 +321,7 @@ impl HttpClient {
 
     async fn deregister(&mut self, keeper: u32) {
         let asked = self.shared.log.now();
-        // Record this before sending the request: from then on, no node is required to list the instance.
+        // Record the deregistration before sending it: from then on, no node is required to list the instance.
         self.record_registration_end(keeper, EndReason::Deregistered, asked, None, self.at);
         let tried = self
             .try_all_nodes(RequestKind::Deregister, "", |body| body == "ok")
@@ -392,7 +392,7 @@ impl HttpClient {
                 return AttemptResult { node, sent, body };
             }
             sleep(FAILOVER_DELAY).await;
-            // An SDK fails over to the next node, and stays there.
+            // Like an SDK, fail over to the next node and keep using it.
             node = (node + 1) % self.clients.len();
             self.at = node;
         }

@@ -208,7 +208,8 @@ impl GrpcClient {
 
     async fn deregister(&mut self, mut held: RegisteredConnection) {
         let asked = self.shared.log.now();
-        // Record this before sending the request: from then on, no node is required to list the instance.
+        // Record the end of the registration before sending the request: from then on, no node is required to list the
+        // instance.
         self.record_registration_end(
             held.registration_id,
             EndReason::Deregistered,

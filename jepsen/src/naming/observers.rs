@@ -166,7 +166,7 @@ async fn subscribe(
             subscribe: true,
             ..Default::default()
         };
-        // A push can arrive before the response. In that case the push is newer.
+        // A push can arrive before the subscription response, and is then the newer of the two.
         let response = timeout(REQUEST_TIMEOUT, sdk.send_request(&request)).await??;
         let response: SubscribeServiceResponse<'_> = parse_success(&response)?;
         let mut board = reported.lock().unwrap_or_else(PoisonError::into_inner);

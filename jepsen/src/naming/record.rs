@@ -1,7 +1,7 @@
-//! The record of a naming run: timestamped client requests and observations, and the active faults.
+//! The history of a naming run: timestamped client requests, observed instance lists, and injected faults.
 //!
-//! Times are microseconds since the start of the run, all from the clock of the harness. A timestamp taken before a
-//! request is sent and one taken after its response is read bound the time at which the server executed it.
+//! Times are microseconds since the start of the run, all from the clock of the harness. The server executes a request
+//! between the timestamp taken before it is sent and the one taken after its response is read.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -50,7 +50,7 @@ pub struct RegistrationEnd {
     pub how: EndReason,
     /// When the client began to end the registration. The instance cannot have been removed earlier.
     pub asked: Micros,
-    /// When a deregistration was acknowledged. For all other reasons it is the same as `asked`.
+    /// When the deregistration was acknowledged. Equal to `asked` if the registration ended for another reason.
     pub acknowledged: Option<Micros>,
     /// Index of the node that received the request.
     pub node: usize,
@@ -155,7 +155,7 @@ pub struct IndeterminateRequest {
     pub at: Micros,
 }
 
-/// Everything that happened in a run.
+/// All registrations, requests, instance lists and faults of a naming run.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct RunRecord {
     /// Registrations by ID.
@@ -178,7 +178,7 @@ pub struct SharedRunRecord {
 }
 
 impl SharedRunRecord {
-    /// Creates an empty record with the same start time as the fault history.
+    /// Creates an empty naming history with the same start time as the fault history.
     #[must_use]
     pub fn begin(started: Instant) -> Self {
         Self {
@@ -226,7 +226,7 @@ impl SharedRunRecord {
         keeper
     }
 
-    /// Changes the entry of a registration.
+    /// Updates the recorded registration with this ID.
     pub fn update_registration(&self, keeper: u32, change: impl FnOnce(&mut Registration)) {
         if let Some(life) = self.lock_record().lives.get_mut(&keeper) {
             change(life);
@@ -252,7 +252,7 @@ impl SharedRunRecord {
             .push(IndeterminateRequest { instance, at });
     }
 
-    /// Deletes all requests and lists so far.
+    /// Discards all requests and instance lists recorded so far.
     pub fn clear_requests(&self) {
         let mut record = self.lock_record();
         record.asked.clear();
@@ -268,13 +268,13 @@ impl SharedRunRecord {
         }
     }
 
-    /// Calls `with` on the record, to read counters during the run.
+    /// Calls `with` on the recorded history, to read counters during the run.
     pub fn read<T>(&self, with: impl FnOnce(&RunRecord) -> T) -> T {
         with(&self.lock_record())
     }
 }
 
-/// Maximum time for which a started process that has not yet served an instance list counts as starting.
+/// Maximum time for which a node counts as starting if it has not served an instance list yet.
 pub const STARTUP_MAX: Micros = 15 * SECOND;
 
 /// The periods during which faults were active.
@@ -287,7 +287,7 @@ struct FaultPeriod {
     from: Micros,
     /// When the fault ended: the process was started, or the link healed.
     to: Micros,
-    /// When a started process first served an instance list. For other faults it is the same as `to`.
+    /// When the restarted node first served an instance list. Equal to `to` for faults without a restart.
     ready: Micros,
 }
 

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, VecDeque};
 /// One MiB.
 pub const MIB: u64 = 1 << 20;
 
-/// Days for which a change counts as history: the documented 30 days, the rest of the day of the change, and one day to
-/// reclaim its space.
+/// Days for which a history entry counts towards the disk budget: the documented 30-day retention, the rest of the day
+/// of the change, and one day to reclaim its space.
 const HISTORY_DAYS: u32 = 32;
 
 /// Number of history entries that the server keeps per config.
@@ -55,7 +55,7 @@ impl ResourceBudget {
             .sum()
     }
 
-    /// Number of changes of a config from this day on.
+    /// Number of changes to a config on or after `first_day`.
     #[must_use]
     pub fn change_count_since_day(&self, key: &str, first_day: u32) -> u64 {
         let changes = self.configs.get(key).into_iter().flat_map(|sizes| &sizes.history);

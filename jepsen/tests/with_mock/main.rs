@@ -218,7 +218,7 @@ async fn load_is_measured_and_wrong_responses_are_counted() {
             assert!(figures.operations as f64 <= offered + 1.0, "{figures:?}");
         }
     }
-    // Only the last version of each key is verified, so it may take several attempts to lose one.
+    // Only the last version of each key is verified, so several attempts may be needed to detect a lost write.
     let mut lost = 0;
     for doublings in 0..5 {
         if lost == 0 {

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// A buggy server misbehaves once in this many requests.
+/// A mock server with a bug misbehaves on one in this many requests.
 const BUG_FREQUENCY: u64 = 25;
 
 /// A process that has had no heartbeat for this long is assumed to have been paused.
@@ -40,7 +40,7 @@ struct MockServer {
     requests: AtomicU64,
     /// Counter for naming temporary files before they are linked.
     drafts: AtomicU64,
-    /// The highest version number seen for each register. Only a hint for where to start searching for the newest
+    /// The highest version number seen for each register. It is only a hint for where to start searching for the newest
     /// version.
     seen: std::sync::Mutex<HashMap<String, u64>>,
     /// The previous value of each register, used for stale reads.
@@ -50,7 +50,7 @@ struct MockServer {
     woke: std::sync::Mutex<Option<std::time::Instant>>,
 }
 
-/// Serves until killed.
+/// Runs the mock server until it is killed.
 pub(crate) fn serve() {
     let variable = |name: &str| std::env::var(name).expect("set by the harness");
     let data = PathBuf::from(variable("RNACOS_CONFIG_DB_DIR"));
@@ -163,7 +163,8 @@ impl MockServer {
         }
     }
 
-    /// Handles a long poll. All processes share the same state, so any difference means a change.
+    /// Handles a long poll. All mock processes share the same state, so any MD5 mismatch means that the config has
+    /// changed.
     fn listen(&self, parameters: &HashMap<String, String>) -> (u16, String) {
         let listening = parameters.get("Listening-Configs").cloned().unwrap_or_default();
         let has: Vec<(&str, &str)> = listening
@@ -185,7 +186,7 @@ impl MockServer {
             });
             let reported: String = changed.map(|(key, _)| format!("{key}%02jepsen%01")).collect();
             let is_first_look = started.elapsed() < POLL_INTERVAL;
-            // With the `deaf-listener` bug, the server compares once when the poll arrives, and never again.
+            // With the `deaf-listener` bug, the server checks for changes only once, when the poll arrives.
             if !reported.is_empty() && (is_first_look || self.bug != "deaf-listener") {
                 return (200, reported + "\n");
             }
@@ -291,7 +292,7 @@ impl MockServer {
                 .lock()
                 .expect("never poisoned")
                 .insert(key.to_owned(), found);
-            // Fails if another process took this number first; that process's value is then the newest.
+            // Linking fails if another process took this version number first; that process's value is then the newest.
             if fs::hard_link(&draft, self.value_file(key, number + 1)).is_ok() {
                 break true;
             }

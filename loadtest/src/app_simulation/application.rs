@@ -190,7 +190,8 @@ impl SimulatedApplications {
         tally.pushed_lists += u64::from(source == ListSource::Push);
         tally.incomplete_lists += u64::from(news.is_incomplete);
         for (changed, seen) in news.changed {
-            // If an instance has changed again, only the time of the later change is known.
+            // Record the delay only for the instance's current version, since the times of earlier changes are not
+            // kept.
             if let Some((version, since)) = self
                 .applications
                 .get(changed)

@@ -18,7 +18,7 @@ pub(super) struct ServiceView {
 pub(super) struct ListDiff {
     /// True if the list is missing an instance that an earlier list had.
     pub(super) is_incomplete: bool,
-    /// Applications whose known instance has a new version, with that version.
+    /// Applications whose previously listed instance has a new version, each paired with that version.
     pub(super) changed: Vec<(usize, u32)>,
 }
 

@@ -19,7 +19,7 @@ use crate::naming::fanout::subscribe;
 
 /// Time to wait for pending pushes after the last request.
 const SETTLE_DELAY: Duration = Duration::from_secs(2);
-/// How long a node with all instances is observed. Each of its periodic tasks runs during this time.
+/// How long the node is observed after all instances are registered. Each of its periodic tasks runs during this time.
 const OBSERVATION_PERIOD: Duration = Duration::from_secs(70);
 /// Delay between the queries of the client that measures list latency.
 const READ_INTERVAL: Duration = Duration::from_millis(5);
@@ -103,7 +103,7 @@ pub(super) async fn measure_instance_memory(plan: &CapacityPlan) -> anyhow::Resu
     let at_rest = max_read_latency_ms(&mut reader, resting).await?;
     let (full, listed) = (plan.server_usage()?, instance_count_metric(plan).await?);
     anyhow::ensure!(listed == count as f64, "{listed} of {count} instances are listed");
-    // The node caches a response for each service, and later evicts it.
+    // Query every service. The node caches one response per service, and later evicts it.
     let reading = for_each_client(&mut clients, async |client, sdk| {
         for service in (client..services).step_by(connections) {
             query_service(sdk, service).await?;
@@ -150,8 +150,8 @@ async fn query_service(sdk: &mut SdkClient, service: usize) -> anyhow::Result<()
     Ok(())
 }
 
-/// Repeatedly queries a list while some work runs. Returns the highest latency in milliseconds, which roughly bounds
-/// how long any registry lock was held.
+/// Repeatedly queries an instance list while a workload runs. Returns the highest latency in milliseconds, which is
+/// roughly an upper bound on how long any registry lock was held.
 async fn max_read_latency_ms(
     reader: &mut SdkClient,
     work: impl Future<Output = anyhow::Result<()>>,

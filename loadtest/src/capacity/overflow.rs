@@ -69,7 +69,7 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> 
         held.iter().all(SdkClient::is_usable),
         "the node closed a connection that it had accepted"
     );
-    // The metrics request needs a free file descriptor.
+    // Close one connection, because the metrics request needs a free file descriptor.
     held.pop();
     let rejected = fetch_metric(plan.address, "rnacos_grpc_connections_refused_total").await;
     anyhow::ensure!(
@@ -79,8 +79,8 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> 
     Ok(figures)
 }
 
-/// Opens clients, each of which sends `each` requests, until one is rejected with the message `rejection`. `send` gets a
-/// unique number for each request. Returns the number of accepted requests.
+/// Opens clients that send `each` requests each, until a request is rejected with the message `rejection`. `send` gets
+/// a unique number for each request. Returns the number of accepted requests.
 async fn fill_until_rejected(
     plan: &CapacityPlan,
     held: &mut Vec<SdkClient>,
@@ -107,8 +107,8 @@ async fn fill_until_rejected(
         })
         .await?;
         held.extend(clients);
-        // A client is also rejected when it exceeds its own quota of the remaining budget. The budget is exhausted when
-        // new clients get almost nothing.
+        // A client is also rejected when it exceeds its own quota of the remaining memory budget. The budget is
+        // exhausted only when almost no request from new clients is accepted.
         if is_refused.load(Relaxed) && accepted.load(Relaxed) - before <= CONCURRENCY {
             return Ok(accepted.into_inner());
         }

@@ -35,7 +35,7 @@ struct ConfigFanoutTarget {
 }
 
 impl FanoutTarget for ConfigFanoutTarget {
-    /// The pause keeps acknowledgements of the last change out of the next measurement.
+    /// Pause between publishes, so that acknowledgements of one change do not affect the next measurement.
     const PAUSE: Duration = Duration::from_millis(200);
     const CLIENT: ClientOptions = ClientOptions::PLAIN;
 

@@ -1,4 +1,4 @@
-//! Tracks which applications are alive, and which instance lists are missing them.
+//! Tracks which applications are alive, and detects instance lists that omit a live instance.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -81,7 +81,7 @@ impl LivenessTracker {
         self.state().is_remote_down = is_down;
     }
 
-    /// The instances of a service that every list must have.
+    /// The instances that every instance list of this service must contain.
     pub(super) fn required_instances(&self, service: u32) -> Vec<u32> {
         let state = self.state();
         let all = service * self.per_service..(service + 1) * self.per_service;

@@ -55,9 +55,10 @@ pub struct MigrationPlan {
     pub r_nacos: PathBuf,
     /// Number of services.
     pub services: u32,
-    /// Total duration of the migrations.
+    /// Total time over which the applications migrate.
     pub moves: Duration,
-    /// Whether sync and migration are disabled. The run then shows what r-nacos by itself loses when it restarts.
+    /// Whether sync and migration are disabled. The run then shows which instances r-nacos alone loses when it
+    /// restarts.
     pub is_alone: bool,
 }
 
@@ -68,13 +69,13 @@ pub struct MigrationResults {
     pub services: u32,
     /// Number of applications that have migrated.
     pub moved: u32,
-    /// List statistics of the rnacos nodes.
+    /// Statistics of the instance lists returned by the rnacos nodes.
     pub here: ListStats,
-    /// List statistics of r-nacos, excluding its restart.
+    /// Statistics of the instance lists returned by r-nacos, except during its restart.
     pub there: ListStats,
-    /// Time from the restart of r-nacos until it listed everything again, in seconds.
+    /// Time from the restart of r-nacos until it listed all instances again, in seconds.
     pub whole_seconds: f64,
-    /// Services that r-nacos listed without a live instance after its restart.
+    /// Number of services that r-nacos listed without any live instance after its restart.
     pub emptied: u32,
 }
 

@@ -82,7 +82,7 @@ impl ServerBinary {
     }
 }
 
-/// Sends requests to a node sequentially.
+/// An HTTP client that sends requests to one registry node sequentially.
 #[derive(Debug)]
 pub(super) struct RegistryClient {
     pub(super) address: SocketAddr,

@@ -1,4 +1,4 @@
-//! A node of the growth test, and single samples of its costs.
+//! A node in the growth test, with methods that sample its costs.
 
 use std::cell::RefCell;
 use std::net::SocketAddr;
@@ -21,12 +21,12 @@ const PROBE_CONFIGS: u32 = 1;
 /// Number of entries on a page.
 const PAGE_SIZE: u32 = 100;
 
-/// A sample of a query ends when the server has used this much CPU time, or after this number of requests.
+/// A query sample ends when the server has used this much CPU time, or after `REQUESTS_MAX` requests.
 const SAMPLE_CPU_TIME: Duration = Duration::from_millis(15);
 const REQUESTS_MAX: u32 = 10_000;
 
-/// Number of concurrent connections, and of requests per connection between two CPU time samples. For a single request,
-/// waking idle cores costs up to four times as much as the response.
+/// Number of concurrent connections, and of requests per connection between two CPU time samples. Requests are batched,
+/// because waking idle cores costs up to four times as much as serving a single request.
 const CONCURRENCY: u32 = 16;
 const REQUESTS_PER_BATCH: u32 = 8;
 
@@ -36,7 +36,7 @@ const HISTORY_PATH: &str = "/nacos/v1/cs/history";
 /// Maximum time to wait after a step for the server to finish its compactions, which must not affect the measurements.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A server that is filled in steps.
+/// A server whose number of configs grows in steps.
 #[derive(Debug)]
 pub struct GrowingServer {
     /// Name in the report.
@@ -48,19 +48,19 @@ pub struct GrowingServer {
     contents: ContentGenerator,
     address: SocketAddr,
     pub(super) filled: u32,
-    /// Version of the latest updates.
+    /// Content version used by the latest config updates.
     version: u32,
     rng: RefCell<SeededRng>,
 }
 
-/// Selects a subset of the configs.
+/// Selects either the configs that are overwritten or those that are written only once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ConfigSubset {
     Overwritten,
     Untouched,
 }
 
-/// A read request whose cost must not grow.
+/// A read request whose cost must not grow with the number of configs.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Query {
     FirstPage,
@@ -147,7 +147,7 @@ impl GrowingServer {
         Ok(procfs::cpu_by_thread_name(self.plan.pids[0])?.values().sum())
     }
 
-    /// CPU time of the server for a page of configs. The response must report this total count.
+    /// Returns the server's CPU time to list one page of configs. The response must report `total` as the total count.
     async fn page(&self, name: impl Fn() -> [String; 2], number: u32, total: u32) -> anyhow::Result<f64> {
         let (number, size) = (number.max(1).to_string(), PAGE_SIZE.to_string());
         let target = || {
@@ -164,7 +164,7 @@ impl GrowingServer {
         self.measure_query(target, total).await
     }
 
-    /// CPU time of the server for the history of a config that was written once.
+    /// Returns the server's CPU time to query the history of a config that was written once.
     async fn history(&self) -> anyhow::Result<f64> {
         let target = || {
             let data_id = data_id(&self.plan, self.random_key(ConfigSubset::Untouched));
@@ -174,11 +174,12 @@ impl GrowingServer {
         self.measure_query(target, 1).await
     }
 
-    /// CPU time of the server for a page of a list with this total length.
+    /// Returns the server's CPU time to list one page of a result with `total` items.
     async fn measure_query(&self, target: impl Fn() -> String, total: u32) -> anyhow::Result<f64> {
         let open = std::iter::repeat_with(|| Connection::open(self.address)).take(CONCURRENCY as usize);
         let mut connections = try_join_all(open).await?;
-        // Accepting the connections costs the same on both nodes, so including it would hide growth.
+        // Warm up the connections first. Accepting them costs the same on both nodes, so including that cost would hide
+        // growth.
         try_join_all(
             connections
                 .iter_mut()

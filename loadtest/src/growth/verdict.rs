@@ -6,16 +6,16 @@ use serde::Serialize;
 
 use crate::statistics::median;
 
-/// Maximum ratio between a cost on the large node and on the reference node.
+/// Maximum allowed ratio of a cost on the large node to the same cost on the reference node.
 pub const GROWTH_MAX: f64 = 1.3;
 
-/// Maximum ratio for a config history query. These queries read from disk and search every sorted run, and the number
-/// of runs grows.
+/// Maximum allowed cost ratio for a config history query. These queries read from disk and search every sorted run of
+/// the LSM tree, and the number of runs grows.
 pub const HISTORY_GROWTH_MAX: f64 = 2.0;
 
 pub(super) const HISTORY: &str = "history";
 
-/// Costs with a certain number of configs.
+/// The costs measured at one number of configs.
 #[derive(Debug, Clone, Serialize)]
 pub struct Step {
     /// Name of the server.
@@ -29,17 +29,17 @@ pub struct Step {
 /// CPU time per request in µs, or memory per config in bytes.
 #[derive(Debug, Clone, Serialize)]
 pub struct Cost {
-    /// What was measured.
+    /// Name of the measured cost.
     pub name: &'static str,
-    /// Median on the large node.
+    /// Median cost on the large node.
     pub value: f64,
     /// Median of the ratios between adjacent samples of the large node and the reference node.
     pub ratio: f64,
 }
 
 impl Cost {
-    /// Summarizes pairs of samples, each of the large node and the reference node. Without a valid pair the ratio is
-    /// infinite, so that the test fails.
+    /// Summarizes pairs of samples (large node, reference node). Without a valid pair the ratio is infinite, so that
+    /// the test fails.
     pub(super) fn from_pairs(name: &'static str, pairs: &[[f64; 2]]) -> Self {
         Self {
             name,

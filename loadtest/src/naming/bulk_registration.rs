@@ -131,10 +131,10 @@ pub struct BulkRegistrationResults {
     pub beats_per_second: f64,
     /// Latency of heartbeats.
     pub beat_us: Option<Latency>,
-    /// Number of heartbeats for instances that the server did not know, and of failed requests.
+    /// Number of heartbeats for instances unknown to the server, and number of failed requests.
     pub trouble: (u64, u64),
-    /// Traffic between the nodes in bytes per second and node: while only heartbeats are sent, and before the first
-    /// registration.
+    /// Traffic between the nodes, in bytes per second per node. The first value is measured while only heartbeats are
+    /// sent, the second before any registration.
     pub peer_bytes_per_second: Option<(f64, f64)>,
     /// Number of instances that were missing in the list of a node.
     pub missing: u64,

@@ -1,7 +1,7 @@
 //! Many clients subscribe to one service, and one of its instances changes repeatedly.
 //!
-//! A push counts for a change if the changed instance has the number of this change in its metadata. Pushes caused by
-//! earlier changes or by the subscription do not count.
+//! A push is attributed to a change if the changed instance has that change's sequence number in its metadata. Pushes
+//! caused by earlier changes or by the subscription are ignored.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -32,20 +32,20 @@ pub const CHANGE_METADATA_KEY: &str = "change";
 pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
     let http = resolve_addresses(&plan.addresses)?;
     wait_for_grpc_ports(&http).await?;
-    // Each run uses a new name, so that leftovers from earlier runs do not matter.
+    // Use a new service name for each run, so that instances left by earlier runs have no effect.
     let name = format!("load.fanout.{}.{}", std::process::id(), plan.clients);
     let owners = open_instance_connections(&name, &http).await?;
     measure(plan, &http, ServiceFanoutTarget { name, owners }).await
 }
 
-/// The service, and a connection for each of its instances. The first instance changes.
+/// The service, with one connection per instance. Only the first instance is changed.
 struct ServiceFanoutTarget {
     name: String,
     owners: Vec<SdkClient>,
 }
 
 impl FanoutTarget for ServiceFanoutTarget {
-    /// The pause is longer than the push debounce time of any server, so each change is pushed separately.
+    /// Longer than the push debounce time of any server, so that each change is pushed separately.
     const PAUSE: Duration = Duration::from_millis(1500);
     const CLIENT: ClientOptions = ClientOptions::NAMING;
 

@@ -87,7 +87,7 @@ pub struct HeartbeatClients {
 /// A connection and its instances.
 struct HeartbeatClient {
     addresses: Arc<[SocketAddr]>,
-    /// Index of the address in use. After a failure the next one is used, as in SDKs.
+    /// Index of the server address in use. After a failure the client switches to the next address, as SDKs do.
     at: usize,
     connection: Option<Connection>,
     stats: Arc<HeartbeatStats>,
@@ -138,7 +138,7 @@ impl HeartbeatClients {
         &self.stats
     }
 
-    /// Waits until each instance was acknowledged once.
+    /// Waits until the registration of every instance has been acknowledged at least once.
     pub async fn wait_until_registered(&mut self, timeout: Duration) -> anyhow::Result<()> {
         let deadline = Instant::now() + timeout;
         while self.stats.registered.load(Ordering::Relaxed) < self.instances {

@@ -62,7 +62,8 @@ pub struct PropagationResults {
     pub listed_us: [Latency; 2],
     /// Time until a subscriber at another node was notified.
     pub told_us: [Latency; 2],
-    /// Registrations that were not listed, or of which no subscriber was notified, within ten seconds.
+    /// Number of registrations that were not listed within ten seconds, and number that were not pushed to a subscriber
+    /// in that time.
     pub missing: (u64, u64),
 }
 
@@ -104,7 +105,7 @@ impl fmt::Display for PropagationResults {
 /// A node and the connections to it.
 struct Node {
     address: SocketAddr,
-    /// Connection for registrations over HTTP and for lists.
+    /// HTTP connection for registrations and instance list queries.
     http: Connection,
     owner: SdkClient,
     subscriber: SdkClient,
@@ -124,7 +125,7 @@ impl Node {
             };
             for host in &notify.service_info.hosts {
                 if let Some(instance) = instance_id_from_ip(&host.ip) {
-                    // If the queue is full, the result reports the registration as missing.
+                    // If the queue is full, the push is dropped and the registration is reported as missing.
                     let _ = sender.try_send((at, instance));
                 }
             }

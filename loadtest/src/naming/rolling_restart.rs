@@ -170,8 +170,8 @@ impl PushTracker {
         }
     }
 
-    /// Time of the client's newest push, number of instances in it, and how many of them are new. New instances have
-    /// IDs from `old` on.
+    /// Returns the time of the client's latest push, the number of instances in it, and the number of new instances
+    /// among them. New instances have IDs of `old` or higher.
     fn newest_push(&self, client: usize, old: u32) -> Option<(u64, u64, u64)> {
         let newest = self.newest.get(client)?;
         let taken = newest.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -183,8 +183,7 @@ impl PushTracker {
         ))
     }
 
-    /// Time of the client's newest push if it is complete: as many new instances as there were old ones, and no old
-    /// one.
+    /// Returns the time of the client's latest push if that push lists all new instances and no old ones.
     fn completion_time_us(&self, client: usize, old: u32) -> Option<u64> {
         let (at_us, hosts, new) = self.newest_push(client, old)?;
         (new == u64::from(old) && hosts == new).then_some(at_us)
@@ -198,7 +197,7 @@ impl PushTracker {
     }
 }
 
-/// Number of instances in a push whose ID is at least `from`.
+/// Counts the instances in a push that have an ID of `from` or higher.
 fn count_pushed_instances(push: &Payload, from: u32) -> u64 {
     let Ok(notify) = push.read::<NotifySubscriberRequest<'_>>() else {
         return 0;

@@ -30,12 +30,11 @@ pub(crate) const INSTANCES_PER_SERVICE: u32 = 10;
 /// Number of concurrent requests during setup and cleanup.
 const SETUP_CONCURRENCY: usize = 32;
 
-/// Maximum age of an instance without heartbeats that is checked after the run. After 15 s such an instance becomes
-/// unhealthy, and after 30 s it is removed.
+/// Maximum age of an instance without heartbeats for it to be verified after the run. Such an instance becomes
+/// unhealthy after 15 s, and is removed after 30 s.
 const VERIFIED_AGE_MAX: Duration = Duration::from_secs(12);
 
-/// Number of services that are checked on each address after a run with registrations. They are sampled at even
-/// intervals.
+/// Number of services that are verified on each node after a registration workload. They are sampled at even intervals.
 const VERIFIED_SERVICES_MAX: usize = 2_000;
 
 /// Assignment of instances to services.
@@ -75,7 +74,7 @@ impl InstanceLayout {
         service * INSTANCES_PER_SERVICE..(service + 1) * INSTANCES_PER_SERVICE
     }
 
-    /// Number of services that are filled before the run, with `keys` instances in total.
+    /// Number of services that are populated before the run, with `keys` instances in total.
     fn service_count(plan: &LoadPlan) -> u32 {
         plan.keys.div_ceil(INSTANCES_PER_SERVICE).max(1)
     }
@@ -199,7 +198,7 @@ impl NamingClientState {
         Err(OperationError::Wrong(format!("unexpected response: {shown}")))
     }
 
-    /// Service, instance ID and time of every acknowledged registration.
+    /// Returns the time, service and instance ID of every acknowledged registration.
     pub(crate) fn acknowledged_registrations(&self) -> impl Iterator<Item = (Instant, u32, u32)> + '_ {
         self.registered.iter().map(|(at, turn)| {
             let (service, instance) = self.layout.new_instance(self.number, *turn);
@@ -249,13 +248,13 @@ fn is_expected_list(check: VerificationLevel, service: u32, listed: &InstanceLis
     }
 }
 
-/// Connections that own the instances that a run queries. Dropping them removes the instances.
+/// Connections that own the instances queried during a run. Dropping the connections removes the instances.
 #[derive(Debug, Default)]
 pub(crate) struct PrefilledInstances {
     _owners: Vec<SdkClient>,
 }
 
-/// Registers the instances for the heartbeats or list queries of the run, and waits until every address has them.
+/// Registers the instances that the heartbeat and list workloads need, and waits until every node lists them.
 pub(crate) async fn prefill_instances(
     plan: &LoadPlan,
     addresses: &[SocketAddr],
@@ -315,7 +314,7 @@ pub(crate) async fn prefill_instances(
     Ok(PrefilledInstances { _owners: owners })
 }
 
-/// Checks on every address that the acknowledged instances of a run exist.
+/// Checks that every node has the instances whose registration was acknowledged during the run.
 pub(crate) async fn verify_registrations(
     plan: &LoadPlan,
     addresses: &[SocketAddr],
@@ -343,7 +342,7 @@ pub(crate) async fn verify_registrations(
     wait_until_listed(&InstanceLayout::new(plan), addresses, picked.collect()).await
 }
 
-/// Waits until each address lists all these instances for each of these services.
+/// Waits until each node lists all these instances for each of these services.
 async fn wait_until_listed(
     layout: &InstanceLayout,
     addresses: &[SocketAddr],
@@ -454,7 +453,7 @@ async fn deregister_all(
     join_all(of_part).await.map(|_| ())
 }
 
-/// Waits until the last services of a gRPC run are empty. The wait is not part of the results.
+/// Waits until the service in which each gRPC connection last registered is empty. The wait is not measured.
 async fn wait_until_deregistered(
     plan: &LoadPlan,
     addresses: &[SocketAddr],
@@ -484,7 +483,7 @@ async fn wait_until_deregistered(
     Ok(())
 }
 
-/// Sends one request for each instance of the filled services. Each must return 200.
+/// Sends one request for each instance registered before the run. Each request must return 200.
 async fn send_for_each_instance(
     plan: &LoadPlan,
     addresses: &[SocketAddr],

@@ -10,7 +10,7 @@ use crate::peers::RunningServer;
 pub(super) const STARTUP_TIME: &str = "startup: time until every list is correct";
 pub(super) const MEMORY: &str = "idle: memory";
 
-/// Nacos warms up with the number of applications divided by this.
+/// The warm-up run for Nacos uses the number of applications divided by this value.
 const WARM_UP_DIVISOR: usize = 5;
 
 pub(super) async fn measure(
@@ -103,7 +103,7 @@ async fn run(
     Ok(measured)
 }
 
-/// Returns the figures of a phase. After a timeout they would cover only part of the work, so all count as timeouts.
+/// Returns the samples of a phase. If the phase timed out, its values are incomplete, so all are reported as timeouts.
 fn samples(phase: &PhaseResults) -> Vec<Sample<'static>> {
     let value = |value: f64| phase.right_after_s.map(|_| value);
     let (cpu, pushed) = (value(phase.cpu_s), value(phase.pushed_lists as f64));

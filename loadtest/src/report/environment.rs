@@ -39,7 +39,8 @@ impl Environment {
         })
     }
 
-    /// Returns the environment of all sections. Fails if they mix machines, builds or versions.
+    /// Returns the benchmark environment shared by all report sections. Fails if the sections were measured with
+    /// different machines, builds or versions.
     pub(super) fn common(results: &Results) -> anyhow::Result<Self> {
         let (first, measured) = results
             .sections
@@ -73,7 +74,8 @@ impl Environment {
     }
 }
 
-/// Returns the first four bytes of the SHA-256 digest in hexadecimal, as in the markers of translations.
+/// Returns the first four bytes of the SHA-256 digest in hexadecimal, the format used by the source checksum markers in
+/// translated docs.
 pub(super) fn checksum(bytes: &[u8]) -> String {
     Sha256::digest(bytes)
         .iter()

@@ -14,7 +14,8 @@ pub(super) const PUBLISH: &str = "publish over HTTP";
 pub(super) const READ: &str = "read over HTTP";
 pub(super) const REGISTER: &str = "register over HTTP";
 
-/// Registrations come last, because servers remove the empty services in the background long afterwards.
+/// The measured operations. Registrations come last, because servers keep removing empty services in the background
+/// long afterwards.
 const OPERATIONS: [(Workload, &str); 10] = [
     (Workload::Write, PUBLISH),
     (Workload::GrpcWrite, "publish over gRPC"),
@@ -31,7 +32,7 @@ const OPERATIONS: [(Workload, &str); 10] = [
 /// Duration of one rate sample during the warm-up of Nacos.
 const WARM_UP_SAMPLE: Duration = Duration::from_secs(2);
 
-/// Maximum wait for the background work of a measurement, before the next one begins.
+/// Maximum time to wait for a server's background work to finish between two measurements.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) async fn measure(
@@ -96,12 +97,12 @@ pub(super) async fn measure(
     Ok(results)
 }
 
-/// Runs a workload until its rate is steady. Returns false if that needs more than `limit` of load.
+/// Runs a workload until its throughput is steady. Returns false if that takes longer than `limit`.
 async fn warm_up(server: &RunningServer, work: Workload, limit: Duration) -> bool {
     let mut rates = Vec::new();
     for sample in 0..limit.div_duration_f64(WARM_UP_SAMPLE).ceil() as u64 {
         let plan = LoadPlan {
-            // Each sample first creates its keys, which is slow on Nacos.
+            // Use few keys: each sample first creates its configs, which is slow on Nacos.
             keys: 100,
             seed: u64::from(u32::MAX) - sample,
             warm_up: Duration::ZERO,
@@ -135,7 +136,7 @@ pub(super) fn plan(server: &RunningServer, workload: Workload, duration: Duratio
         keys: 1_000,
         rate: None,
         check: server.peer.check,
-        // Each measurement has its own keys, so that no publish repeats the stored content.
+        // Use a different seed for each measurement, so that no publish repeats the stored content.
         seed: (round * OPERATIONS.len()) as u64 + workload as u64,
         pids: server.pids(),
         sync_metric: server.peer.sync_metric.clone(),

@@ -11,8 +11,8 @@ use super::{applications, operations, progress, tables};
 
 const PAGES: [&str; 3] = ["docs/reference/benchmarks.md", "README.md", "README.zh.md"];
 
-/// The rows of the READMEs: the section and label of the source row, then the English and the Chinese label. `{}` is
-/// the number of applications.
+/// The rows of the README benchmark tables: the section and label of the source row, then the English and Chinese
+/// labels. `{}` is replaced with the number of applications.
 #[rustfmt::skip]
 const README_ROWS: [(Section, &str, [&str; 2]); 5] = [
     (Section::Applications, applications::STARTUP_TIME,
@@ -27,7 +27,7 @@ const README_ROWS: [(Section, &str, [&str; 2]); 5] = [
         ["CPU per registration over HTTP", "通过 HTTP 注册一个实例的 CPU 耗时"]),
 ];
 
-/// Rewrites the pages once all sections have results, so that they never mix two reports.
+/// Rewrites the documentation pages only if all sections have results, so that a page never mixes two reports.
 pub(super) fn update(results: &Results) -> anyhow::Result<()> {
     let missing = Section::value_variants()
         .iter()
@@ -67,7 +67,7 @@ fn render(results: &Results, [benchmarks, english, chinese]: [&str; 3]) -> anyho
     }
     let [english_table, chinese_table] = readme_tables(results, &environment);
     let updated = replace_marked(english, "figures", &english_table)?;
-    // An outdated marker does not match, so the test still reports text that was never translated.
+    // Update the translation marker only if it was current, so that the docs test still reports untranslated text.
     let chinese = chinese.replace(&translation_marker(english)?, &translation_marker(&updated)?);
     Ok([
         benchmarks,
@@ -76,7 +76,7 @@ fn render(results: &Results, [benchmarks, english, chinese]: [&str; 3]) -> anyho
     ])
 }
 
-/// Returns the English and the Chinese table.
+/// Returns the benchmark tables for the English and the Chinese README.
 fn readme_tables(results: &Results, environment: &Environment) -> [String; 2] {
     let titles = Server::PUBLISHED.map(|server| environment.title(server));
     let mut texts = ["One node", "单节点"].map(|title| tables::header(title, titles.to_vec()));
@@ -115,7 +115,8 @@ fn replace_marked(page: &str, name: &str, content: &str) -> anyhow::Result<Strin
     Ok([before, &begin, content, &end, after].concat())
 }
 
-/// Returns the marker that `tests/project/docs/chinese.rs` expects in the translation of the README's figures.
+/// Returns the checksum marker that `tests/project/docs/chinese.rs` expects for the translated benchmark section of the
+/// README.
 fn translation_marker(readme: &str) -> anyhow::Result<String> {
     let start = readme
         .find("## Performance\n")

@@ -47,7 +47,8 @@ pub(super) struct SectionResults {
     /// Sentences that state the sizes and durations of the run.
     pub(super) caption: String,
     pub(super) rows: Vec<Row>,
-    /// Errors and caveats, each as a sentence without its subject. A note on rnacos fails the report.
+    /// Errors and caveats by server, each phrased to follow the server's name. Any note about rnacos makes the report
+    /// fail.
     pub(super) notes: Vec<(Server, String)>,
     pub(super) ratios: Vec<Ratio>,
 }
@@ -62,7 +63,7 @@ pub(super) struct Row {
     pub(super) samples: BTreeMap<Server, BTreeMap<usize, Option<f64>>>,
 }
 
-/// The values of rnacos divided by those of another server in the same rounds.
+/// Ratios of the results of rnacos to those of another server in the same rounds.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Ratio {
     pub(super) table: String,
@@ -77,7 +78,7 @@ pub(super) struct Ratio {
 pub(super) type Sample<'a> = (&'a str, &'a str, Option<f64>);
 
 impl Results {
-    /// Reads the file. A missing file has no results.
+    /// Loads the results file. Returns empty results if the file does not exist.
     pub(super) fn load(path: &Path) -> anyhow::Result<Self> {
         let bytes = match fs::read(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
@@ -86,7 +87,7 @@ impl Results {
         serde_json::from_slice(&bytes).with_context(|| format!("failed to parse {}", path.display()))
     }
 
-    /// Replaces the file atomically, so that an interrupted run keeps its finished sections.
+    /// Replaces the results file atomically, so that an interrupted run keeps its finished sections.
     pub(super) fn save(&self, path: &Path) -> anyhow::Result<()> {
         let (temporary, json) = (path.with_extension("tmp"), serde_json::to_vec_pretty(self)?);
         path.parent()
@@ -151,14 +152,14 @@ impl SectionResults {
         self.notes.push((server, text));
     }
 
-    /// Adds a note unless `count` is zero.
+    /// Adds a note that reports `count` for this server and round, unless `count` is zero.
     pub(super) fn note_count(&mut self, server: Server, round: usize, what: &str, count: u64) {
         if count > 0 {
             self.note(server, format!("had {what} in round {}: {count}", round + 1));
         }
     }
 
-    /// Turns an error into a note, so that one failed measurement does not discard all others.
+    /// Records an error as a note in the report, so that one failed measurement does not discard all others.
     pub(super) fn accept<T>(
         &mut self,
         server: Server,
@@ -209,7 +210,7 @@ impl Row {
 }
 
 impl Server {
-    /// The servers that the pages show.
+    /// The servers that appear in the published benchmarks.
     pub(super) const PUBLISHED: [Self; 3] = [Self::Rnacos, Self::RNacos, Self::Nacos];
     pub(super) const ALL: [Self; 4] = [Self::Rnacos, Self::Baseline, Self::RNacos, Self::Nacos];
 }
@@ -225,7 +226,7 @@ impl fmt::Display for Server {
     }
 }
 
-/// The name on the command line, which is also the marker on the page.
+/// Formats the section's command-line name, which also marks its place on the benchmarks page.
 impl fmt::Display for Section {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name())

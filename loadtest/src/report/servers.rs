@@ -87,7 +87,7 @@ impl Servers {
         self.peers.contains_key(&(topology, server))
     }
 
-    /// Returns each round with each server, in the order of measurement.
+    /// Returns all (round, server) pairs in the order of measurement.
     pub(super) fn schedule(&self, topology: Topology, rounds: usize) -> Vec<(usize, Server)> {
         let of_round =
             |round| alternating_order(Server::ALL.len(), round).map(move |index| (round, Server::ALL[index]));
@@ -126,7 +126,8 @@ impl Servers {
         Ok(running)
     }
 
-    /// Like [`Self::activate`], but restarts a native server without data, and waits until the server is idle.
+    /// Like [`Self::activate`], but restarts any server other than Nacos with empty data, and waits until the server is
+    /// idle.
     pub(super) async fn activate_fresh(
         &mut self,
         topology: Topology,

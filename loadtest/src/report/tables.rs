@@ -2,7 +2,7 @@
 
 use super::results::{Row, Section, SectionResults, Server};
 
-/// Text of a value that was not reached within its time limit.
+/// Text shown in place of a value whose measurement timed out.
 pub(super) const TIMEOUT: &str = "timeout";
 
 /// Renders a section for the benchmarks page, which shows neither the baseline nor ratios.
@@ -140,7 +140,7 @@ fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
 mod tests {
     use super::*;
 
-    /// Returns results that were saved as JSON and loaded again.
+    /// Returns example results after a round trip through JSON.
     fn example() -> SectionResults {
         let mut results = SectionResults::new(3, "Example.");
         for (round, (ours, baseline)) in [(10.0, 20.0), (30.0, 40.0), (12.0, 48.0)].into_iter().enumerate() {

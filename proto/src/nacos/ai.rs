@@ -6,7 +6,7 @@ use super::message::{requests, responses};
 use super::value::Json;
 
 requests! { "ai";
-    /// Reads an MCP server. Unary.
+    /// Unary request that reads an MCP server.
     QueryMcpServerRequest {
         /// Namespace; blank for the default one.
         namespace: Text<'a> = "namespaceId",
@@ -16,7 +16,7 @@ requests! { "ai";
         version: Option<Text<'a>> = "version",
     }
 
-    /// Releases a version of an MCP server. Unary.
+    /// Unary request that releases (publishes) a version of an MCP server.
     ReleaseMcpServerRequest {
         /// Namespace; blank for the default one.
         namespace: Text<'a> = "namespaceId",
@@ -34,7 +34,7 @@ requests! { "ai";
         as_draft: bool = "createDraft",
     }
 
-    /// Registers or deregisters an address that serves an MCP server. Unary.
+    /// Unary request that registers or deregisters an endpoint of an MCP server.
     McpServerEndpointRequest {
         /// Namespace; blank for the default one.
         namespace: Text<'a> = "namespaceId",
@@ -50,7 +50,7 @@ requests! { "ai";
         kind: Text<'a> = "type",
     }
 
-    /// Reads the card of an agent. Unary.
+    /// Unary request that reads an agent card.
     QueryAgentCardRequest {
         /// Namespace; blank for the default one.
         namespace: Text<'a> = "namespaceId",
@@ -62,7 +62,7 @@ requests! { "ai";
         registration_type: Option<Text<'a>> = "registrationType",
     }
 
-    /// Releases a version of an agent. Unary.
+    /// Unary request that releases (publishes) a version of an agent.
     ReleaseAgentCardRequest {
         /// Namespace; blank for the default one.
         namespace: Text<'a> = "namespaceId",
@@ -76,7 +76,7 @@ requests! { "ai";
         as_latest: bool = "setAsLatest",
     }
 
-    /// Registers or deregisters an address of an agent. Unary.
+    /// Unary request that registers or deregisters an endpoint of an agent.
     AgentEndpointRequest {
         /// Namespace; blank for the default one.
         namespace: Text<'a> = "namespaceId",
@@ -88,7 +88,7 @@ requests! { "ai";
         kind: Text<'a> = "type",
     }
 
-    /// Replaces all addresses that this connection has registered for a version of an agent. Unary.
+    /// Unary request that replaces all endpoints that this connection has registered for a version of an agent.
     BatchAgentEndpointRequest {
         /// Namespace; blank for the default one.
         namespace: Text<'a> = "namespaceId",
@@ -98,7 +98,7 @@ requests! { "ai";
         endpoints: Json<'a> = "endpoints",
     }
 
-    /// Reads a prompt. Unary.
+    /// Unary request that reads a prompt.
     QueryPromptRequest {
         /// Namespace; blank for the default one.
         namespace: Text<'a> = "namespaceId",

@@ -1,10 +1,10 @@
-//! Messages of the configuration store.
+//! gRPC messages of the config service.
 
 use super::message::{object, requests, responses};
 use super::{BTreeMap, Text, TextMap};
 
 requests! { "config";
-    /// Reads one config. Unary.
+    /// Unary request that reads one config.
     ConfigQueryRequest {
         /// Data ID of the config.
         data_id: Text<'a> = "dataId",
@@ -16,11 +16,11 @@ requests! { "config";
         tag: Option<Text<'a>> = "tag",
         /// True if the query was triggered by a push. Only used for statistics.
         notify: bool = "notify",
-        /// MD5 of the content that the client has (since 3.3). If it is current, the content is not sent again.
+        /// MD5 of the client's cached content (since Nacos 3.3). If it is current, the content is not sent again.
         local_md5: Option<Text<'a>> = "localMd5",
     }
 
-    /// Stores one config. Unary.
+    /// Unary request that publishes one config.
     ConfigPublishRequest {
         /// Data ID of the config.
         data_id: Text<'a> = "dataId",
@@ -28,7 +28,7 @@ requests! { "config";
         group: Text<'a> = "group",
         /// Namespace ID of the config.
         tenant: Text<'a> = "tenant",
-        /// The content. The handler rejects empty content.
+        /// Content of the config. The handler rejects empty content.
         content: Text<'a> = "content",
         /// If set, the config is stored only if the MD5 of its current content equals this.
         cas_md5: Option<Text<'a>> = "casMd5",
@@ -37,7 +37,7 @@ requests! { "config";
         addition_map: TextMap<'a> = "additionMap",
     }
 
-    /// Removes one config. Succeeds if the config does not exist. Unary.
+    /// Unary request that deletes one config. It also succeeds if the config does not exist.
     ConfigRemoveRequest {
         /// Data ID of the config.
         data_id: Text<'a> = "dataId",
@@ -49,7 +49,7 @@ requests! { "config";
         tag: Option<Text<'a>> = "tag",
     }
 
-    /// Starts or stops listening to configs. Clients also send it regularly to compare all MD5s. Unary.
+    /// Unary request that starts or stops listening to configs. Clients also send it regularly to compare all MD5s.
     ConfigBatchListenRequest {
         /// True to start listening, false to stop.
         listen: bool = "listen" or true,
@@ -67,7 +67,7 @@ requests! { "config";
         tenant: Text<'a> = "tenant",
     }
 
-    /// Watches all configs that match a pattern (3.0). Unary.
+    /// Unary request that watches all configs that match a pattern (since Nacos 3.0).
     ConfigFuzzyWatchRequest {
         /// Watched pattern: `namespace>>groupPattern>>dataIdPattern`.
         group_key_pattern: Text<'a> = "groupKeyPattern",
@@ -114,7 +114,7 @@ responses! {
     /// Response to [`ConfigQueryRequest`]. If the config does not exist, the response has this type and error code 300.
     /// Clients would treat an `ErrorResponse` as a failure instead of "no content".
     ConfigQueryResponse {
-        /// The content. Must be present on success.
+        /// Content of the config. Must be present on success.
         content: Option<Text<'a>> = "content",
         /// MD5 of the content. Must be present on success; otherwise the Rust SDK panics.
         md5: Option<Text<'a>> = "md5",
@@ -124,10 +124,10 @@ responses! {
         encrypted_data_key: Option<Text<'a>> = "encryptedDataKey",
         /// Time of the last change, as Unix time in milliseconds; 0 if the config was not found.
         last_modified: i64 = "lastModified",
-        /// True for the beta version. The JSON name is not `isBeta`.
+        /// True if the beta version of the config is served. The JSON field is `beta`, not `isBeta`.
         beta: bool = "beta",
-        /// The tag, present only if a tag-based gray version is served. The Go and Python SDKs could not parse a string
-        /// here in other responses.
+        /// Tag of the served gray version; present only for a tag-based gray release. It is omitted otherwise, because
+        /// the Go and Python SDKs cannot parse a string in this field.
         tag: Option<Text<'a>> = "tag",
     }
 
@@ -177,13 +177,13 @@ object! {
 }
 
 object! {
-    /// A config that has changed. All three fields must be present, since the Rust SDK requires the namespace.
+    /// Key of a changed config. All three fields must be present, since the Rust SDK requires the namespace.
     ConfigKey {
         /// Group of the config.
         group: Text<'a> = "group",
         /// Data ID of the config.
         data_id: Text<'a> = "dataId",
-        /// Namespace, written as in the request.
+        /// Namespace, spelled exactly as in the request.
         tenant: Text<'a> = "tenant",
     }
 }

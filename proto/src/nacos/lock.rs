@@ -1,10 +1,10 @@
-//! Messages of distributed locks (3.0; owners, waiting and renewal since 3.3).
+//! gRPC messages for distributed locks (since Nacos 3.0; owners, waiting and renewal since 3.3).
 
 use super::Text;
 use super::message::{object, requests, responses};
 
 requests! { "lock";
-    /// Acquires, renews or releases a lock. Unary.
+    /// Unary request that acquires, renews or releases a lock.
     LockOperationRequest {
         /// `ACQUIRE`, `RELEASE`, `RENEW` or `CANCEL_WAIT`.
         operation: Text<'a> = "lockOperationEnum",
@@ -12,7 +12,7 @@ requests! { "lock";
         instance: LockInstance<'a> = "lockInstance",
     }
 
-    /// Server to client: a lock for which the client waits is free. The client then requests it again.
+    /// Server to client: a lock that the client is waiting for is available. The client then tries to acquire it again.
     LockNotificationRequest {
         /// Name of the lock.
         lock_key: Text<'a> = "lockKey",
@@ -36,7 +36,7 @@ object! {
         expired_time: Option<i64> = "expiredTime",
         /// ID of the lock's owner. If blank, the connection is the owner.
         owner: Option<Text<'a>> = "owner",
-        /// Maximum time that the client waits, in milliseconds. It does not wait if this is 0 or negative.
+        /// Maximum time to wait for the lock, in milliseconds. With 0 or a negative value, the client does not wait.
         wait_time: Option<i64> = "waitTime",
     }
 }
@@ -56,7 +56,7 @@ object! {
     LockResult {
         /// True if the operation succeeded.
         success: bool = "success",
-        /// Number of times that the owner now holds the lock.
+        /// Number of times that the owner now holds the reentrant lock.
         reentrant_count: i32 = "reentrantCount",
         /// Number of owners ahead of this one in the queue; -1 if it is not waiting.
         wait_position: i32 = "waitPosition" or -1,

@@ -27,7 +27,7 @@ pub trait Message: Serialize {
     /// Simple name of the message, for example `ConfigQueryRequest`.
     const TYPE: &'static str;
 
-    /// Estimated size of the JSON, rounded up. The encoder allocates this much.
+    /// Upper estimate of the JSON size in bytes, which the encoder preallocates.
     fn json_size(&self) -> usize;
 }
 
@@ -93,7 +93,7 @@ macro_rules! object {
 
         impl $crate::nacos::value::WritableField for $name<'_> {
             fn json_size(&self) -> usize {
-                // Braces, and for each field its name with quotes, a colon and a comma.
+                // Count the braces, and for each field its quoted name, a colon, its value and a comma.
                 2 $(+ $constant.len() + 16)* $(+ $json.len() + 4 + self.$field.json_size())*
             }
         }
@@ -207,7 +207,7 @@ macro_rules! responses {
     )*};
 }
 
-/// Uses the name of the struct as type name of the message.
+/// Implements `Message` with the struct's name as the message type name.
 macro_rules! named {
     ($name:ident) => {
         impl $crate::nacos::Message for $name<'_> {

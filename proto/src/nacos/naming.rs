@@ -8,7 +8,7 @@ use super::message::{object, requests, responses};
 use super::{Text, TextMap};
 
 requests! { "naming";
-    /// Registers or deregisters one ephemeral instance of this connection. Unary.
+    /// Unary request that registers or deregisters one ephemeral instance owned by this connection.
     InstanceRequest {
         /// Namespace of the service.
         namespace: Text<'a> = "namespace",
@@ -22,7 +22,7 @@ requests! { "naming";
         instance: Instance<'a> = "instance",
     }
 
-    /// Registers or deregisters one persistent instance (2.4). Unary.
+    /// Unary request that registers or deregisters one persistent instance (since Nacos 2.4).
     PersistentInstanceRequest {
         /// Namespace of the service.
         namespace: Text<'a> = "namespace",
@@ -36,7 +36,7 @@ requests! { "naming";
         instance: Instance<'a> = "instance",
     }
 
-    /// Replaces all instances that this connection has registered for a service (2.1). Unary.
+    /// Unary request that replaces all instances that this connection has registered for a service (since Nacos 2.1).
     BatchInstanceRequest {
         /// Namespace of the service.
         namespace: Text<'a> = "namespace",
@@ -50,7 +50,7 @@ requests! { "naming";
         instances: Vec<Instance<'a>> = "instances",
     }
 
-    /// Requests the instances of a service. Unary.
+    /// Unary request that queries the instances of a service.
     ServiceQueryRequest {
         /// Namespace of the service.
         namespace: Text<'a> = "namespace",
@@ -66,7 +66,7 @@ requests! { "naming";
         udp_port: i32 = "udpPort",
     }
 
-    /// Starts or ends a subscription to a service. Unary.
+    /// Unary request that subscribes to or unsubscribes from a service.
     SubscribeServiceRequest {
         /// Namespace of the service.
         namespace: Text<'a> = "namespace",
@@ -86,13 +86,13 @@ requests! { "naming";
         service_info: ServiceInfo<'a> = "serviceInfo",
     }
 
-    /// Requests a page of service names. Unary.
+    /// Unary request that lists one page of service names.
     ServiceListRequest {
         /// Namespace of the service.
         namespace: Text<'a> = "namespace",
         /// Ignored in a service list request.
         service_name: Text<'a> = "serviceName",
-        /// Group, compared exactly.
+        /// Group whose services are listed; matched exactly.
         group_name: Text<'a> = "groupName",
         /// Page number, starting at 1.
         page_no: i32 = "pageNo" or 1,
@@ -102,7 +102,7 @@ requests! { "naming";
         selector: Text<'a> = "selector",
     }
 
-    /// Watches all services that match a pattern (3.0). Unary.
+    /// Unary request that watches all services that match a pattern (since Nacos 3.0).
     NamingFuzzyWatchRequest {
         /// Namespace of the client.
         namespace: Text<'a> = "namespace",
@@ -156,8 +156,8 @@ responses! {
 
     /// Response to [`ServiceQueryRequest`]. For an unknown service it reports success and has no instances.
     QueryServiceResponse {
-        /// The service. Failures must contain one too, without instances: the Rust and Go SDKs cannot parse a response
-        /// without it.
+        /// The service and its instances. Error responses must include it too, with no instances, because the Rust and
+        /// Go SDKs cannot parse a response without it.
         service_info: Option<ServiceInfo<'a>> = "serviceInfo",
     }
 
@@ -191,7 +191,7 @@ responses! {
 object! {
     /// An instance of a service.
     Instance {
-        /// `ip#port#cluster#group@@service`. Most clients leave it empty in requests.
+        /// Instance ID, as `ip#port#cluster#group@@service`. Most clients leave it empty in requests.
         instance_id: Text<'a> = "instanceId",
         /// IP address or host name.
         ip: Text<'a> = "ip",
@@ -225,7 +225,7 @@ object! {
 object! {
     /// A service and its instances, as sent in responses and pushes.
     ServiceInfo {
-        /// Name without the group.
+        /// Service name without the group.
         name: Text<'a> = "name",
         /// Group of the service.
         group_name: Text<'a> = "groupName",
@@ -240,9 +240,9 @@ object! {
         last_ref_time: i64 = "lastRefTime",
         /// Checksum of the instance list. Current SDKs ignore it, but the field is required.
         checksum: Text<'a> = "checksum",
-        /// Always false. Nacos 2 sends this spelling.
+        /// Always false. Nacos 2 spells this field `allIPs`.
         all_ips_2x: Option<bool> = "allIPs",
-        /// Always false. Nacos 3 sends this spelling.
+        /// Always false. Nacos 3 spells this field `allIps`.
         all_ips: Option<bool> = "allIps",
         /// True if all instances are returned because too few of them are healthy.
         reach_protection_threshold: bool = "reachProtectionThreshold",

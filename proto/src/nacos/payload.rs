@@ -1,8 +1,8 @@
-//! The envelope of Nacos messages. Reading one copies nothing; writing one takes a single allocation.
+//! The `Payload` envelope of Nacos gRPC messages. Decoding is zero-copy, and encoding takes a single allocation.
 //!
-//! The code is written by hand because every call uses it. The generated [`wire`](super::wire) types copy each string,
+//! The codec is handwritten because every call uses it. The generated [`wire`](super::wire) types copy each string,
 //! build a map of the headers, and can only be written after the JSON is complete. Tests and a fuzz target check that
-//! both give the same results.
+//! both implementations give the same results.
 
 use std::ops::Range;
 
@@ -16,18 +16,19 @@ use crate::grpc;
 /// message with very many could exhaust the memory.
 pub const HEADERS_MAX: usize = 256;
 
-/// A received message: its type, headers and JSON. It keeps the received bytes and refers to them.
+/// A received message: its type, headers and JSON body, stored as ranges into the received bytes.
 #[derive(Debug, Clone)]
 pub struct Payload {
     /// The entire protobuf message. The ranges below refer to it.
     bytes: Bytes,
-    /// Position of the type name, which was checked to be UTF-8.
+    /// Byte range of the type name, validated as UTF-8.
     type_name: Range<usize>,
-    /// Position of the client's address, which was checked to be UTF-8.
+    /// Byte range of the client's address, validated as UTF-8.
     client_ip: Range<usize>,
-    /// Keys and values in the received order, checked to be UTF-8. If a key occurs twice, the last one wins.
+    /// Byte ranges of the header keys and values in received order, validated as UTF-8. If a key occurs twice, the last
+    /// one wins.
     headers: Vec<(Range<usize>, Range<usize>)>,
-    /// Position of the JSON body, which has not been validated yet.
+    /// Byte range of the JSON body, which has not been validated yet.
     json: Range<usize>,
 }
 
@@ -37,7 +38,7 @@ pub enum PayloadError {
     /// The bytes are not protobuf, or are incomplete.
     #[error("invalid Nacos payload: {0}")]
     Protobuf(#[from] prost::DecodeError),
-    /// The announced length of a field exceeds the rest of the message.
+    /// The declared length of a field exceeds the remaining bytes of the message.
     #[error("invalid Nacos payload: field length {length} exceeds the remaining length {left}")]
     Truncated {
         /// Length that the protobuf field declares, in bytes.
@@ -45,7 +46,7 @@ pub enum PayloadError {
         /// Number of bytes left in the message.
         left: usize,
     },
-    /// The type, the address or a header is not UTF-8.
+    /// The type name, the client address or a header is not valid UTF-8.
     #[error("invalid Nacos payload: the type, address or a header is not valid UTF-8")]
     InvalidUtf8,
     /// There are more than [`HEADERS_MAX`] headers.
@@ -79,7 +80,7 @@ impl Payload {
         };
         for_each_field(&bytes, 0..bytes.len(), |number, range| match number {
             2 => payload.decode_metadata(&bytes, range),
-            // Field 1 of an `Any`, the URL of its type, is ignored.
+            // Ignore field 1 of the protobuf `Any`, which is the type URL.
             3 => for_each_field(&bytes, range, |number, value| {
                 if number == 2 {
                     payload.json = value;
@@ -118,7 +119,7 @@ impl Payload {
         })
     }
 
-    /// Simple name of the message type. It may be empty; no handler has that name.
+    /// Unqualified name of the message type. It may be empty, which matches no handler.
     #[must_use]
     pub fn type_name(&self) -> &str {
         self.str_at(&self.type_name)
@@ -157,7 +158,7 @@ impl Payload {
         self.bytes.len()
     }
 
-    /// A copy that does not keep the receive buffer alive.
+    /// Returns a copy of the payload that does not keep the receive buffer alive.
     #[must_use]
     pub fn clone_without_buffer(&self) -> Payload {
         Payload {
@@ -174,8 +175,8 @@ impl Payload {
         read(self.json())
     }
 
-    /// Returns the string at a byte range of the message. It was validated as UTF-8 when it was received.
-    /// Skipping the second check would need `unsafe` and save only nanoseconds.
+    /// Returns the string at a byte range of the message. The range was already validated as UTF-8, but skipping the
+    /// repeated validation would need `unsafe` and save only nanoseconds.
     fn str_at(&self, range: &Range<usize>) -> &str {
         let bytes = self.bytes.get(range.clone()).unwrap_or_default();
         std::str::from_utf8(bytes).unwrap_or_default()
@@ -235,14 +236,15 @@ pub fn frame<M: Message>(message: &M) -> Bytes {
     encode(message, &[], "", true, None)
 }
 
-/// Like [`frame`], with another type name. Used for requests for which only the name of the response type is known.
+/// Like [`frame`], but with an explicit type name. Used to respond to a request if only the name of its response type
+/// is known.
 #[must_use]
 pub fn frame_with_type_name<M: Message>(type_name: &str, message: &M) -> Bytes {
     encode_with_type_name(type_name, message, &[], "", true, None)
 }
 
-/// Like [`frame`], with one more field whose JSON is already rendered, so that contents for many clients are rendered
-/// only once. The message must have at least one field, and none with this name.
+/// Like [`frame`], but adds a field whose JSON is already serialized, so that content for many clients is serialized
+/// only once. The message must have at least one field, and no field called `name`.
 #[must_use]
 pub fn frame_with_rendered_field<M: Message>(message: &M, name: &str, json: &[u8]) -> Bytes {
     let ready = RenderedField {
@@ -253,15 +255,15 @@ pub fn frame_with_rendered_field<M: Message>(message: &M, name: &str, json: &[u8
     encode(message, &[], "", true, Some(ready))
 }
 
-/// Like [`frame_with_rendered_field`], but returns three parts to be sent one after another. The second one is `json` itself, not a
-/// copy. This suits large contents that are sent to many clients.
+/// Like [`frame_with_rendered_field`], but returns the frame as three chunks to send in order. The second chunk is
+/// `json` itself, which avoids copying large content for each client.
 #[must_use]
 pub fn encode_chunks_with_shared_json<M: Message>(message: &M, name: &str, json: Bytes) -> [Bytes; 3] {
     let (head, tail) = frame_head_and_tail(message, name, json.len());
     [head, json, tail]
 }
 
-/// The first and the last part of [`encode_chunks_with_shared_json`], for JSON of this size.
+/// Returns the first and last chunks of [`encode_chunks_with_shared_json`] for a field with `json_bytes` bytes of JSON.
 #[must_use]
 pub fn frame_head_and_tail<M: Message>(message: &M, name: &str, json_bytes: usize) -> (Bytes, Bytes) {
     let ready = RenderedField {
@@ -274,13 +276,13 @@ pub fn frame_head_and_tail<M: Message>(message: &M, name: &str, json_bytes: usiz
     (head, tail)
 }
 
-/// A field whose JSON is already rendered.
+/// A message field whose JSON is already serialized.
 #[derive(Clone, Copy)]
 struct RenderedField<'x> {
     name: &'x str,
     json_bytes: usize,
-    /// `None` if the JSON is sent separately. Then only its length is counted, and it must be inserted before the last
-    /// byte.
+    /// The field's serialized JSON, or `None` if it is sent as a separate chunk. The frame then only counts its length,
+    /// and the chunk must be inserted before the frame's last byte (the closing brace).
     json: Option<&'x [u8]>,
 }
 
@@ -312,8 +314,8 @@ fn encode<M: Message>(
     encode_with_type_name(M::TYPE, message, headers, client_ip, framed, ready)
 }
 
-/// Encodes a message. The lengths before the JSON are known only after it is written. So the JSON is written first,
-/// after a gap that is large enough for everything before it. Then the gap is filled backwards, and its unused start is
+/// Encodes a message. The length prefixes are known only after the JSON is serialized, so the JSON is written first,
+/// after a gap reserved for the prefixes and metadata. The gap is then filled backwards, and its unused start is
 /// trimmed.
 fn encode_with_type_name<M: Message>(
     type_name: &str,

@@ -1,20 +1,21 @@
-//! Messages that manage the connection: server check, setup, health check, detection, reset and errors.
+//! Connection management messages: server check, connection setup, health check, client detection, connection reset and
+//! errors.
 
 use super::message::{object, requests, responses};
 use super::{BTreeMap, Text, TextMap};
 
-/// Abilities that a client or a server announces in the handshake, each with whether it is supported.
+/// Abilities that a client or server announces in the handshake, each mapped to whether it is supported.
 pub type AbilityTable<'a> = BTreeMap<Text<'a>, bool>;
 
 requests! { "internal";
-    /// First request of a client. It checks that this is a Nacos server, and requests the connection ID. Unary.
+    /// First unary request of a client. It checks that the peer is a Nacos server, and requests the connection ID.
     ServerCheckRequest {}
 
     /// First message on the stream: registers the connection. There is no direct response.
     ConnectionSetupRequest {
         /// Client name and version, such as `Nacos-Java-Client:v2.5.1`.
         client_version: Text<'a> = "clientVersion",
-        /// Namespace of the client, only used for listings.
+        /// Namespace of the client. It is only shown in client lists.
         tenant: Text<'a> = "tenant",
         /// Connection labels: `source`, `module`, `AppName`, `Vipserver-Tag`, `taskId`, `app_<name>`.
         labels: TextMap<'a> = "labels",
@@ -26,11 +27,12 @@ requests! { "internal";
 
     /// Server to client: the connection is registered, and the server has these abilities. Needs no acknowledgement.
     SetupAckRequest {
-        /// Only abilities that the server supports. If one is missing, the client uses an older method instead.
+        /// The abilities that the server supports. If an ability is missing, the client falls back to an older method.
         ability_table: AbilityTable<'a> = "abilityTable",
     }
 
-    /// Checks whether the connection is still registered. Clients send it after five seconds without traffic. Unary.
+    /// Unary request that checks whether the connection is still registered. Clients send it after five seconds without
+    /// traffic.
     HealthCheckRequest {}
 
     /// Server to client, after twenty seconds without traffic: the client must respond, or the connection is closed.
@@ -38,7 +40,7 @@ requests! { "internal";
 
     /// Server to client: connect to another server.
     ConnectResetRequest {
-        /// Recommended server. Clients use it only if it is in their list.
+        /// Address of the recommended server. Clients use it only if it is in their server list.
         server_ip: Option<Text<'a>> = "serverIp",
         /// Main (HTTP) port of the recommended server, as a string.
         server_port: Option<Text<'a>> = "serverPort",
@@ -59,7 +61,7 @@ responses! {
     ServerCheckResponse {
         /// ID of this connection. Must always be present.
         connection_id: Text<'a> = "connectionId",
-        /// If true, a client since 2.3 sends its abilities and waits for those of the server.
+        /// If true, clients since version 2.3 send their abilities and wait for the server's.
         support_ability_negotiation: bool = "supportAbilityNegotiation",
     }
 
@@ -81,7 +83,8 @@ responses! {
 }
 
 impl<'a> ErrorResponse<'a> {
-    /// An error whose `resultCode` is the error code itself. Nacos does this for exceptions and for 300 (starting).
+    /// Creates an error response whose `resultCode` is the error code itself, as Nacos does for exceptions and for code
+    /// 300 (starting).
     #[must_use]
     pub fn with_code(code: i32, message: impl Into<Text<'a>>) -> Self {
         Self {
@@ -94,8 +97,8 @@ impl<'a> ErrorResponse<'a> {
 }
 
 object! {
-    /// The fields that the server needs from a response to a push, regardless of its type. The Go and Python SDKs
-    /// respond with types that belong to other pushes, so only `request_id` identifies the push.
+    /// The fields that the server reads from any push acknowledgement. The Go and Python SDKs may respond with the
+    /// wrong message type, so only `request_id` identifies the push.
     Ack {
         /// ID of the push. A response without one is ignored.
         request_id: Option<Text<'a>> = "requestId",

@@ -1,4 +1,4 @@
-//! Value types in JSON messages. Each is read from several representations, and written in one.
+//! Value types in JSON messages. Each accepts several JSON representations, and is written in a single canonical one.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -12,9 +12,9 @@ use serde_json::value::RawValue;
 
 use super::Text;
 
-/// Maximum number of elements in a list. The longest lists in use are the keys of one listen request: 3,000 from the
-/// Java SDK, all keys of the process from others. Longer lists are rejected, so that 10 MB of `{},{},` cannot turn into
-/// gigabytes of structs.
+/// Maximum number of elements in a list. The longest lists in practice are the config keys in a listen request: 3,000
+/// from the Java SDK, and all listened keys from other SDKs. Longer lists are rejected, so that 10 MB of `{},{},`
+/// cannot expand to gigabytes of structs.
 pub const LIST_ITEMS_MAX: usize = 100_000;
 
 /// Maximum number of entries in a map (metadata, labels, headers in a body), which bounds the memory used for

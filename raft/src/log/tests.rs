@@ -171,7 +171,8 @@ fn compaction_keeps_approximately_retained_bytes() {
     }
     log.mark_durable(Index(1_000));
     let cut = log.compaction_index(Index(900), retained).0;
-    // With 100 bytes per entry, a hundred entries remain before the limit, with the accuracy of one size sample.
+    // With 100 bytes per entry, about 100 entries before the compaction limit are retained, accurate to one size
+    // sample.
     assert!((798..=802).contains(&cut), "cut at {cut}");
     assert_eq!(log.compaction_index(Index(50), retained), Index(0));
 }
@@ -193,7 +194,7 @@ fn recovered_entries_of_unknown_size_are_compacted_gradually() {
         log.append(entry);
     }
     log.mark_durable(Index(1_500));
-    // 50,000 new bytes push out half of the 100,000 bytes that were estimated for the old entries.
+    // The 50,000 new bytes displace half of the 100,000 bytes estimated for the old entries.
     let cut = log.compaction_index(Index(1_500), 100_000).0;
     assert!((495..=505).contains(&cut), "cut at {cut}");
 }

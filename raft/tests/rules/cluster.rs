@@ -271,7 +271,7 @@ impl Cluster {
         self.run_effects(id);
     }
 
-    /// Executes the pending I/O of a node until there are none left.
+    /// Executes a node's pending I/O until none is left.
     fn run_effects(&mut self, id: NodeId) {
         while self.nodes[&id].is_up && self.nodes[&id].raft.has_effects() {
             let effects = self.nodes.get_mut(&id).unwrap().raft.take_effects();
@@ -308,7 +308,7 @@ impl Cluster {
         }
     }
 
-    /// Completes the queued writes.
+    /// Completes a node's queued disk writes.
     fn complete_writes(&mut self, id: NodeId) {
         while let Some(persist) = self.nodes.get_mut(&id).unwrap().queue.pop_front() {
             let node = self.nodes.get_mut(&id).unwrap();
@@ -328,8 +328,8 @@ impl Cluster {
         }
     }
 
-    /// Simulates slow snapshots: while `is_held` is set, they start but do not complete. Returns how many were started
-    /// while held.
+    /// Simulates slow snapshots: while `is_held` is set, snapshot creations and installations start but do not
+    /// complete. Returns how many were started in that time.
     pub(crate) fn set_snapshots_paused(&mut self, id: u64, is_held: bool) -> usize {
         let node = self.nodes.get_mut(&NodeId(id)).unwrap();
         let created = node.held_snapshots.take().unwrap_or_default();

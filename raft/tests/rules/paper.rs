@@ -164,7 +164,7 @@ fn entries_with_terms(terms: &[u64]) -> Vec<Entry> {
     created
 }
 
-/// An append request for a log with these terms, without its first `skip` entries.
+/// Returns an AppendEntries request for a log with these terms, omitting the first `skip` entries.
 fn append_request(terms: &[u64], skip: usize, commit: u64) -> Body {
     let all = entries_with_terms(terms);
     let previous = if skip == 0 {

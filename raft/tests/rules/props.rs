@@ -194,7 +194,7 @@ fn random_message(rng: &mut SeededRng) -> Message {
         DiskSpaceLevel::Critical,
     ][rng.next_below(4) as usize];
     let boot = Boot(1 + rng.next_below(10) / 9);
-    // Once the node adopts a very high term, it ignores the remaining messages, so such terms are rare.
+    // Generate very high terms only rarely, because a node that adopts one ignores the remaining messages.
     let term = Term(if rng.next_below(60) == 0 {
         rng.next_boundary_biased()
     } else {

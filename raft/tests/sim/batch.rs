@@ -17,7 +17,7 @@ pub(crate) struct SeedBatch {
     pub(crate) steps: u64,
 }
 
-/// Result of the run of one seed.
+/// Result of simulating one seed.
 pub(crate) struct SeedOutcome {
     pub(crate) counters: Counters,
     pub(crate) result: CheckResult,
@@ -67,7 +67,7 @@ impl World {
 struct BatchSummary {
     counters: Counters,
     seeds: u64,
-    /// Failures, in the order in which they were seen.
+    /// The failed seeds and their violations, in the order of detection.
     failures: Vec<(u64, Violation)>,
 }
 

@@ -14,8 +14,8 @@ pub(crate) enum SimBug {
     NoDedup,
     /// Injected bug: a wiped node keeps its previous incarnation (hazard R30).
     WipeKeepsIncarnation,
-    /// Injected bug: the suspect state (possible data loss) ends when the log reaches the recorded fsync position again
-    /// (hazard R43).
+    /// Injected bug: the data loss flag is cleared as soon as the log reaches the recorded fsync position again (hazard
+    /// R43).
     DataLossFlagClearedEarly,
     /// Injected bug: the recorded fsync position is not lowered before a truncation below it (hazard R44).
     CheckpointNotLowered,

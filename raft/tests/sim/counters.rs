@@ -25,7 +25,7 @@ macro_rules! counters {
 counters! {
     /// Delivered messages, disk completions, client operations and faults. The length of a run is measured in steps.
     steps,
-    /// Nodes that became leader.
+    /// Number of times that a node became the leader.
     elections,
     /// Writes that truncated a log.
     truncations,
@@ -41,11 +41,11 @@ counters! {
     long_installs,
     /// Conflicts reported by a follower whose leader was missing committed entries.
     conflicts_told,
-    /// Reads of older entries from a disk for a slow member.
+    /// Disk reads of older log entries for a lagging member.
     loads,
     /// Membership changes accepted by a leader.
     changes_accepted,
-    /// Configuration entries that were applied for the first time.
+    /// Committed membership entries, each counted when it is first applied on any node.
     changes_committed,
     /// Nodes that detected corruption on their disk.
     suspicions_raised,
@@ -57,7 +57,7 @@ counters! {
     power_cuts,
     /// Simultaneous power cuts of all nodes.
     blackouts,
-    /// Crashes during a write that was not synced yet.
+    /// Crashes while a disk write was not yet synced.
     crashes_in_flight,
     /// Crashes after the log was synced, but before the new fsync position was recorded.
     crashes_between_log_and_mark,
@@ -65,7 +65,7 @@ counters! {
     failed_syncs,
     /// Failed syncs after which the page cache still showed the write.
     failed_syncs_cached,
-    /// Disks that lost part of their log.
+    /// Disks that lost part of their log to bit rot.
     rots,
     /// Logs that lost acknowledged entries without leaving evidence on the disk.
     logs_shortened,
@@ -95,7 +95,7 @@ counters! {
     writes_acked,
     /// Writes retried with the same operation ID.
     retries,
-    /// Entries whose operation had been applied before.
+    /// Log entries that were skipped as duplicates, because their operation had already been applied.
     duplicates_suppressed,
     /// Writes that were definitively rejected.
     refusals,

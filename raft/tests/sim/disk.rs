@@ -107,7 +107,7 @@ pub(crate) struct LogCheckpoint {
     pub(crate) hard_state: HardState,
     /// Last entry known to be synced. Never beyond the end of the durable log.
     pub(crate) synced: EntryId,
-    /// The log is about to be reset to this snapshot, whose file is complete.
+    /// Last entry of the snapshot to which the log is about to be reset. The snapshot file is complete.
     pub(crate) resetting: Option<EntryId>,
     pub(crate) boot: Boot,
     pub(crate) suspicion: Option<Boot>,
@@ -150,7 +150,7 @@ pub(crate) struct OpenedDisk {
 /// One node's disk.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Disk {
-    /// The log as reads see it, including the page cache.
+    /// The log as visible to reads, including unsynced data in the page cache.
     pub(crate) log: Log,
     hard_state: HardState,
     /// The membership at the compaction point; empty when none is known.
@@ -158,21 +158,21 @@ pub(crate) struct Disk {
     pub(crate) mark: LogCheckpoint,
     pub(crate) snapshot: Option<SnapshotFile>,
     partial: Option<(SnapshotMeta, Vec<u8>)>,
-    /// The state tables as reads see them, including unsynced changes in the page cache.
+    /// The state tables as visible to reads, including unsynced changes in the page cache.
     pub(crate) machine: StateMachine,
     /// The state tables that are guaranteed to survive a power cut.
     pub(crate) machine_synced: StateMachine,
     queue: VecDeque<Persist>,
     inflight_write: Option<InflightWrite>,
-    /// A sync failed: no write of this process will be synced any more.
+    /// Set after a failed sync. No later write is synced until the process restarts.
     pub(crate) poisoned: bool,
     /// Contents of stable storage, if it lags behind the page cache after a failed sync.
     stable_storage: Option<Box<StableStorage>>,
     /// Whether the WAL scan at startup will find a gap in the log.
     scanned_damage: bool,
-    /// Whether corruption was injected, so that the node is right to suspect data loss.
+    /// Whether corruption was injected, which justifies a report of possible data loss.
     pub(crate) damaged: bool,
-    /// End of the log before it lost entries without leaving evidence on this disk.
+    /// Last log entry before a truncation that left no evidence on this disk.
     last_before_loss: Option<EntryId>,
     /// Whether the write being completed marks this node as suspect (possible data loss). Messages that
     /// waited for this write were created before the node became suspect.
@@ -180,8 +180,8 @@ pub(crate) struct Disk {
     /// The previous snapshot, kept until the newest one is synced ([`SimBug::ResetBeforeSnapshot`]).
     previous_snapshot: Option<Option<SnapshotFile>>,
     bug: Option<SimBug>,
-    /// Whether a node already flagged for possible data loss records its current restart counter when it loses more.
-    /// Without this, the leader has to distrust a flagged node after every restart.
+    /// Whether a node already flagged for possible data loss records its current restart counter when it loses more
+    /// data. Without this, the leader must discard a flagged node's acknowledgements after every restart.
     pub(crate) renews_suspicion: bool,
 }
 
@@ -190,7 +190,8 @@ struct StableStorage {
     log: Log,
     hard_state: HardState,
     base_configuration: Arc<Configuration>,
-    /// Later writes were synced after the lost one, so the WAL scan at startup finds valid batches after a hole.
+    /// Whether later writes were synced after the lost write, so that the WAL scan at startup finds valid batches after
+    /// a gap.
     later_writes: bool,
 }
 
@@ -217,7 +218,7 @@ impl Disk {
         disk
     }
 
-    // ---- writes ------------------------------------------------------------------------------------
+    // ---- disk writes -------------------------------------------------------------------------------
 
     /// Submits a write to the log writer.
     pub(crate) fn submit(&mut self, persist: Persist) {
@@ -249,7 +250,7 @@ impl Disk {
                 .truncate_from
                 .filter(|from| *from <= self.mark.synced.index)
             {
-                // For a compacted index, use the compaction point.
+                // If the entry before the truncation point was compacted, use the compaction point.
                 let stays = self
                     .log
                     .position_at_index(from.prev())
@@ -408,7 +409,7 @@ impl Disk {
             .map_or(self.hard_state, |platter| platter.hard_state)
     }
 
-    /// The entry at an index after all submitted writes have completed.
+    /// Returns the ID and checksum of the entry that will be at `index` once all submitted writes have completed.
     pub(crate) fn entry_after_pending_writes(&self, index: Index) -> Option<LogBase> {
         for persist in self.queue.iter().rev() {
             if let Some(entry) = persist.entries.iter().find(|entry| entry.index() == index) {
@@ -546,7 +547,7 @@ impl Disk {
         (in_flight, between)
     }
 
-    /// Drops the latest changes of the state tables, and of a log whose failed sync was never repaired.
+    /// Discards unsynced changes to the state tables, and log data whose sync failed and was never repeated.
     fn lose_page_cache(&mut self, rng: &mut SeededRng) {
         let newest = self.machine.applied.id.index.0;
         let keep = rng.range(self.machine_synced.applied.id.index.0, newest);
@@ -634,19 +635,20 @@ impl Disk {
         true
     }
 
-    /// Returns whether the log has grown back to where it ended before it was shortened.
+    /// Returns whether the log has again reached the last entry that it had before it was truncated.
     pub(crate) fn has_regained_lost_entries(&self) -> bool {
         self.last_before_loss
             .is_none_or(|lost| self.log.last().id.index >= lost.index)
     }
 
-    /// Returns whether the disk has lost data, so that the node is right to report data loss.
+    /// Returns whether the disk has really lost data, which justifies a report of possible data loss.
     pub(crate) fn has_lost_data(&self) -> bool {
         self.damaged || self.last_before_loss.is_some()
     }
 
-    /// Replaces the data directory with an older copy. The other members know a higher boot number of this node than
-    /// the copy has. They report it when the node starts, and the node marks itself as suspect (`membership/boot_numbers.rs`).
+    /// Replaces the data directory with an older copy. The other members have seen a higher restart counter for this
+    /// node than the copy contains. They report it when the node starts, and the node then flags possible data loss
+    /// (`membership/boot_numbers.rs`).
     pub(crate) fn restore_stale_data_dir(&mut self, copy: Disk) {
         let newest = self.mark.boot;
         *self = copy;
@@ -656,7 +658,7 @@ impl Disk {
         self.damaged = true;
     }
 
-    // ---- opening -----------------------------------------------------------------------------------
+    // ---- startup recovery --------------------------------------------------------------------------
 
     /// Opens the disk and performs crash recovery, like the real storage.
     pub(crate) fn open(&mut self, id: raft::NodeId, incarnation: raft::Incarnation) -> OpenedDisk {
@@ -712,8 +714,8 @@ impl Disk {
     }
 
     /// Completes a log reset that was recorded as pending but interrupted by a crash. Only in this case may a snapshot
-    /// substitute for the last fsynced entry. A snapshot that the node created itself and that happens to cover the
-    /// entry does not: a log that has lost this entry may also have lost everything acknowledged since.
+    /// substitute for the last fsynced entry. A locally created snapshot that happens to cover the entry may not,
+    /// because a log that has lost this entry may also have lost everything acknowledged since.
     fn finish_interrupted_log_reset(&mut self) {
         let Some(announced) = self
             .mark
@@ -737,8 +739,8 @@ impl Disk {
             entries: VecDeque::new(),
         };
         self.base_configuration = Arc::new(meta.configuration.clone());
-        // Corruption that only the recorded fsync position would have revealed is discarded with the old log: all
-        // acknowledged entries precede the snapshot.
+        // Corruption that the WAL scan did not detect is discarded with the old log, since the snapshot covers all
+        // acknowledged entries.
         self.damaged = self.scanned_damage;
         if self.machine.applied.id.index < meta.last.index {
             assert!(self.install_snapshot(&meta));
@@ -785,7 +787,7 @@ impl Disk {
             && self.log.position_at_index(applied.id.index) != Some(applied)
     }
 
-    /// Resets a log that ends before the applied index to that index. The state is synced first.
+    /// If the log ends before the applied index, syncs the state machine and resets the log to that index.
     fn reset_log_to_applied(&mut self) {
         if self.machine.applied.id.index <= self.log.last().id.index {
             return;

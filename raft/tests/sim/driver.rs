@@ -192,7 +192,7 @@ impl World {
         })
     }
 
-    // ---- the disk ----------------------------------------------------------------------------------
+    // ---- disk I/O ----------------------------------------------------------------------------------
 
     fn submit_write(&mut self, at: usize, mut persist: Persist) -> CheckResult {
         self.check_submitted_write(at, &persist)?;
@@ -431,7 +431,7 @@ impl World {
         Ok(())
     }
 
-    /// The first commit of a leader is an entry of its own term. See `Bug::R3`.
+    /// Checks that the first entry that a leader commits is from its own term. See `Bug::R3`.
     fn check_first_commit(&mut self, at: usize) -> CheckResult {
         let node = &mut self.nodes[at];
         let process = node.process.as_mut().expect("running");
@@ -517,7 +517,8 @@ impl World {
         }
     }
 
-    /// After enough entries, syncs the state and allows the log to be compacted up to it.
+    /// Once enough entries are applied, syncs the state machine and allows the log to be compacted up to the applied
+    /// index.
     fn maybe_compact(&mut self, at: usize) {
         let node = &mut self.nodes[at];
         let process = node.process.as_mut().expect("running");

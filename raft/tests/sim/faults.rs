@@ -1,5 +1,5 @@
-//! Fault injection, within the limits that the cluster must tolerate: at any time, in every membership that a
-//! node may act on, a majority of the voters has lost no data. Beyond that, only the recovery command helps.
+//! Fault injection, within the limits that the cluster must tolerate: at all times, a majority of the voters in every
+//! membership that a node may use has lost no data. Greater losses require the recovery command.
 
 use raft::DiskSpaceLevel;
 
@@ -9,7 +9,7 @@ use super::invariants::{CheckResult, is_quorum};
 use super::plan::{MICROS_PER_MS, NODES_MAX};
 use super::world::{SimEvent, World, bootstrap_entry};
 
-/// Injects a fault into the node at the given position.
+/// Injects a fault into the node with the given index.
 type FaultInjector = fn(&mut World, usize) -> CheckResult;
 
 impl World {
@@ -73,8 +73,8 @@ impl World {
 
     // ---- corruption --------------------------------------------------------------------------------
 
-    /// Returns whether the node may lose acknowledged data: every membership in effect on any node must keep an intact
-    /// quorum.
+    /// Returns whether the cluster can tolerate this node losing acknowledged data: every membership in effect on any
+    /// node must keep an intact quorum.
     fn can_tolerate_data_loss(&self, victim: usize) -> bool {
         self.quorum_survives_node_loss(victim, |_| true)
     }
@@ -95,7 +95,8 @@ impl World {
             .iter()
             .flat_map(|node| node.configurations(committed))
             .all(|mut configuration| {
-                // A learner may be promoted before its leader learns of its data loss.
+                // Count learners with data loss as voters, since the leader may promote one before it learns of the
+                // loss.
                 let learners: Vec<raft::Member> = configuration.members.values().cloned().collect();
                 for member in learners.into_iter().filter(|member| !stays_clean(member)) {
                     configuration.voters.insert(member.id);
@@ -141,7 +142,7 @@ impl World {
             return Ok(());
         }
         self.stop(at, true)?;
-        // The write in progress may have reached the disk, and no other node has its entries.
+        // Skip the fault if the in-flight write reached the disk, because no other node has its entries.
         let is_same = self.nodes[at].disk.log.last().id == last;
         if is_same && self.nodes[at].disk.truncate_log_undetectably(&mut self.rng) {
             self.damages += 1;
@@ -263,7 +264,7 @@ impl World {
         Ok(())
     }
 
-    // ---- slowness ----------------------------------------------------------------------------------
+    // ---- pauses and delays -------------------------------------------------------------------------
 
     fn pause(&mut self, at: usize) -> CheckResult {
         self.counters.pauses += 1;

@@ -26,8 +26,8 @@ impl World {
         self.plan.client_every_us = 5 * MICROS_PER_MS;
         // The log writer must merge all queued writes, or a slow simulated disk never catches up.
         self.plan.fold_max = usize::MAX;
-        // With one single-entry append in flight at a time, thousands of entries to resend, and the slowest disks and
-        // links, a lagging node would appear to be stuck.
+        // Cap the disk and network latencies. Otherwise a lagging node that needs thousands of entries, sent one at a
+        // time, would appear to be stuck.
         self.plan.sync_max_us = self.plan.sync_max_us.min(self.plan.sync_min_us + MICROS_PER_MS);
         self.plan.delay_max_us = self.plan.delay_max_us.min(self.plan.delay_min_us + MICROS_PER_MS);
         self.run_until_done(
@@ -59,7 +59,7 @@ impl World {
         })
     }
 
-    /// Occasionally shortens a follower's log. Only the current leader can detect this loss, and no other fault is
+    /// Occasionally truncates a follower's log. Only the current leader can detect this loss, and no other fault is
     /// active that could replace that leader.
     fn shorten_follower_log(&mut self) -> CheckResult {
         let leader = self.leader();

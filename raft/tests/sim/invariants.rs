@@ -1,5 +1,5 @@
-//! Invariants that are checked after every step: one property per file, each with its source. They share only the
-//! member identifiers ([`MemberUid`]) and the error type ([`Violation`]).
+//! Invariants that are checked after every simulation step. Each file has one property and cites its source. The files
+//! share only the member identifiers ([`MemberUid`]) and the error type ([`Violation`]).
 
 pub(crate) mod acknowledged_writes;
 pub(crate) mod bounded_terms;

@@ -25,8 +25,8 @@ pub(crate) struct Node {
     pub(crate) disk: Disk,
     /// A backup: an earlier copy of the entire data directory.
     pub(crate) copy: Option<Box<Disk>>,
-    /// The commit index when the node detected possible data loss and became suspect. It counts towards quorums again
-    /// only when it has all entries up to this index. (Entries that it loses while suspect were never counted as
+    /// The commit index at the time when the node detected possible data loss. The node counts towards quorums again
+    /// only when it has all entries up to this index. (Entries that it loses after the detection were never counted as
     /// acknowledged.)
     pub(crate) lost_at: Index,
     /// The running process; `None` while it is down.
@@ -58,7 +58,7 @@ pub(crate) struct Process {
     pub(crate) installing: Option<SnapshotMeta>,
     pub(crate) votes: VoteGrants,
     pub(crate) pre_votes: VoteGrants,
-    /// The term that results from a leader's `TimeoutNow`.
+    /// The term in which a leader's `TimeoutNow` told this node to campaign.
     pub(crate) transfer_term: Option<Term>,
     /// Commit index when the node became the leader; `None` once its first commit was checked.
     pub(crate) commit_at_election: Option<Index>,
@@ -102,11 +102,12 @@ pub(crate) struct PendingWrite {
     pub(crate) sent_us: u64,
 }
 
-/// The part of the runtime that proposes client writes. Manages sessions, operation IDs and retries.
+/// The part of the simulated runtime that proposes client writes. It manages deduplication sessions, operation IDs and
+/// retries.
 #[derive(Clone, Debug)]
 pub(crate) struct Proposer {
-    /// The next operation ID: node, incarnation and boot number (restart counter) of the session, and the next free
-    /// counter.
+    /// The next operation ID. It consists of the session's node ID, incarnation and boot number (restart counter), and
+    /// the next unused sequence number.
     pub(crate) next: OpId,
     generation: u64,
     pub(crate) session: SessionState,
@@ -232,8 +233,8 @@ impl Node {
         }
     }
 
-    /// Memberships that this node may act on: the newest in its log (on its disk while it is down) and, until that one
-    /// is known to be committed, those that it could fall back to.
+    /// Returns the memberships that this node may use: the newest in its log (or on its disk, while it is down) and,
+    /// until that one is known to be committed, the earlier ones that it could fall back to.
     pub(crate) fn configurations(&self, committed: Index) -> Vec<raft::Configuration> {
         let mut known = match &self.process {
             Some(process) => process.memberships.all(),

@@ -1,4 +1,4 @@
-//! The global observer: tracks the history, the acknowledgements of each node, and the responses to clients.
+//! The test oracle: tracks the committed history, the acknowledgements of each node, and the responses to clients.
 
 use super::invariants::MemberRegistry;
 use super::invariants::definite_rejections::DefiniteRejections;

@@ -47,7 +47,7 @@ pub(crate) struct SimParameters {
     /// Empty nodes that may be added.
     pub(crate) spares: usize,
     pub(crate) config: Config,
-    /// Length of a tick of each node's clock, in µs: clocks run at different rates.
+    /// Tick length of each node's clock, in µs. The clocks run at different rates.
     pub(crate) tick_us: Vec<u64>,
     pub(crate) delay_min_us: u64,
     pub(crate) delay_max_us: u64,
@@ -57,7 +57,8 @@ pub(crate) struct SimParameters {
     pub(crate) fifo: bool,
     pub(crate) drop_ppm: u32,
     pub(crate) duplicate_ppm: u32,
-    /// Whether a node that is already suspected of data loss records each additional loss as a new one.
+    /// Whether a node that is already suspected of data loss records each further loss with its current restart
+    /// counter.
     pub(crate) renews_suspicion: bool,
     /// Whether the transport rejects a peer with an unexpected incarnation (data directory ID). Otherwise the Raft core
     /// alone must distinguish incarnations.

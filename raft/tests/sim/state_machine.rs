@@ -18,8 +18,8 @@ pub(crate) const SESSION_WINDOW_SIZE: u64 = 16;
 /// Maximum number of keys.
 pub(crate) const KEYS_MAX: usize = 4;
 
-/// Unique ID of an operation: the node, its incarnation, its boot number (restart counter), and a counter within that
-/// run.
+/// Unique ID of an operation: node ID, incarnation, boot number (restart counter), and a sequence number within that
+/// boot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct OpId {
     pub(crate) node: u64,
@@ -31,8 +31,8 @@ pub(crate) struct OpId {
 /// A command of the state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Command {
-    /// Opens the session for this incarnation and boot number (restart counter), and closes an earlier session of that
-    /// node.
+    /// Opens a client session for this incarnation and boot number (restart counter), and closes the node's previous
+    /// session.
     Open(OpId),
     /// Writes a key. The state machine identifies the write by `op`. The invariant checker uses `stamp`, which is
     /// unique even if the runtime assigns operation IDs incorrectly.
@@ -110,7 +110,7 @@ pub(crate) enum ApplyOutcome {
 struct Session {
     incarnation: u64,
     boot: u64,
-    /// Set when the member is removed. The row is kept, so that a delayed operation finds the session closed.
+    /// Set when the member is removed. The session entry is kept, so that a delayed operation finds the session closed.
     closed: bool,
     /// Start of the deduplication window: operations with a lower counter are no longer applied.
     low: u64,
@@ -118,7 +118,7 @@ struct Session {
     seen: u64,
 }
 
-/// The state of one node.
+/// The replicated state machine of one simulated node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StateMachine {
     /// Last entry applied.

@@ -56,7 +56,8 @@ impl World {
         };
         match process.proposer.session {
             SessionState::Closed => {
-                // The operator restarts the node, because a restarted node can open a new session.
+                // A node whose session is closed can open a new one only after a restart, so the simulated operator
+                // restarts it.
                 if self.rng.one_in(20) {
                     self.stop(at, false)
                 } else {

@@ -129,17 +129,17 @@ pub(crate) struct World {
     generations: u64,
     incarnations: u64,
     pub(crate) stamps: u64,
-    /// Number of bit rot faults and wipes so far.
+    /// Number of bit rot faults and disk wipes injected so far.
     pub(crate) damages: u32,
     /// No data loss is injected before this time, because a membership change may be in progress.
     pub(crate) changing_until: u64,
     /// Incarnations of wiped nodes that have become members.
     pub(crate) rejoined: std::collections::BTreeSet<u64>,
-    /// Clients have stopped, so that the cluster can settle.
+    /// Whether the simulated clients have stopped, so that the cluster can converge.
     pub(crate) quiet: bool,
-    /// Version of each key that writes must reach after the faults have ended.
+    /// The version that each key must reach after the faults have ended, to prove that writes make progress.
     pub(crate) heal_goal: Option<[u64; KEYS_MAX]>,
-    /// Number of reads served before the reads of the fault-free recovery phase started.
+    /// Number of reads that had been served when the fault-free recovery phase began issuing reads.
     pub(crate) heal_reads: Option<u64>,
 }
 
@@ -532,7 +532,7 @@ impl World {
     }
 }
 
-/// Configuration entry 1, as written by the bootstrap node.
+/// The initial membership entry at log index 1, as written by the bootstrap node.
 pub(crate) fn bootstrap_entry(configuration: &Configuration) -> Entry {
     let id = EntryId {
         term: Term(1),

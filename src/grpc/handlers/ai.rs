@@ -188,7 +188,8 @@ async fn handle_mcp_endpoint<'a>(
         metadata.into_iter().collect(),
     )?;
     if (wish, version) == (EndpointOperation::Deregister, None) {
-        // Clients send no version when they deregister, and the latest version may have changed since they registered.
+        // Deregister the endpoint from all versions: clients send no version when they deregister, and the latest
+        // version may have changed since they registered.
         let client = &NamingClientState::get_or_create(call)?.client;
         let registered = client.registered_services();
         for service in call.services().ai.mcp.registration_services(&namespace, name)? {

@@ -110,8 +110,8 @@ async fn read_config(
     if is_linearizable {
         services.configs.catch_up().await?;
     }
-    // The read is recorded before the config is fetched, so that a change in between causes a notification and does not
-    // count as already read.
+    // Record the read before fetching the config, so that a change in between triggers a notification instead of
+    // counting as already read.
     let reports_late = listen::record_read(call, &key);
     let reading = services.configs.read(&key, tag, &gray_match_properties(call));
     if reports_late && let Some(reading) = &reading {

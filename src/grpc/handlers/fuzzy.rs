@@ -1,5 +1,5 @@
-//! Watching all configs, or all services, that match a pattern (nacos-protocol.md, "Fuzzy watch"). The two only differ
-//! in the names of messages and fields.
+//! Fuzzy watch: watching all configs or all services that match a pattern (nacos-protocol.md, "Fuzzy watch"). Config
+//! and service watches differ only in their message and field names.
 
 mod messages;
 
@@ -139,7 +139,7 @@ fn pattern_visibility_filter<K: FuzzyMessages>(
     permissions: &ClientPermissions<'_>,
 ) -> VisibilityFilter {
     let namespace = text.split(">>").next().unwrap_or_default();
-    // The same rule as in `guard::check_pattern_access`.
+    // Applies the same namespace wildcard rule as `guard::check_pattern_access`.
     if !namespace.contains('*') {
         return permissions.visibility_filter(K::KIND, NamespaceId::new(namespace).as_str());
     }
@@ -149,8 +149,8 @@ fn pattern_visibility_filter<K: FuzzyMessages>(
     }
 }
 
-/// Returns, for configs and for services, whether the client watches a pattern without permission to read any
-/// match.
+/// Returns two flags, for configs and for services: whether the client watches a pattern although it may not read any
+/// of its matches.
 pub(super) fn has_forbidden_patterns(client: &Client, check: &mut PermissionCheck<'_>) -> (bool, bool) {
     (
         has_forbidden_pattern_of_kind::<ConfigKey>(client, check),
@@ -168,7 +168,7 @@ fn has_forbidden_pattern_of_kind<K: FuzzyMessages>(client: &Client, check: &mut 
 /// The patterns watched by a connection. Dropped together with the connection.
 struct FuzzyWatchState<K: FuzzyMessages> {
     watch: Arc<FuzzyWatch<K>>,
-    /// Dropping this ends the task that sends notifications.
+    /// Dropping this sender stops the notification task.
     _alive: oneshot::Sender<Infallible>,
 }
 

@@ -141,7 +141,7 @@ fn lease_ms(asked: &LockInstance<'_>) -> Result<u64, Failure> {
     }
 }
 
-/// An invalid parameter, reported with `errorCode` 0 as by the Java server.
+/// Builds an invalid-parameter error with `errorCode` 0, as the Java server does.
 fn invalid_parameter_error(message: String) -> Failure {
     Failure::Response { code: 0, message }
 }
@@ -175,7 +175,7 @@ pub(in crate::grpc) async fn notify_lock_waiters(gateway: Arc<Gateway>) {
             if !ClientPermissions::for_client(gateway.access_control(), &client)
                 .has_permission(&AccessRequirement::Resource(resource, Action::Write))
             {
-                // The lock is offered to the next client if this one does not acquire it.
+                // Skip this waiter. If it does not acquire the lock, the lock is offered to the next waiter.
                 continue;
             }
             let pushed = client.push_unacknowledged(|id| LockNotificationRequest {

@@ -185,7 +185,7 @@ async fn list_services<'a>(
     request: ServiceListRequest<'a>,
 ) -> Result<ServiceListResponse<'a>, Failure> {
     ensure_registry_ready(call).await?;
-    // Only the group of this key is used, not the service name.
+    // The service name is a placeholder: only the namespace and group of this key are used.
     let like = parse_service_key(&request.namespace, &request.group_name, "any")?;
     let number = |asked: i32| usize::try_from(asked.clamp(0, PAGE_SIZE_MAX)).unwrap_or_default();
     // Some clients count pages from 0. Pages below 1 are treated as the first one, as over HTTP.

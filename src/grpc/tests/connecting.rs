@@ -78,7 +78,7 @@ async fn connection_without_setup_gets_unregistered_error() {
     let started = Instant::now();
     assert_eq!(client.health_check().await.result_and_error_code(), (301, 301));
     assert_eq!(started.elapsed(), Duration::ZERO);
-    // The Python SDK only registers again if the code is outside 300 to 399.
+    // The Python SDK registers again only if the error code is outside the range 300 to 399.
     let agent = (
         "user-agent",
         "grpc-python-asyncio/1.71.0 grpc-c/46.0.0 (linux; chttp2)",
@@ -135,7 +135,7 @@ async fn leaderless_node_accepts_clients_but_rejects_config_requests() {
         Duration::from_secs(2),
         "a leader might have been found"
     );
-    // Second case: a leader is found while the request waits.
+    // The request succeeds if a leader is found while it waits.
     let started = Instant::now();
     let (found, ()) = tokio::join!(
         client.call_with_type("ConfigQueryRequest", b"{\"dataId\":\"1\"}"),
@@ -204,7 +204,7 @@ async fn idle_client_is_probed_and_kept_if_it_responds() {
     stream.acknowledge(&ask, "WhateverResponse", 200).await;
     sleep(Duration::from_secs(15)).await;
     assert!(!ours.is_unregistered());
-    // Second case: the client does not respond to the liveness probe.
+    // A client that does not respond to the liveness probe is disconnected.
     let started = Instant::now();
     assert!(stream.next().await.is_some());
     assert!(stream.next().await.is_none(), "its stream is ended");

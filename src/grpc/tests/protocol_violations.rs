@@ -53,7 +53,7 @@ async fn request_checks_run_in_nacos_order() {
             .result_and_error_code(),
         (301, 301)
     );
-    // The request body is parsed only once the client has registered.
+    // The request body is parsed only after the client has registered.
     let (mut client, _stream, _) = port.registered_client().await;
     for body in [
         &b""[..],
@@ -385,7 +385,7 @@ async fn incomplete_stream_message_is_counted_and_times_out() {
         tokio::time::sleep(Duration::from_millis(1)).await;
         assert!(whole_room(), "a message that is whole is not kept");
     }
-    // Second case: the message is not complete before the timeout, although single bytes keep arriving.
+    // A message that is not complete before the timeout ends the stream, even if single bytes keep arriving.
     let waited = Instant::now();
     stream.send_raw(first).await.unwrap();
     for byte in 0..3 {

@@ -97,7 +97,7 @@ async fn large_push_does_not_time_out_while_client_reads() {
         ours.push_with_json_field(ACK_TIMEOUT, message, "serviceInfo", list.into())
     };
     let (pushed, ()) = tokio::join!(push(LARGE_PUSH_BYTES), async {
-        // The client's window is smaller than the push, so most of it cannot be sent yet.
+        // The client's flow-control window is smaller than the push, so most of the push cannot be sent yet.
         tokio::time::sleep(5 * ACK_TIMEOUT).await;
         let push = stream.next().await.unwrap();
         assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
@@ -138,8 +138,8 @@ async fn stalled_client_does_not_delay_other_clients() {
     let driver = stuck_client.driver;
     driver.abort();
     drop(driver.await);
-    // Aborting the task would close the connection, which another test covers. This test needs an open connection that
-    // is never read.
+    // This test needs an open connection that is never read. Aborting the connection task would close it, which another
+    // test covers.
     let wire = port.open_connection();
     let mut builder = h2::client::Builder::new();
     builder
@@ -185,7 +185,7 @@ async fn stalled_client_does_not_delay_other_clients() {
         stream.acknowledge(&push, "ConfigChangeNotifyResponse", 200).await;
     });
     assert_eq!((pushed, started.elapsed()), (Ok(()), Duration::ZERO));
-    // The client is disconnected after even the liveness probe could not be sent.
+    // The client is disconnected, because not even the liveness probe can be sent to it.
     let started = Instant::now();
     while !mute.is_unregistered() {
         tokio::time::sleep(Duration::from_secs(1)).await;

@@ -106,7 +106,7 @@ impl TestGrpcServer {
         Client::from_stream(self.open_connection()).await
     }
 
-    /// A registered client, with the server's view of it.
+    /// Connects and registers a client. Also returns the server-side state of that client.
     pub(super) async fn registered_client(&self) -> (Client, Stream, Arc<crate::grpc::Client>) {
         let (client, stream, id) = self.connect_client().await.register_connection().await;
         let ours = self.gateway.connections().find(&id).expect("it is registered");
@@ -149,7 +149,7 @@ async fn slow_publish_handler<'a>(
     Ok(ConfigPublishResponse::ok())
 }
 
-/// A remove handler that fails in the way that the Data ID specifies.
+/// A config removal handler that fails with the error named by the Data ID.
 async fn failing_remove_handler<'a>(
     _: &'a Call,
     request: ConfigRemoveRequest<'a>,

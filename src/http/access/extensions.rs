@@ -1,5 +1,5 @@
-//! `/v3/console/rnacos/access`: extensions that Nacos does not have. They cover requests that would be rejected if
-//! authentication were required, the switch that requires it, API tokens, a user's permissions, and recent logins.
+//! `/v3/console/rnacos/access`: access control routes that Nacos does not have. They cover unauthorized requests, the
+//! switch that makes authentication mandatory, API tokens, effective permissions, and recent logins.
 
 use std::sync::Arc;
 
@@ -67,7 +67,7 @@ pub(super) struct AuthRequirementJson {
     set_by_environment: bool,
 }
 
-/// The new value of the switch that requires authentication.
+/// The new value of the cluster-wide switch that makes authentication mandatory.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct AuthSwitchJson {

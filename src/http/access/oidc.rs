@@ -114,7 +114,7 @@ fn callback_url<'c>(call: &Call<'c>) -> Result<&'c str> {
     callback.ok_or_else(|| Error::NotFound("no identity provider is configured".to_owned()))
 }
 
-/// The URL of the login page, with a code for the outcome.
+/// The URL of the login page, with a result code for the SSO login attempt.
 fn login_page_url(console: &str, code: &str) -> String {
     format!("{console}#/?login={code}")
 }
@@ -125,7 +125,7 @@ fn redirect_reply(address: &str) -> Result<Reply> {
     let headers = reply.headers_mut();
     headers.insert(LOCATION, location);
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    // The URL contains the provider's authorization code.
+    // Send no referrer, because the request URL contains the provider's authorization code.
     headers.insert(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
     Ok(reply)
 }

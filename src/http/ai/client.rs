@@ -34,8 +34,8 @@ fn capabilities(call: Call<'_>) -> Result<HandlerOutput> {
         "schemaVersion": 1,
         "capabilities": {
             "radV1": false, "mcp": true, "skill": true, "prompt": true, "agentSpec": false,
-            // An rnacos extension: changes can be sent as dry runs and proposals. An rnacos 0.3 node would
-            // apply them immediately.
+            // An rnacos extension: changes can be sent as dry runs and proposals. It needs support on all nodes,
+            // because an rnacos 0.3 node would apply such changes immediately.
             "releaseRoutes": call.services.configs.releases.is_supported_by_all_nodes(),
         },
     }))
@@ -120,7 +120,7 @@ fn zip_headers(key: &Key, stored: &StoredVersion) -> HeaderMap {
         .collect()
 }
 
-/// The ID that the client has assigned itself.
+/// The client ID in the request, which the client chooses itself.
 fn client_id(call: &Call<'_>) -> Result<String> {
     http_clients::validate_client_id(call.request.header("x-nacos-client-id")).map(str::to_owned)
 }

@@ -1,5 +1,5 @@
 //! Operations common to prompts and skills: version states, labels, tags and visibility. The route's path determines
-//! which of the two is meant.
+//! whether a request is for a prompt or a skill.
 
 use std::collections::BTreeMap;
 
@@ -100,7 +100,8 @@ fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Deletes the version `version`, or all but the `keep` newest ones. Responds with the number deleted.
+/// Deletes the version given by `version`, or all but the `keep` newest versions. Responds with the number of deleted
+/// versions.
 fn delete_versions(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     let kept = non_blank_param(&call.params, "keep").map(|text| text.trim().parse::<usize>());

@@ -41,7 +41,7 @@ pub(super) fn requested_server(call: &Call<'_>) -> Result<(NamespaceId, String)>
         non_blank_param(&call.params, "mcpId"),
     ) {
         (Some(name), _) => name.to_owned(),
-        // An unknown ID is reported as the name of a server that does not exist.
+        // An unknown server ID is used as the name, so the lookup reports that the server does not exist.
         (None, Some(id)) => call
             .services
             .ai

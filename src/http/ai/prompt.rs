@@ -181,7 +181,8 @@ fn download(call: Call<'_>) -> Result<HandlerOutput> {
     ))
 }
 
-/// Parses a new version of a prompt or skill from the request. `version` is the name of the parameter with its number.
+/// Parses a new version of a prompt or skill from the request. `version` names the request parameter that contains the
+/// version number.
 pub(super) fn parse_new_version(call: &Call<'_>, version: &str) -> Result<NewVersion> {
     let params = &call.params;
     Ok(NewVersion {
@@ -196,8 +197,8 @@ pub(super) fn parse_new_version(call: &Call<'_>, version: &str) -> Result<NewVer
     })
 }
 
-/// The response for a prompt or skill version that is published immediately. Identical content adds no
-/// version.
+/// The response after a prompt or skill version is published immediately. No new version is created if the content is
+/// unchanged.
 pub(super) fn published_version_json((stored, is_new): &(StoredVersion, bool)) -> Value {
     json!({"version": stored.version, "status": stored.state.as_str(), "isNew": is_new})
 }
@@ -231,7 +232,7 @@ pub(super) fn add_version(
     })
 }
 
-/// The prompt in the request.
+/// Parses the prompt content in the request.
 fn parse_prompt_body(call: &Call<'_>) -> Result<VersionContent> {
     let template = required_param(&call.params, "template")?;
     if template.len() > TEMPLATE_BYTES_MAX {

@@ -86,7 +86,7 @@ fn json_reply(value: &Value) -> Result<HandlerOutput> {
     Ok(HandlerOutput::Ready(with_cors_header(reply::json(JSON, value))))
 }
 
-/// Runs an expensive read that needs up to the given number of bytes.
+/// Runs an expensive read on a blocking thread. `bytes` is the maximum memory that it needs.
 fn reply_on_blocking_thread(
     call: &Call<'_>,
     bytes: usize,
@@ -107,8 +107,8 @@ fn parse_page_limit(call: &Call<'_>) -> Result<usize> {
     limit.ok_or_else(|| Error::Invalid(format!("limit must be a number from 1 to {PAGE_SIZE_MAX}")))
 }
 
-/// The pagination cursor. It includes the search term, because VS Code sends that only for the first page. It contains
-/// no URL-reserved characters, because VS Code does not escape them.
+/// The pagination cursor. It includes the search term, because VS Code sends the term only for the first page. The
+/// cursor contains no URL-reserved characters, because VS Code does not escape them.
 #[derive(Default)]
 struct Cursor {
     /// Substring that names must contain.
@@ -412,7 +412,7 @@ fn search_skills(call: Call<'_>) -> Result<HandlerOutput> {
     let limit = parse_page_limit(&call)?;
     let header = |name| call.request.header(name).map(str::to_owned);
     let scheme = header("x-forwarded-proto").filter(|scheme| scheme == "https");
-    // A proxy may forward only paths that start with `/nacos`.
+    // Keep the request's path prefix in the URL, because a proxy may forward only paths that start with `/nacos`.
     let (prefix, _) = call
         .request
         .uri

@@ -207,7 +207,7 @@ fn upload_batch(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// The skill in `skillCard`, whose name must match the one in the request.
+/// Parses the skill in the `skillCard` parameter. Its name must match the skill name in the request.
 fn parse_skill_card(call: &Call<'_>) -> Result<Skill> {
     let card = ai::parse_json_object("skillCard", required_param(&call.params, "skillCard")?)?;
     let skill = Skill::from_skill_card_json(&card).map_err(|error| Error::Invalid(error.to_string()))?;

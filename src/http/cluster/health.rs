@@ -36,7 +36,7 @@ pub(super) fn readiness(call: Call<'_>) -> Result<HandlerOutput> {
     }
 }
 
-/// The check behind all `readiness` routes. The error is the reason, for operators.
+/// The check used by all `readiness` routes. The error tells operators why the node is not ready.
 pub(super) fn check_readiness(call: &Call<'_>) -> std::result::Result<(), String> {
     let agent = call.request.headers.get(USER_AGENT);
     let is_kubelet = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"kube-probe/"));

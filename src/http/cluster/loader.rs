@@ -1,5 +1,4 @@
-//! `/v2/core/loader`, and the same below `/v3/admin/core`: lists clients connected over gRPC and moves them to other
-//! nodes.
+//! `/v2/core/loader`, and its equivalent under `/v3/admin/core`: lists gRPC clients and moves them to other nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,7 +29,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Post "/v3/admin/core/loader/smartReloadCluster" OperatorWrite Nothing V3 rebalance_clients;
 };
 
-/// Default deviation from the average number of clients above which clients are moved.
+/// Default load factor: clients are moved if a node's client count deviates from the average by more than this
+/// fraction.
 const DEFAULT_LOADER_FACTOR: f64 = 0.1;
 
 /// The response to a successful request to move clients: a message in v2, empty in v3.
@@ -97,7 +97,7 @@ fn get_cluster_load(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// The load of a node in v2. Numbers are strings, as recorded from Nacos.
+/// The load of a node in the API v2 format. Numbers are sent as strings, to match Nacos.
 fn node_load_json(node: &Node, load: &NodeLoad) -> Value {
     json!({
         "address": node.address,

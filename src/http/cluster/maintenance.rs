@@ -62,7 +62,8 @@ fn set_log_level_v1(call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::Ready(reply::text("200")))
 }
 
-/// The error for a missing parameter. For these operations, API v3 describes the parameter instead of naming it.
+/// The error for a missing parameter. On the maintenance routes, API v3 reports a description such as "Log name"
+/// instead of the parameter name.
 fn missing_parameter_error(what: &'static str) -> Error {
     Error::Missing { name: what, kind: "" }
 }
@@ -110,7 +111,7 @@ struct RaftCommandJson {
     value: String,
 }
 
-/// Checks that the parameters `command` and `value` are present. API v3 names the missing one.
+/// Checks that the parameters `command` and `value` are present. In API v3, the error says which one is missing.
 fn check_raft_params(call: &Call<'_>) -> Result<()> {
     let body: serde_json::Value = serde_json::from_slice(&call.request.body).unwrap_or_default();
     let is_given = |name: &str| {
@@ -126,7 +127,7 @@ fn check_raft_params(call: &Call<'_>) -> Result<()> {
     Ok(())
 }
 
-/// The command in a request: `transferLeader` with the address of a member.
+/// Parses the Raft command in a request: `transferLeader` with the address of a member.
 fn parse_raft_command(call: &Call<'_>) -> Result<std::result::Result<String, String>> {
     // The maintainer client of Nacos sends a form instead of JSON.
     let (command, value) = match (call.params.get("command"), call.params.get("value")) {

@@ -132,14 +132,14 @@ fn server_state(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.server_state())
 }
 
-/// `/v1/raft/metrics`, in the form of r-nacos.
+/// `/v1/raft/metrics`: Raft metrics in the r-nacos format.
 fn raft_metrics(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.cluster.raft_metrics())
 }
 
-/// The announcement that consoles of Nacos show at the top of each page; there is none.
+/// Returns the announcement banner that Nacos consoles show on each page. It is always empty.
 fn announcement(call: Call<'_>) -> Result<HandlerOutput> {
-    // The Java server uses the language in a file name and rejects other characters.
+    // The Java server rejects a language with special characters, because it uses the value in a file name.
     let language = call.params.get("language").unwrap_or_default();
     if !language
         .chars()

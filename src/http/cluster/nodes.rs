@@ -40,8 +40,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/health/readiness"       Open     Nothing V3     readiness;
 };
 
-/// A node in the Nacos format (`Member`). Tools read address, state and version. Raft groups are omitted, because this
-/// server has no named ones.
+/// A node in the Nacos format (`Member`). Tools read its address, state and version. Raft groups are omitted, because
+/// this server has no named Raft groups.
 fn node_json(node: &Node) -> Value {
     let (ip, port) = node.address.rsplit_once(':').unwrap_or((&node.address, ""));
     let port: u16 = port.parse().unwrap_or_default();
@@ -137,7 +137,7 @@ fn health(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply("UP")
 }
 
-/// The highest IDs of configs and of their history rows. An ID is derived from the log entry that created the item.
+/// The highest config ID and history row ID. Each ID is derived from the Raft log entry that created the item.
 fn highest_config_and_history_ids(call: &Call<'_>) -> Vec<(&'static str, Value)> {
     let (id, worker) = call.services.cluster.max_config_id();
     let info = json!({"currentId": id, "workerId": worker});
@@ -165,7 +165,7 @@ fn get_server_state(call: Call<'_>) -> Result<HandlerOutput> {
 /// The server state for consoles. As in Nacos, the response does not have the usual envelope.
 fn console_server_state(call: Call<'_>) -> Result<HandlerOutput> {
     let mut state = call.services.server_state();
-    // Nacos 3.2 consoles expect this value.
+    // Nacos 3.2 consoles expect the `ai_hub_enabled` field.
     state.insert("ai_hub_enabled".to_owned(), "false".into());
     Ok(HandlerOutput::Ready(reply::json(JSON, &state)))
 }

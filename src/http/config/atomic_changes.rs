@@ -142,7 +142,7 @@ impl ChangeJson {
     }
 }
 
-/// Whether an unknown field probably contains the new content. Ignoring it would delete the config.
+/// Whether an unknown field is probably a misspelling of `content`. Ignoring such a field would delete the config.
 fn is_misspelled_content_field(name: &str) -> bool {
     let name = name.to_lowercase();
     (name.len() < 16 && strsim::damerau_levenshtein(&name, "content") <= 2)

@@ -45,7 +45,7 @@ impl<'a> From<&'a Attributes> for AttributesJson<'a> {
     }
 }
 
-/// The attributes that a history row has.
+/// The config attributes stored in a history row, as JSON.
 pub(super) fn history_row_attributes(row: &ConfigHistoryRow) -> Value {
     let mut attributes = json!(AttributesJson::from(&*row.attributes));
     if let Some(attributes) = attributes.as_object_mut().filter(|_| !row.has_all_attributes) {

@@ -36,7 +36,7 @@ fn quota_scope(call: &Call<'_>) -> Option<QuotaScope> {
         .or_else(namespace)
 }
 
-/// A quota, with the field names for group and namespace of the API version.
+/// Renders a quota as JSON. `names` contains the API version's field names for group and namespace.
 fn quota_json(scope: &QuotaScope, quota: Quota, usage: usize, names: [&str; 2]) -> Value {
     let mut shown = serde_json::to_value(quota).unwrap_or_default();
     let [group, namespace] = names;

@@ -1,5 +1,5 @@
-//! `/v1/cs/metrics`, and the same under `/v3/admin/cs`: the config version that clients report. This helps operators
-//! find out why an application does not see a change.
+//! `/v1/cs/metrics`, and its equivalent under `/v3/admin/cs`: the config versions that clients have cached. This helps
+//! operators find out why an application does not see a change.
 
 use std::sync::Arc;
 
@@ -57,7 +57,7 @@ fn client_metrics_reply(dialect: Dialect, reports: impl Serialize) -> Reply {
     }
 }
 
-/// Checks that the request names a config, because API v3 only reports about a single config.
+/// Checks that the request names a config, because API v3 reports client metrics only for a single config.
 fn require_config_name(params: &Params<'_>) -> Result<()> {
     let name = names::raw_config_name(params);
     let ip = params.get("ip").ok_or(Error::missing_parameter("ip"))?;
@@ -71,8 +71,8 @@ fn require_config_name(params: &Params<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Parses the request and checks that the caller may read the config. Without a config, clients report about all
-/// namespaces, which requires an administrator.
+/// Parses the request and checks that the caller may read the config. A request that names no config covers all
+/// namespaces, so it requires an administrator.
 fn parse_and_authorize(call: &Call<'_>) -> Result<ClientMetricsRequest> {
     if call.route.dialect == Dialect::V3 {
         require_config_name(&call.params)?;

@@ -63,7 +63,7 @@ fn remove(call: Call<'_>) -> Result<HandlerOutput> {
         name: "grayName",
         kind: "",
     })?;
-    // Only the name is needed to remove a gray version.
+    // Only the name is needed to remove a gray version, so the rule is a placeholder.
     let variant = match VersionSelector::tag("") {
         VersionSelector::Gray { rule, .. } => VersionSelector::Gray {
             name: name.into(),

@@ -33,7 +33,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// Default page number and page size.
 const DEFAULT_PAGE: PageRequest = PageRequest { number: 1, size: 100 };
-/// Creation time of every history row, as the Java server returns it.
+/// The fixed creation time that the Java server returns for every history row.
 pub(super) const CREATED_MS: i64 = 1_273_017_600_000;
 /// Maximum page size, as in Nacos. Larger values are clamped to it.
 pub(super) const PAGE_SIZE_MAX: usize = 500;

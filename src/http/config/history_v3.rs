@@ -26,8 +26,9 @@ pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/cs/history/configs"  ConfigList Log V3 list_configs;
 };
 
-/// All config history row IDs are multiples of this value, except those of configs that were deleted
-/// together. A row ID does not identify its config, so other IDs are treated as unknown.
+/// Config history row IDs are multiples of this value, except for configs that were deleted in one batch. If a
+/// requested row is not found, a multiple is reported as possibly belonging to another config, and any other ID as
+/// unknown.
 const ROW_ID_STEP: u64 = 1 << 12;
 
 /// GET `/list`: the history rows of a config, newest first, without contents. With `withMd5=true`, which the
@@ -103,7 +104,8 @@ fn list_configs(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// The Nacos responses for a history row that does not exist, and for one that may belong to another config.
+/// The Nacos error response for a history row that does not exist or, with `is_elsewhere`, may belong to another
+/// config.
 fn missing_row_reply(is_elsewhere: bool) -> Result<Reply> {
     if !is_elsewhere {
         return Err(Error::Invalid("Source must not be null".to_owned()));

@@ -41,7 +41,7 @@ fn export(call: Call<'_>) -> Result<HandlerOutput> {
     export_archive(&call, ManifestFormat::V2)
 }
 
-/// Like [`export`], with the IDs in a form. Thousands of IDs are too long for a GET request.
+/// Like [`export`], but with the config IDs in a form body, because thousands of IDs do not fit into a GET URL.
 fn export_selected(call: Call<'_>) -> Result<HandlerOutput> {
     let ids = call.params.joined_values(&["ids"]);
     if ids.is_none_or(|ids| ids.trim().is_empty()) {
@@ -305,9 +305,9 @@ impl ClonedConfigJson {
     }
 }
 
-/// The target and source namespaces of a clone request. In API v3, `namespaceId` is the source if there is a
-/// `targetNamespaceId`, as in web consoles, and otherwise the target, as in tools. Without a source, configs
-/// of all namespaces are copied.
+/// The target and source namespaces of a clone request. In API v3, `namespaceId` is the source if `targetNamespaceId`
+/// is present (as web consoles send it), and the target otherwise (as tools send it). Without a source, configs may
+/// come from any namespace.
 fn clone_target_and_source<'a>(
     params: &'a Params<'_>,
     dialect: Dialect,

@@ -53,18 +53,18 @@ const HEADER_RESULT_MAX: usize = 4 << 10;
 const PROBE_RESPONSE_HEADER: HeaderName = HeaderName::from_static("probe-modify-response");
 const PROBE_RESPONSE_NEW_HEADER: HeaderName = HeaderName::from_static("probe-modify-response-new");
 
-/// POST: returns the configs that differ from what the client has, or waits until one does.
+/// POST: returns the configs whose MD5 differs from the client's, or waits until one of them changes.
 fn long_poll(mut call: Call<'_>) -> Result<HandlerOutput> {
     let (permissions, request) = (call.permissions(), call.request);
     let text = call.params.take("Listening-Configs").unwrap_or_default();
     if text.trim().is_empty() {
         return Err(invalid_listen_request_error());
     }
-    // The value is already decoded, but the Java server decodes it a second time. For valid names this makes no
-    // difference.
+    // The parameter is already URL-decoded, but the Java server decodes it a second time. This has no effect on valid
+    // config names.
     let text = form::decode(text.as_bytes()).map_err(|_| invalid_listen_request_error())?;
     let Some(entries) = parse_listen_entries(&text)? else {
-        // The Java server returns this error from a servlet filter; the format is the same here.
+        // Use the same error format as the Java server, which returns this error from a servlet filter.
         let path = request.uri.path();
         let status = StatusCode::INTERNAL_SERVER_ERROR;
         return Ok(HandlerOutput::Ready(reply::spring_error(
@@ -133,7 +133,7 @@ fn parse_listen_entries(text: &str) -> Result<Option<Vec<ListenedConfig>>> {
         };
         entries.push(ListenedConfig::new(&name, ClientConfigVersion::parse(md5))?);
     }
-    // The parsed listen entries stay in memory as long as the long poll waits.
+    // Release unused capacity: the parsed entries stay in memory for as long as the long poll waits.
     entries.shrink_to_fit();
     Ok(if entries.is_empty() { None } else { Some(entries) })
 }
@@ -156,8 +156,8 @@ fn poll_hold_duration(timeout_ms: &str) -> Result<Duration> {
     Ok(Duration::from_millis(hold_ms))
 }
 
-/// Lists the changed configs, named exactly as in the request. An empty response has no cache headers, as
-/// recorded from Nacos.
+/// Builds the long poll response with the changed configs, named exactly as in the request. As in Nacos, an empty
+/// response has no cache headers.
 fn poll_reply(changed: &[ListenedConfig], is_short: bool) -> Reply {
     if changed.is_empty() {
         return reply::reply(StatusCode::OK, Some(JSON_UTF8), "");
@@ -186,8 +186,8 @@ fn poll_reply(changed: &[ListenedConfig], is_short: bool) -> Reply {
     reply
 }
 
-/// Headers for clients before 2.0.4: the names of the changed configs without namespaces, and the result
-/// itself. Both are valid header values, because valid names are ASCII.
+/// Headers for clients before 2.0.4: one lists the changed configs without namespaces, and the other repeats the
+/// response body. Both are valid header values, because valid config names are ASCII.
 fn legacy_poll_headers(changed: &[ListenedConfig], result: &str) -> [(HeaderName, String); 2] {
     let names = changed
         .iter()
@@ -225,7 +225,8 @@ struct ListenersJson {
     listeners: BTreeMap<String, String>,
 }
 
-/// Listening clients of a config (`config`), or configs of a client (`ip`), in the format of the API version.
+/// Renders the listeners of a config (`kind` is `config`) or the configs of a client (`ip`) in the format of the API
+/// version.
 fn listeners_reply(dialect: Dialect, kind: &'static str, found: BTreeMap<String, String>) -> Reply {
     match dialect {
         Dialect::V3 => dialect.reply(json!({"queryType": kind, "listenersStatus": found})),
@@ -273,8 +274,8 @@ fn is_local_only(params: &Params<'_>) -> bool {
     params.get("aggregation") == Some("false")
 }
 
-/// Configs that an address listens to, on all nodes unless `aggregation=false`. Without a namespace, only the default one
-/// is included, unless `all=true`.
+/// Configs that a client address listens to, on all nodes unless `aggregation=false`. If no namespace is given, lists
+/// only the default namespace, or all namespaces with `all=true`.
 fn configs_of_listener(call: Call<'_>) -> Result<HandlerOutput> {
     let (permissions, params, dialect) = (call.permissions(), &call.params, call.route.dialect);
     let namespace = NamespaceId::from(params.namespace());

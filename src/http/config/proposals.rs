@@ -73,7 +73,8 @@ fn proposal_contents(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_async(async move { services.proposals.proposed_contents(&caller, id).await })
 }
 
-/// The scheduled publish time of a proposal. The service decides whether permissions are checked at that time.
+/// The scheduled publish time of a proposal. The service layer decides whether permissions are rechecked at publish
+/// time.
 fn scheduled_time(at_ms: i64) -> ScheduledTime {
     ScheduledTime {
         at_ms,
@@ -195,8 +196,8 @@ fn requested_namespace(call: &Call<'_>) -> Result<NamespaceId> {
     Ok(NamespaceId::from(name.namespace))
 }
 
-/// The approval rules of a namespace. Administrators also see who could approve, which groups no rule covers, and which
-/// applications would fail. With `rules`, they see this for the given rules instead.
+/// The approval rules of a namespace. Administrators also get a preview: who could approve, which groups no rule
+/// covers, and which applications would fail. With `rules`, the preview is for the given rules instead.
 fn get_approval_rules(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = requested_namespace(&call)?;
     let wanted = call

@@ -15,8 +15,8 @@ use engine::error::Result;
 pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
     let content = call.params.take("content");
     let (caller, request, params) = (call.caller_for_immediate_publish()?, call.request, &call.params);
-    // Nacos reads these two values from headers. They are also accepted as parameters, which are easier to send and
-    // used by clients of r-nacos.
+    // Nacos reads these values only from headers. They are also accepted as parameters, which are easier to send and
+    // which r-nacos clients use.
     let header_or = |name: &str| {
         request
             .header(name)
@@ -66,8 +66,8 @@ pub(super) fn requested_gray_version<'a>(params: &'a Params<'_>) -> Result<Optio
     };
     let version =
         given("grayVersion").unwrap_or_else(|| label_expression::required_format_version(expression));
-    // Before Nacos 3.2 had rules for labels, the default gray rule type was `label`, in which a comma
-    // separates pairs.
+    // If `grayType` is missing, a rule that is not in the Nacos 3.2 format has the older type `label`, whose pairs are
+    // separated by commas.
     let is_of_nacos = of_nacos.is_some() || label_expression::check(version, expression).is_ok();
     let priority = given("grayPriority").map(|text| form::parse_numeric_param(text, "int"));
     Ok(Some(NewGrayVersion {

@@ -82,8 +82,8 @@ pub(super) fn check_tag(tag: Option<&str>) -> Result<()> {
     checked.map_err(|invalid| Error::Invalid(invalid.to_string()))
 }
 
-/// True if a request without `consistency` must be linearizable. With `consistency=linearizable`, this node has caught up
-/// before any handler is called.
+/// True if the request has no `consistency` parameter and reads are linearizable by default. With an explicit
+/// `consistency=linearizable`, this node has already caught up before the handler is called.
 fn is_linearizable_by_default(services: &Services, params: &Params<'_>) -> Result<bool> {
     match params.get("consistency") {
         None | Some("") => Ok(services.configs.reads_are_linearizable()),
@@ -165,8 +165,7 @@ fn gray_headers(gray: &Gray) -> HeaderMap {
     config_headers(&gray.attributes, gray.md5_hex, gray.last_modified)
 }
 
-/// Response headers for a config. `Encrypted-Data-Key` is always present and usually empty, as recorded from
-/// Nacos.
+/// Response headers for a config. As in Nacos, `Encrypted-Data-Key` is always present and usually empty.
 fn config_headers(attributes: &Attributes, md5: Md5Hex, modified: HttpDate) -> HeaderMap {
     let encrypted_data_key = &attributes.encrypted_data_key;
     let mut headers = HeaderMap::with_capacity(12);

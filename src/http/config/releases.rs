@@ -60,7 +60,7 @@ pub(super) struct NamespacedChangeJson {
     change: ChangeJson,
 }
 
-/// The releases to revert: by ID, or the latest one with a given reason.
+/// Selects the releases to revert: by ID, or the latest release with a given change message.
 #[derive(Debug, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -130,7 +130,7 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
             "the request body must be a JSON object with a `changes` field: {error}"
         ))
     })?;
-    // A change with a misspelled `content` would delete its config.
+    // Reject a misspelled `content` field, because a change without content would delete its config.
     if let Some(name) = body
         .changes
         .iter()

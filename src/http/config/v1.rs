@@ -116,7 +116,8 @@ fn search(call: &Call<'_>, mode: &str) -> Result<HandlerOutput> {
         kinds: params.list_elements("types"),
         content: Pattern::contains(params.get("config_detail").unwrap_or_default()),
     };
-    // The Java server uses four SQL statements, which select different columns.
+    // The returned fields depend on the search mode, because the Java server uses four SQL statements that select
+    // different columns.
     let (accurate, by_tags) = (mode == "accurate", !query.tags.is_empty());
     let columns = OptionalColumns {
         key: !accurate && !by_tags,
@@ -162,8 +163,8 @@ fn get_config_catalog(call: Call<'_>) -> Result<HandlerOutput> {
 /// The optional fields that a config list includes.
 #[derive(Clone, Copy, Debug)]
 struct OptionalColumns {
-    /// If true, an empty encrypted data key is shown as an empty string, otherwise as null. One that is not empty is
-    /// always shown.
+    /// Whether an empty encrypted data key is shown as an empty string instead of null. A non-empty key is always
+    /// shown.
     key: bool,
     kind: bool,
 }

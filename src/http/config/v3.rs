@@ -93,7 +93,7 @@ fn config_detail_json(detail: &EntryWithAuthor) -> Value {
         Value::Object(fields) => Some(fields),
         _ => None,
     });
-    // Nacos does not return these two fields here, so they only appear if they have a value.
+    // Nacos does not return `use` and `effect` on this route, so they are included only if they have a value.
     let is_shown =
         |(name, value): &(String, Value)| !matches!(name.as_str(), "use" | "effect") || !value.is_null();
     Value::Object(fields.flatten().filter(is_shown).collect())
@@ -177,7 +177,7 @@ pub(super) fn gray_rule_json(rule: &GrayRule) -> String {
     serde_json::to_string(&rule).unwrap_or_default()
 }
 
-/// A gray version as JSON. The author is omitted, as recorded from Nacos.
+/// A gray version as JSON. The author is omitted, as in Nacos.
 pub(super) fn gray_version_json(gray: &Gray, kind: Option<ConfigType>) -> Value {
     let AttributesJson {
         r#type: _,
@@ -209,7 +209,8 @@ pub(super) fn gray_version_json(gray: &Gray, kind: Option<ConfigType>) -> Value 
         "grayName": &*gray.name,
         "grayRule": gray_rule_json(&gray.rule),
     });
-    // Nacos does not return these fields here. Consoles send them back with the next publish.
+    // Nacos does not return `use` and `effect` on this route. They are included so that consoles can send them back
+    // with the next publish.
     let more = [("use", purpose), ("effect", effect)];
     let more = more
         .into_iter()
@@ -306,7 +307,7 @@ fn parse_search_query(params: &Params<'_>) -> Result<Query> {
 fn get_for_client(call: Call<'_>) -> Result<HandlerOutput> {
     let key = match call.config_key() {
         Ok(key) => key,
-        // Only this route sends the error as text, matching Nacos.
+        // As in Nacos, this is the only route that reports a missing parameter as plain text.
         Err(error @ Error::Missing { .. }) => {
             let text = format!("caused: {};", api_code::to_v3_error(&error).data);
             return Ok(HandlerOutput::Ready(reply::reply(
@@ -322,7 +323,7 @@ fn get_for_client(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn render_for_client(reading: Option<ServedVersion>, json: Option<SharedJson>) -> Result<Reply> {
     let Some(reading) = reading else {
-        // Status 200 as recorded from Nacos, so that no proxy replaces the response with its own error page.
+        // Use status 200, as Nacos does, so that no proxy replaces the response with its own error page.
         return Ok(with_result_code(
             StatusCode::OK,
             20_004,

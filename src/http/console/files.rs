@@ -33,7 +33,7 @@ const CONTENT_SECURITY_POLICY_VALUE: &str =
 /// A file of the web console.
 #[derive(Debug)]
 pub(super) struct File {
-    /// `index.html`, or a name below `assets/` that changes with the content.
+    /// The file's path: `index.html`, or a name under `assets/` that changes whenever the content does.
     pub(super) path: &'static str,
     pub(super) content_type: &'static str,
     /// First characters of the content's SHA-256.
@@ -42,8 +42,8 @@ pub(super) struct File {
 }
 
 fn serve_index(call: Call<'_>) -> Result<HandlerOutput> {
-    // The page references its files by relative paths. From `/nacos`, they would be missing the prefix that a proxy
-    // forwards.
+    // Redirect `/nacos` to `/nacos/`: the page uses relative asset paths, which would otherwise lose the prefix that a
+    // proxy forwards.
     if call.request.uri.path() == "/nacos" {
         let query = call.request.uri.query().map(|query| format!("?{query}"));
         let target = HeaderValue::try_from(format!("nacos/{}", query.unwrap_or_default()));

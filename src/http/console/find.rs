@@ -70,8 +70,8 @@ pub(super) fn namespaces_to_search(services: &Services, one: Option<NamespaceId>
     }
 }
 
-/// Searches configs. `withText=true` adds the full content in which `content` was found, because a single line does not
-/// show whether it is part of a password.
+/// Searches configs. `withText=true` adds the full content of each config that matches `content`, because the console
+/// cannot tell from a single line whether it must mask a password.
 fn search_configs(call: Call<'_>) -> Result<HandlerOutput> {
     let (params, page) = (&call.params, parse_page_v3(&call.params)?);
     let one = optional_namespace(params);

@@ -1,4 +1,4 @@
-//! Disables many instances with one request, and enables them again.
+//! Takes many instances offline with one request, and brings them back online.
 
 use std::sync::Arc;
 
@@ -18,10 +18,10 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// Maximum number of instances in a request. A search by host address has the same limit.
 const INSTANCES_MAX: usize = 1_000;
-/// Maximum time for which instances can be disabled, in seconds: a month.
+/// Maximum time for which instances can be taken offline, in seconds (one month).
 const OFFLINE_SECONDS_MAX: i64 = 31 * 86_400;
 
-/// An instance as returned by a search by host address. Other fields are ignored.
+/// An instance as returned by the search for instances by address. Other fields are ignored.
 #[derive(Debug, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

@@ -67,7 +67,8 @@ pub(super) struct NamespaceDiffJson<Items> {
     differing: Items,
 }
 
-/// A config that differs between two namespaces. A side is null if the config does not exist there.
+/// A config that differs between two namespaces. The version for a namespace is null if the config does not exist
+/// there.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

@@ -19,7 +19,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Delete "/v3/console/rnacos/session" Open Nothing V3 logout;
 };
 
-/// The current user, and what the console needs before a login.
+/// The current user, and the server information that the console needs before login.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -58,8 +58,8 @@ fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
     let is_used = call.params.flag("active")?.unwrap_or(false);
     let dialect = call.route.dialect;
     Ok(HandlerOutput::deferred(async move {
-        // A node that has just started loads its users from the log. Without a quorum it responds from local state, so
-        // that operators can see the state of the cluster.
+        // A node that has just started must first load its users from the Raft log. Without a quorum, it responds from
+        // local state after a timeout, so that operators can still see the cluster status.
         let _late = services.cluster.readiness.wait_until_log_readable().await;
         let credentials = Credentials {
             token: token.as_deref(),
@@ -67,7 +67,7 @@ fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
         };
         let access = &services.access;
         let mut who = access.authenticate(&credentials, from).await;
-        // The user may have just logged in through another node.
+        // Catch up and retry before denying access: the user may have just logged in through another node.
         if let Err(denied) = who
             && access.catch_up_before_denial(&credentials, denied).await
         {

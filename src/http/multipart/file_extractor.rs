@@ -1,5 +1,5 @@
-//! Separates the file from a `multipart/form-data` body while it is received. The file is written to the disk. The rest
-//! is a body with an empty file, which is parsed like any other.
+//! Extracts the uploaded file from a `multipart/form-data` body while it is received, so that the file can be written
+//! to disk. The remaining body, with an empty file part, is parsed as usual.
 
 use memchr::memmem;
 
@@ -98,7 +98,7 @@ impl FileExtractor {
             Some(at) if self.pending.len() < at + kept && !self.is_delimiter_complete(at) => (at, false),
             Some(at) => match bytes_after_boundary(&self.pending[at + self.delimiter.len()..]) {
                 Some(_) => (at, true),
-                // A line of the value that only begins like a delimiter.
+                // This is a content line that only starts like a delimiter.
                 None => (at + 1, false),
             },
             None => (self.pending.len().saturating_sub(kept), false),

@@ -59,7 +59,7 @@ impl NamespaceJson {
         let shown = NamespaceJson::from(summary);
         NamespaceJson {
             namespace: id,
-            // v3 only distinguishes the default namespace from others, as recorded from Nacos.
+            // As in Nacos, the v3 `type` only distinguishes the default namespace from all others.
             r#type: shown.r#type.min(1),
             ..shown
         }

@@ -1,5 +1,5 @@
-//! Rejects registry requests up front if an operator has restricted them, the node is still loading, or another node
-//! has sent them to the wrong node.
+//! Rejects naming requests early if an operator has restricted them, this node is still loading, or another node has
+//! forwarded them to the wrong node.
 
 use http::{Method, StatusCode};
 
@@ -12,9 +12,9 @@ use engine::error::{Error, Result};
 /// Nacos node.
 const PEER_AGENT: &str = "Nacos-Server";
 
-/// Status and message if a request must be rejected: an operator has restricted it, or this node is still loading and
-/// cannot serve reads yet. Writes are accepted in that phase, because registrations are how the node learns of
-/// instances. `reads` comes from the route, because some reads use methods other than GET.
+/// The status and message with which a naming request must be rejected, if an operator has restricted it or this node
+/// is still loading and cannot serve reads. Writes are accepted while loading, because the node learns of instances
+/// through registrations. `reads` comes from the route, because some reads use methods other than GET.
 pub(in crate::http) fn naming_rejection(
     services: &Services,
     request: &Request,
@@ -24,7 +24,7 @@ pub(in crate::http) fn naming_rejection(
     let path = request.uri.path();
     let turns_switches = request.method == Method::PUT && path.ends_with("/switches");
     if turns_switches {
-        // This request is never rejected, because an operator must be able to revert a switch that blocks all requests.
+        // Never reject a switch update, because an operator must be able to revert a switch that blocks all requests.
         return None;
     }
     if !switches.limited_url_map.is_empty() {

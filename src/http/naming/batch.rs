@@ -58,7 +58,8 @@ fn patch_metadata(
     })
 }
 
-/// Formats an updated instance for the response. `unknown` replaces an ID that earlier versions of Nacos had here.
+/// Formats an updated instance for the response. The literal `unknown` takes the place of an ID that earlier Nacos
+/// versions included.
 fn instance_label((place, kind): &(Endpoint, Kind)) -> String {
     let kind = match kind {
         Kind::Ephemeral => "ephemeral",

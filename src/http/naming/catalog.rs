@@ -126,7 +126,7 @@ fn list_services(call: Call<'_>) -> Result<HandlerOutput> {
         ignores_case: false,
     };
     let with_instances = flag_with_aliases(params, &["withInstances"]).unwrap_or(false);
-    // In the Java server, missing values are 0, which means the first page with a size of 0.
+    // In the Java server, missing paging parameters default to 0, which means the first page with a size of 0.
     let window = required_page_range(params)?;
     call.reply_with_list(move |services, list| {
         let (count, found) = services

@@ -62,8 +62,8 @@ fn client_json(client: &NamingClientView) -> Value {
             let (ip, port) = id.rsplit_once(':').unwrap_or((id, ""));
             json!({"clientType": "ipPort", "clientIp": ip, "clientPort": port})
         }
-        // If the client's node does not respond, only the connection ID is known. It consists of time,
-        // address and port.
+        // If the client's node does not respond, only the connection ID is known. It contains the connect time, address
+        // and port.
         Some(None) => {
             let mut parts = id.split('_').skip(1);
             let (ip, port) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
@@ -120,8 +120,8 @@ fn service_entry_json(service: &ServiceKey, name: &str, value: Value) -> Value {
     })
 }
 
-/// GET `/service/publisher/list`: clients that have registered an instance. Without an address the list is empty, as
-/// recorded from Nacos.
+/// GET `/service/publisher/list`: clients that have registered an instance. As in Nacos, the list is empty if no
+/// address is given.
 fn list_publishers(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let service = call.service_key_with_spring_errors()?;
@@ -140,7 +140,8 @@ fn list_publishers(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(shown.collect::<Vec<_>>())
 }
 
-/// The port of a subscriber; `None` matches any port. The maintainer client of Nacos sends 0 or `null` for that.
+/// The subscriber port to filter by; `None` matches any port. The Nacos maintainer client sends 0 or `null` to match
+/// any port.
 pub(super) fn subscriber_port_filter(params: &Params<'_>) -> Result<Option<u16>> {
     let given = params
         .get("port")

@@ -28,8 +28,8 @@ fn get_client(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn client_json(client: &NamingClientView) -> Value {
     let who = client.connection.as_ref().and_then(Option::as_ref);
-    // If the client's node does not respond, only the connection ID is known. It consists of time, address
-    // and port.
+    // If the client's node does not respond, only the connection ID is known. It contains the connect time, address and
+    // port.
     let mut place = client.id.split('_').skip(1);
     let is_connection = client.connection.is_some();
     let ip = who.map(|who| who.ip.to_string());

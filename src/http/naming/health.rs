@@ -40,8 +40,8 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
     call.await_and_reply_success(updated, "ok")
 }
 
-/// GET `/checkers`: kinds of health checks with their settings. Recorded from Nacos 2.5.1, whose documentation shows
-/// other fields.
+/// GET `/checkers`: the health check types and their settings. The fields match the recorded Nacos 2.5.1 response,
+/// which differs from the Nacos documentation.
 fn list_checkers(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(json!({
         "TCP": {},

@@ -31,8 +31,8 @@ const HEARTBEAT_ACCEPTED_CODE: u32 = 10_200;
 /// Result code: the instance is unknown, and the client must register it.
 const UNKNOWN_INSTANCE_CODE: u32 = 20_404;
 
-/// Handles a heartbeat with (full) or without (light) the instance's details. The response is the same object
-/// in all API versions.
+/// Handles a full heartbeat, which includes the instance's details, or a light one, which does not. The response is the
+/// same in all API versions.
 fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
     let service = call.service_key()?;

@@ -149,8 +149,8 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
     call.await_and_reply_success(updated, "ok")
 }
 
-/// PATCH: like PUT, but only for the given parameters. `healthy` is accepted but has no effect, as in Nacos 2. As
-/// recorded from Nacos, API v2 requires the weight and responds like v1.
+/// PATCH: like PUT, but changes only the given parameters. `healthy` is accepted but has no effect, as in Nacos 2. As
+/// in Nacos, API v2 requires the weight and responds in the v1 format.
 fn patch(call: Call<'_>) -> Result<HandlerOutput> {
     let (params, dialect) = (&call.params, call.route.dialect);
     if dialect == Dialect::V2 && params.get("weight").is_none() {

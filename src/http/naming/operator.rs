@@ -76,7 +76,7 @@ fn set_switch(call: Call<'_>) -> Result<HandlerOutput> {
 fn push_state(call: Call<'_>) -> Result<HandlerOutput> {
     let flag = |name| flag_with_aliases(&call.params, &[name]).unwrap_or(false);
     let state = call.services.naming.subscribers.push_stats(flag("reset"));
-    // Whole numbers are shown without a fraction where the Java server does so.
+    // Without pushes, the ratio is the integer 0 instead of 0.0, as in the Java server.
     let ratio = if state.total == 0 {
         json!(0)
     } else {
@@ -97,9 +97,9 @@ fn push_state(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(body)
 }
 
-/// GET `/distro`, `/distro/client`: the node that is responsible for a client. All nodes return the same result. In
-/// this server a node is responsible for services and not for clients, so writes of this client may be handled by other
-/// nodes. Any node forwards them.
+/// GET `/distro`, `/distro/client`: the node that is responsible for a client. All nodes return the same result. This
+/// server assigns services to nodes, not clients, so other nodes may handle the client's writes. Any node forwards a
+/// write to the responsible one.
 fn responsible_node(call: Call<'_>) -> Result<HandlerOutput> {
     let client = client_address(&call.params)?;
     let services = Arc::clone(call.services);

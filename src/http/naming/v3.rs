@@ -67,7 +67,7 @@ fn register_or_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
                 .await?
             {
                 Some(_) => dialect.success_reply("ok"),
-                // Status 200, as recorded from Nacos. The client then registers the instance.
+                // Nacos returns status 200 for an unknown instance. The client then registers the instance.
                 None => with_result_code(StatusCode::OK, 21_003, "instance not found", Value::Null),
             },
         )
@@ -140,7 +140,7 @@ fn matching_instances(call: &Call<'_>) -> Result<(ServiceKey, Result<Vec<ListedI
     Ok((service, found))
 }
 
-/// In some lists, an unknown service is reported as an error of the server, as recorded from Nacos.
+/// Reports an unknown service as a server error, as Nacos does on some list routes.
 fn service_not_found_reply(error: Error) -> Result<HandlerOutput> {
     match error {
         Error::NotFound(text) => Ok(HandlerOutput::Ready(with_result_code(
@@ -305,7 +305,7 @@ fn list_services(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// A service with its instances. Settings of the service itself are omitted, as recorded from Nacos.
+/// A service with its instances. As in Nacos, the service's own settings are omitted.
 fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
     let found = services
         .naming

@@ -39,7 +39,7 @@ const STARTUP_WAIT: Duration = Duration::from_secs(10);
 /// How long a TLS request waits for startup. TLS hides whether the request is a probe, and Kubernetes probes time out
 /// after 1 s.
 const STARTUP_WAIT_FOR_TLS: Duration = Duration::from_millis(500);
-/// Timeout for a client to send its request, and again to read the response.
+/// Timeout for a client to send its request. The same timeout applies to reading the response.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The startup state of a node, as seen by its HTTP ports.
@@ -74,7 +74,7 @@ impl StartupState {
 
 type AcceptedHttpSocket = (TcpStream, SocketAddr);
 
-/// A listener, with the connections that waited for startup.
+/// An HTTP listener, together with the connections that were accepted during startup.
 #[derive(Debug)]
 pub struct HttpAcceptor {
     listener: TcpListener,
@@ -144,7 +144,7 @@ struct EarlyConnection {
 impl EarlyConnection {
     async fn serve(mut self, (socket, peer): AcceptedHttpSocket) -> io::Result<()> {
         let mut head = [0; 128];
-        // A client may open a connection long before it sends a request.
+        // Limit the wait for the first bytes, because a client may open a connection long before it sends a request.
         let peeked = timeout(CLIENT_TIMEOUT, socket.peek(&mut head)).await;
         let head = head.get(..peeked.unwrap_or(Ok(0))?).unwrap_or_default();
         let tls = self.tls.filter(|_| head.first() == Some(&TLS_HANDSHAKE_BYTE));

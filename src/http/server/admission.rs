@@ -33,7 +33,8 @@ pub(super) async fn wait_for_admission(
         }
         who => who.clone(),
     };
-    // Administrators must be able to log in, or they could lock themselves out. Failed logins have a separate limit.
+    // Login routes are treated like administrator requests, so that administrators cannot lock themselves out. Failed
+    // logins have a separate limit.
     let is_administrator = access.is_administrator(&who) || is_login(call.route);
     if exemption.is_none()
         && !is_administrator
@@ -56,7 +57,7 @@ pub(super) async fn wait_for_admission(
         bytes: call.request.body.len(),
         counter_key,
     };
-    // An HTTP/1 connection has one request at a time, so no other request waits for this permit.
+    // The permit need not be held: an HTTP/1 connection has one request at a time, so no other request waits for it.
     let turn = admission.admit(slot, &arrival).await;
     turn.map(|turn| turn.queue_time)
         .map_err(|error| Box::new(error_reply(call.route.dialect, &error)))
@@ -87,7 +88,8 @@ fn classify_exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {
         method, path, access, ..
     } = *call.route;
     let is_probe = ["health", "liveness", "readiness", "metrics", "prometheus"];
-    // Without authentication there is no administrator, and a client rate limit must still be removable.
+    // The limits route is exempt too: without authentication there is no administrator, and a client rate limit must
+    // still be removable.
     if (access == Access::Open && is_probe.iter().any(|part| path.contains(part)))
         || path.ends_with("/rnacos/limits")
     {

@@ -217,7 +217,7 @@ fn check_head_limits(
     }
 }
 
-/// Reads a body. A large file in it is written to the disk.
+/// Reads a request body. A large uploaded file in it is written to disk.
 async fn read_form(
     services: &Services,
     found: RouteMatch,
@@ -322,7 +322,7 @@ async fn admit_and_handle(
         guard::is_audited(route).then(|| (call.identity.clone(), guard::trusted_client_ip(&request)));
     let permissions = guard::is_checked_by_handler(&call).then(|| call.permissions());
     let called = catch_unwind(AssertUnwindSafe(|| call_handler(call)));
-    // The request is dropped before waiting: a long poll may last half a minute, and its body may have 32 MiB.
+    // Drop the request before waiting, because a long poll may last half a minute and its body may be up to 32 MiB.
     let uri = request.uri.clone();
     drop(request);
     let result = match called {
@@ -423,7 +423,7 @@ async fn catch_panic(future: impl Future<Output = Result<Reply>>) -> std::result
         match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {
             Ok(Poll::Ready(result)) => Poll::Ready(Ok(result)),
             Ok(Poll::Pending) => Poll::Pending,
-            // The caller drops the future and never polls it again.
+            // After a panic, the future is dropped and never polled again.
             Err(_panic) => Poll::Ready(Err(())),
         }
     })

@@ -55,7 +55,7 @@ pub async fn serve(
     let port = listener.port;
     let mut stop = std::pin::pin!(shutdown.wait_for_signal());
     for turn in (0..ACCEPTS_PER_YIELD).rev().cycle() {
-        // During a connection storm, connections wait in the listen backlog, which costs nothing.
+        // Yield regularly. During a connection storm, new connections wait in the listen backlog, which costs nothing.
         if turn == 0 {
             tokio::task::yield_now().await;
         }
@@ -141,10 +141,10 @@ async fn reject_plaintext(mut socket: TcpStream) {
     let response = async {
         socket.write_all(TLS_REQUIRED_RESPONSE).await?;
         socket.shutdown().await?;
-        // If the request were left unread, the OS would discard the response.
+        // Drain the request: if the socket were closed with unread data, the OS would discard the response.
         tokio::io::copy(&mut (&mut socket).take(DRAIN_BYTES_MAX), &mut tokio::io::sink()).await
     };
-    // The client may have disconnected, or may keep sending.
+    // The result is ignored: the client may have disconnected, or may keep sending until the timeout.
     let _answered = tokio::time::timeout(DRAIN_TIMEOUT, response).await;
 }
 

@@ -6,14 +6,14 @@ use http::HeaderMap;
 
 use domain::model::Subnet;
 
-/// What forwarding headers and the list of trusted proxies say about the origin of a request.
+/// The origin of a request, as determined from its forwarding headers and the list of trusted proxies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::http) enum ProxyInfo {
     /// No trusted proxies are configured. Forwarding headers are used but not trusted.
     Unchecked,
-    /// The client itself has opened the connection.
+    /// The client is connected directly, not through a trusted proxy.
     Direct,
-    /// A trusted proxy has opened the connection and reports this address of the client.
+    /// A trusted proxy opened the connection and reports this client address.
     Forwarded(IpAddr),
     /// A trusted address opened the connection without a forwarding header: a NAT gateway.
     Nat,
@@ -106,7 +106,7 @@ mod tests {
             of("::ffff:10.0.0.1", &[("x-real-ip", "192.0.2.9")]),
             client("192.0.2.9")
         );
-        // The part written by the client comes before the addresses that proxies have added.
+        // A forged address from the client precedes the addresses that proxies have added, and is ignored.
         let forged = [("x-forwarded-for", "192.0.2.66, 192.0.2.9:4711,10.0.0.2")];
         assert_eq!(of("10.0.0.1", &forged), client("192.0.2.9"));
         assert_eq!(

@@ -35,11 +35,12 @@ use super::limits::{
 };
 use engine::clock;
 
-/// How long a closing connection is still read, so that the client receives the response and not a reset.
+/// How long input is drained from a closing connection, so that the client receives the response instead of a TCP
+/// reset.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum number of bytes read while lingering. A client that sends more gets a reset.
 const LINGER_BYTES_MAX: usize = 4 << 20;
-/// Passed to hyper in place of a request that this module rejects. The handler recognises it by [`LongQuery`].
+/// Dummy request passed to hyper in place of a rejected one. The handler detects the rejection through [`LongQuery`].
 const PLACEHOLDER_REQUEST: &[u8] = b"POST / HTTP/1.1\r\nhost: -\r\nconnection: close\r\n\r\n";
 
 /// Number of long request lines that are being read in this process.
@@ -143,7 +144,8 @@ impl HttpConnectionState {
             .store(u64::try_from(elapsed).unwrap_or(u64::MAX), Relaxed);
     }
 
-    /// When the connection is closed if nothing more arrives; `None` while a request is served.
+    /// The deadline after which the connection is closed if no more bytes arrive; `None` while a request is being
+    /// served.
     fn deadline(&self) -> Option<Instant> {
         let wait = match self.phase.load(Relaxed) {
             PHASE_IDLE => KEEP_ALIVE,
@@ -301,7 +303,7 @@ impl<S: AsyncRead + Unpin> HttpSocketAdapter<S> {
         let mut read = ReadBuf::new(&mut room);
         match Pin::new(&mut self.socket).poll_read(cx, &mut read) {
             Poll::Ready(Ok(())) if read.filled().is_empty() => {
-                // The client has closed the connection within the line. hyper receives what has arrived.
+                // The client closed the connection in the middle of the request line. Pass the received bytes to hyper.
                 self.mode = ReadMode::Replay(line.bytes, 0);
                 Poll::Ready(Ok(()))
             }
@@ -375,8 +377,7 @@ impl<S: AsyncWrite + Unpin> HttpSocketAdapter<S> {
         self.replacement.is_some()
     }
 
-    /// Writes the response that replaces hyper's own error response, then reports that hyper's `length` bytes
-    /// were written.
+    /// Writes a replacement for hyper's own error response, then reports hyper's original `length` bytes as written.
     fn poll_write_error_response(&mut self, cx: &mut Context<'_>, length: usize) -> Poll<io::Result<usize>> {
         while let Some((response, written)) = &mut self.replacement
             && let Some(rest @ [_, ..]) = response.get(*written..)

@@ -13,8 +13,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Timeout for one attempt to update this node's address in the membership.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Proposes `address` as the new address of this node whenever the membership has a different one. Never returns,
-/// because a node that starts with an old log may find its address there and only later receive a change to it.
+/// Proposes `address` as this node's address whenever the membership lists a different one. Never returns, because a
+/// node that starts with an outdated log may see the correct address at first, and replicate a change to it only later.
 pub(crate) async fn announce_address(handle: Handle, transport: Transport, address: String) {
     loop {
         let status = handle.status();

@@ -132,8 +132,8 @@ pub(crate) async fn decide_bootstrap(
         if let Some(conflict) = conflict {
             return Ok(BootstrapDecision::Member(conflict.address));
         }
-        // Members of an existing cluster with a cluster token try to connect to a missing member at least
-        // once a second, so this node would have noticed them.
+        // With a cluster token, wait long enough to detect an existing cluster: its members try to connect to a missing
+        // member at least once a second.
         let has_listened = !token.is_set() || started.elapsed() >= BOOTSTRAP_PEER_WAIT;
         if waits_for.is_empty() && is_first && may_found && has_listened {
             return Ok(BootstrapDecision::Founder);
@@ -196,9 +196,8 @@ fn joining_node_identity(settings: &settings::Cluster) -> Identity {
     }
 }
 
-/// Removes the previous incarnation of this node (the member with its ID and its lost data directory) from
-/// the cluster, if it is a member with the same address as this node: it can no longer run, and its data is
-/// lost. The leader rejects this if no majority would remain.
+/// Removes the previous incarnation of this node from the cluster: the member with the same ID and address, whose data
+/// directory was lost and which can no longer run. The leader rejects the removal if no majority would remain.
 ///
 /// # Errors
 /// No member applied the change within the join timeout. The next start retries.

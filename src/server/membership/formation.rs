@@ -147,7 +147,7 @@ pub(crate) fn check_platform(plan: ClusterInitPlan) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Fails if the settings request authentication in a way that has no effect, because the new cluster would be
+/// Fails if the settings try to enable authentication in a way that has no effect, because the new cluster would be
 /// unprotected.
 fn check_may_bootstrap(settings: &settings::Cluster) -> anyhow::Result<()> {
     match &settings.founding_refusal {
@@ -186,7 +186,8 @@ pub(crate) fn bootstrap_cluster(
     dir.finish_init(cluster_id, Some(&configuration))?;
     tracing::info!(cluster = %cluster_id, node = id.0, "bootstrapped a single-node cluster");
     let has_peers = settings.token.is_some() || !super::peers::is_loopback(&settings.node_address);
-    // With a list of members, the node queries the others before it bootstraps a cluster.
+    // The hint is not needed with a member list, because the node then queries the other members before it bootstraps a
+    // cluster.
     if has_peers && settings.members.is_empty() {
         tracing::info!(
             "once a second node has joined, set RNACOS_RAFT_AUTO_INIT=false (or a join address) on this node, so \
@@ -289,8 +290,8 @@ async fn is_own_address(address: &str, own: &str) -> bool {
         || (!found.is_empty() && found.iter().all(|one| own_found.contains(one)))
 }
 
-/// Warns if other nodes would connect to this one over IPv6, on which it does not listen. A proxy between them can make
-/// that work.
+/// Warns if this node advertises an IPv6 address but does not listen on IPv6. This is not an error, because a proxy may
+/// forward the connections.
 pub(crate) async fn warn_if_ipv6_unreachable(settings: &settings::Settings) {
     let (own, host) = (&settings.cluster.node_address, settings.network.host);
     let found = resolve_address(own).await;

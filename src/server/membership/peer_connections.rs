@@ -100,7 +100,7 @@ impl PeerConnections {
         )
     }
 
-    /// Whether other nodes must know the cluster token.
+    /// Whether other nodes must authenticate with the cluster token.
     pub(crate) fn has_token(&self) -> bool {
         self.credentials.token.is_set()
     }
@@ -111,7 +111,7 @@ impl PeerConnections {
         boot_numbers::persist_on_change(self.known_boots.clone(), self.data_dir.clone())
     }
 
-    /// The transport in the form needed by the Raft event loop.
+    /// Returns the peer transport as the trait object that the Raft event loop uses.
     pub(crate) fn consensus_transport(&self) -> Arc<dyn consensus::Transport> {
         Arc::new(TransportAdapter(self.transport.clone()))
     }

@@ -1,6 +1,6 @@
-//! Handles traffic from other nodes: Raft messages go to the Raft event loop, and RPCs to the leader. If an existing
-//! cluster lists this node, it must not bootstrap another one; once it is part of a cluster, such observations have no
-//! effect.
+//! Handles traffic from other nodes: Raft messages go to the Raft event loop, and RPCs to the leader. Also detects when
+//! an existing cluster lists this node, which must then not bootstrap another one. This detection has no effect once
+//! the node is part of a cluster.
 
 mod membership;
 mod warnings;
@@ -53,8 +53,8 @@ pub(crate) struct PeerHandler {
     running: OnceLock<AttachedRaftCore>,
     /// The service layer. The reference is weak, because the peer protocol owns this struct and outlives the services.
     services: OnceLock<Weak<Services>>,
-    /// The feature level that each node announced when it last connected. Limited by the number of nodes that were ever
-    /// members.
+    /// The feature level that each node announced when it last connected. The map's size is bounded by the number of
+    /// nodes that were ever members.
     levels: Mutex<HashMap<NodeId, (Incarnation, u32)>>,
     conflict: watch::Sender<Option<BootstrapConflict>>,
     /// The latest boot number (the count of process starts) that members have seen for this data directory, if it is
@@ -73,7 +73,7 @@ struct AttachedRaftCore {
     handle: Handle,
     inbox: Inbox,
     reader: Arc<Reader>,
-    /// Whether callers must know the cluster token.
+    /// Whether peers must authenticate with the cluster token.
     has_token: bool,
 }
 
@@ -136,10 +136,10 @@ impl PeerHandler {
         self.local.get().cluster_id
     }
 
-    /// Records that `member`, a member of some cluster, has connected to this node's address, so that cluster
-    /// lists this address or node ID. Bootstrapping another cluster would split it. A node that is already
-    /// part of a cluster ignores this: the address may have belonged to another node before, or the caller
-    /// may have been excluded by a disaster recovery.
+    /// Records that `member` of an existing cluster has connected, which means that its cluster lists this node's
+    /// address or ID. Bootstrapping would then cause a split brain. A node that is already part of a cluster ignores
+    /// this: its address may have belonged to another node before, or `member` may have been excluded by a disaster
+    /// recovery.
     fn record_bootstrap_conflict(&self, member: &PeerIdentity) {
         let is_forming = self.local.get().cluster_id.is_none();
         if let (CallerKind::Member, Some(cluster_id), true) =
@@ -212,8 +212,8 @@ impl PeerHandler {
         let services = self.services.get().and_then(Weak::upgrade);
         let status = handle.status();
         let mut core = status.raft.clone();
-        // The status from the Raft event loop can be up to one tick old. An applied entry is known to be committed and
-        // in the log.
+        // The status from the Raft event loop can be up to one tick old, so update it from the applied index: an
+        // applied entry is always committed and in the log.
         core.applied = core.applied.max(handle.applied());
         core.committed = core.committed.max(core.applied);
         core.last = core.last.max(core.applied);

@@ -19,12 +19,12 @@ use engine::consensus::Handle;
 /// Interval at which a member with a corrupt table checks whether it may start its repair.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Number of consecutive checks that must allow the repair, so that two members that find corruption at the same time
-/// see each other.
+/// Number of consecutive checks that must allow a repair, so that two members that detect corruption at the same time
+/// notice each other's state before either starts.
 const CONSECUTIVE_CHECKS_MIN: u32 = 2;
 
-/// Number of consecutive checks that must allow the repair while a voter is unresponsive. It may be
-/// restarting for its own repair.
+/// Number of consecutive checks that must allow a repair while a voter is unresponsive. That voter may be restarting
+/// for its own repair.
 const CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE: u32 = 15;
 
 /// Timeout for a leader with a corrupt table to transfer leadership.
@@ -128,8 +128,9 @@ mod tests {
     use super::*;
     use crate::service::cluster::members::DataDirState;
 
-    /// Returns the repair step for a cluster described by one letter per member, starting at node 1: intact,
-    /// damaged, damaged and full, catching up, silent (unresponsive). The leader's letter is upper case.
+    /// Returns the repair step for a cluster described by one letter per member, starting at node 1: `i` intact, `d`
+    /// damaged, `f` damaged with a full disk, `c` catching up, `s` silent (unresponsive). The leader's letter is upper
+    /// case.
     fn repair_step_for_cluster(letters: &str, here: u64) -> RepairStep {
         let member = |(id, letter): (u64, char)| MemberState {
             id,

@@ -73,7 +73,7 @@ async fn run_initial_setup(
             continue;
         }
         if directory.generated_secret().is_none() {
-            // From feature level 3 on, `maintain_secrets` stores the secret.
+            // From feature level 3 on, `maintain_secrets` stores the token signing secret instead.
             if !reader.has_feature(Feature::SecretRotation) {
                 propose_access_change(handle, &failures, DirectoryEdit::InitSecret(new_secret().into()))
                     .await;
@@ -142,8 +142,8 @@ async fn warn_if_password_quoted(reader: &Reader, user: &str, password: &setting
     }
 }
 
-/// Reports once to the cluster which secrets this node has configured, and replaces the secret of a cluster that was
-/// restored from a backup ([`domain::access::TokenSecrets`]). The leader also deletes previous secrets.
+/// Reports this node's configured token secrets to the cluster once, and replaces the generated secret after a restore
+/// from backup ([`domain::access::TokenSecrets`]). The leader also deletes previous secrets.
 async fn maintain_secrets(
     handle: &Handle,
     reader: &Reader,
@@ -178,7 +178,8 @@ async fn maintain_secrets(
         is_stored |= directory.generated_secret().is_some() && secrets.is_up_to_date(cluster, &set);
         if !is_stored {
             let lifetime_s = u64::from(settings.token_ttl_s.max(settings.console_ttl_s));
-            // Nodes are reconfigured one by one, and those with the old settings continue to sign tokens.
+            // Within the same cluster, keep the previous secrets twice as long: nodes are reconfigured one by one, and
+            // those with the old settings continue to sign tokens.
             let nodes_change = *secrets.cluster == *cluster;
             let change = SecretsChange {
                 cluster: cluster.into(),

@@ -21,8 +21,8 @@ use engine::settings::Settings;
 /// milliseconds.
 const LOCK_RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Initializes the data directory as part of a cluster. Returns the listener, which a bootstrapping node uses in the
-/// meantime.
+/// Initializes the data directory by bootstrapping or joining a cluster. Also returns the gRPC listener, which a
+/// bootstrapping node uses to detect an existing cluster.
 pub(crate) async fn bootstrap_or_join(
     settings: &Settings,
     token: &ClusterToken,
@@ -145,7 +145,7 @@ pub(crate) async fn reacquire_lock(settings: &Settings) -> anyhow::Result<DataDi
     loop {
         let dir = settings.storage.dir.clone();
         match run_blocking(move || DataDir::open(dir)).await? {
-            // The last task that uses the directory is about to release its lock.
+            // Retry: the last task that uses the data directory is about to release the lock.
             Err(storage::OpenError::Locked { .. }) if clock::now() < deadline => {}
             taken => return Ok(taken?),
         }

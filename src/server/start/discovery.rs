@@ -101,8 +101,8 @@ pub(crate) async fn watch_members(handle: Handle, discovery: Arc<Discovery>) {
     }
 }
 
-/// Notifies subscribers of changed services. The unfiltered response, which most of them get, is rendered once in
-/// advance.
+/// Notifies subscribers of changed services. The unfiltered instance list, which most subscribers get, is rendered once
+/// in advance.
 pub(crate) async fn push_to_subscribers(push: Arc<NamingPush>, discovery: Arc<Discovery>) {
     let everything = Filter::default();
     let render = |service: &ServiceKey| {

@@ -54,7 +54,7 @@ pub(crate) struct Observers {
     pub(crate) checks: HealthCheckRunner,
     /// Clients that listen to configs.
     pub(crate) config_push: Arc<ConfigPush>,
-    /// The memory limits, which must be updated with the memory used by the configs in `reader`.
+    /// The memory limits, which are updated with the memory usage of the configs in `reader`.
     capacity: Arc<Capacity>,
     reader: Arc<Reader>,
 }

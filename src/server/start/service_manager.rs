@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use engine::platform::{self, ServiceState};
 use engine::shutdown::Shutdown;
 
-/// Notifies systemd that the server is ready, and from then on that it is alive.
+/// Notifies systemd that the server is ready, and starts sending watchdog keep-alives.
 pub(crate) fn notify_ready() {
     notify(ServiceState::Ready);
     feed_watchdog();

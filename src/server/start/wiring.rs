@@ -285,9 +285,8 @@ fn build_ai_registry(
     )
 }
 
-/// Starts the tasks of the services. They stop when clients must be disconnected. `committed` is the index
-/// that this node knew to be committed at startup. The result becomes true when this node must repair its
-/// corrupt tables.
+/// Starts the background tasks of the services, which stop when clients are disconnected at shutdown. `committed` is
+/// the commit index known at startup. The returned receiver becomes true when this node must repair its corrupt tables.
 pub(crate) async fn start_service_tasks(
     services: &Arc<Services>,
     from: &ServiceBuildContext<'_>,

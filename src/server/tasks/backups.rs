@@ -23,7 +23,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Retry delay after a failed backup.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
 
-/// The last backup counts as future-dated if it is ahead by more than this. Smaller clock corrections are normal.
+/// A backup whose timestamp is more than this far in the future counts as future-dated. Smaller clock corrections are
+/// normal.
 const CLOCK_TOLERANCE_MS: i64 = 60_000;
 
 /// Creates backups until its task is stopped.
@@ -45,7 +46,8 @@ pub(crate) async fn run_backup_schedule(backups: Arc<Backups>, plan: Plan, wall_
                  now"
             );
         } else if age_ms.is_none_or(|age_ms| age_ms < every_ms) && last.elapsed() < plan.every {
-            // The monotonic clock keeps the schedule while the wall clock is wrong.
+            // No backup is due. The monotonic clock is checked too, so that backups continue while the wall clock is
+            // wrong.
             continue;
         }
         let started = clock::now();
@@ -117,8 +119,8 @@ fn list_backups(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<Bac
         }
     };
     let mut found: Vec<BackupFileEntry> = paths.map(|entry| entry.path()).filter_map(open).collect();
-    // Backups at the same Raft log position have the same content. Of those, future-dated ones are deleted
-    // first.
+    // Backups at the same Raft log position have the same content. Among them, backups with a timestamp in the future
+    // are deleted first.
     let future_ms = clock::wall_ms().saturating_add(CLOCK_TOLERANCE_MS);
     found.sort_by_key(|BackupFileEntry { manifest, .. }| {
         (
@@ -135,7 +137,7 @@ fn list_backups(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<Bac
     (own, foreign)
 }
 
-/// An unused path for a new backup. The usual one may be taken after a clock jump, or if another cluster shares the
+/// An unused path for a new backup. The default path may be taken after a clock jump, or if another cluster shares the
 /// directory.
 fn unused_backup_path(dir: &Path, node: u64, made_ms: i64) -> PathBuf {
     let time = format_date_time(made_ms).replace(['-', ' ', ':'], "");
@@ -158,7 +160,7 @@ fn create_backup(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i6
     fs::create_dir_all(&plan.dir).map_err(at(&plan.dir))?;
     let volume = storage::statvfs(&plan.dir)().map_err(at(&plan.dir))?;
     let needed = backups.max_backup_bytes();
-    // The directory may be on the same volume as the log, which needs some free space.
+    // The backup directory may share a volume with the Raft log, which needs some free space.
     let free = volume
         .free_bytes
         .saturating_sub(storage::RESERVE_BYTES.min(volume.total_bytes / 10));

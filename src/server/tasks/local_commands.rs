@@ -29,7 +29,7 @@ pub(crate) async fn serve(access: Arc<Access>, dir: PathBuf) {
                 logged.clear();
                 arrivals.wait_for_new_file().await;
             }
-            // The request is kept and tried again.
+            // The request file is kept and retried.
             Err(error) => {
                 if error != logged {
                     tracing::warn!(%error, "failed to execute a request from `rnacos user`, `role` or `permission`; retrying");

@@ -1,5 +1,4 @@
-//! Expires lock leases, queued waiters and locks reserved for a waiter that never acquired them, through Raft
-//! commands.
+//! Proposes Raft commands that expire lock leases, queued waiters, and lock reservations that a waiter never claimed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,8 +10,7 @@ use domain::state::{Command, LOCK_EXPIRIES_MAX};
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Interval between checks for expired lock leases, which is also the maximum delay after a lease has
-/// expired.
+/// Interval between checks for expired lock leases. A lease is released at most this long after it expires.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Timeout for applying a lock expiry command. When it expires, the next check retries.

@@ -138,8 +138,8 @@ fn find_sweep_candidates(
     }
     let mut orphaned_overrides = Vec::new();
     let mut overridden = reader.naming_overrides()?;
-    // Instance overrides with an end time belong to machines under maintenance. These may be down for a long
-    // time, and must not receive traffic as soon as they return.
+    // Keep instance overrides that have an end time: their machines are under maintenance, may be down for a long time,
+    // and must not receive traffic as soon as they return.
     overridden.retain(|set| set.until_ms.is_none());
     for part in overridden.chunks(LOOKUP_BATCH_SIZE) {
         discovery.with_registry(|registry, _| {

@@ -1,5 +1,5 @@
-//! Brings instances that were taken offline temporarily back online when their time expires. Only the leader does this.
-//! Its command has no effect on settings that were changed in the meantime.
+//! Brings temporarily offline instances back online when their offline period expires. Only the leader does this. Its
+//! Raft command skips instances whose settings were changed in the meantime.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,8 @@ use domain::state::{Author, Command, NAMING_BATCH_MAX, NamingCommand, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Interval between checks for instances whose offline period has expired, which is also the maximum delay.
+/// Interval between checks for instances whose offline period has expired. An instance comes back online at most this
+/// long afterwards.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Timeout for applying the command that brings instances online. When it expires, the next check retries.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);

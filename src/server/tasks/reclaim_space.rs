@@ -24,8 +24,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// each node has compacted its log twice.
 const CONSECUTIVE_CHECKS_MIN: u32 = 5;
 
-/// Retry delay after the config history was found too small to free enough space, because measuring it reads
-/// all tables.
+/// Retry delay after the config history turned out to be too small to free enough space. It is long because measuring
+/// the history reads all tables.
 const SMALL_HISTORY_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Deletes the oldest config history when disk space runs out, until its task is stopped.

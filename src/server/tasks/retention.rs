@@ -29,7 +29,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for applying one batch of history or audit row deletions.
 const TRIM_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// File in the data directory with the `RNACOS_AUDIT_DAYS` that this node has applied last. Missing for the default.
+/// File in the data directory that stores the `RNACOS_AUDIT_DAYS` value that this node last applied. The file is absent
+/// for the default value.
 const APPLIED_RETENTION_FILE: &str = "retention";
 
 /// The background task that deletes expired config history and audit log entries.
@@ -122,7 +123,7 @@ impl RetentionTask {
         Ok(())
     }
 
-    /// Removes expired audit rows of at most `days_max` days, counted from the oldest row.
+    /// Removes expired audit rows, covering at most `days_max` days from the oldest row.
     async fn trim_audit(&self, now_ms: i64, days_max: u32) -> anyhow::Result<()> {
         let (expired_ms, reader) = (
             now_ms - i64::from(self.audit_days) * DAY_MS,

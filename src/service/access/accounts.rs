@@ -164,7 +164,8 @@ impl Accounts {
         let known = known.ok_or_else(|| Error::Invalid(format!("user {user} not exist!")))?;
         let is_own = matches!(&caller.identity, Identity::User(name) if **name == *user);
         if is_own && known.external.is_some() {
-            // A local password would remain valid after the external account is closed.
+            // Users with an external account may not set their own local password, because it would stay valid after
+            // that account is disabled.
             let reason = "you are logged in with an SSO or LDAP account: change the password at your identity provider";
             return Err(Error::Invalid(reason.to_owned()));
         }
@@ -209,7 +210,7 @@ impl Accounts {
     }
 
     /// Grants the administrator role to a user, which the Nacos routes do not allow. While approval rules exist, the
-    /// audit log records this as an emergency, because a second administrator can approve the relaxation of a rule.
+    /// audit log records this as an emergency change, because the new administrator could approve relaxing a rule.
     ///
     /// # Errors
     /// The user does not exist or is an administrator, the feature level is below 5, or the Raft write fails.

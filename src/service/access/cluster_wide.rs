@@ -106,7 +106,7 @@ impl ClusterAccess<'_> {
                 .query_connected::<Vec<(u64, u64)>>(&PeerQuery::EndedLogins {})
                 .await;
             pause = if known.is_empty() {
-                // Nodes that run older versions reject this query.
+                // Back off: no peer responded, possibly because older versions reject this query.
                 (2 * pause).min(LOGOUT_POLL_INTERVAL)
             } else {
                 LOGOUT_POLL_INTERVAL

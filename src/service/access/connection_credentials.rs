@@ -15,8 +15,8 @@ use domain::access::{Directory, Kind, TokenError, TokenHash, User, VisibilityFil
 /// while it renews its token.
 const CREDENTIALS_PER_CONNECTION_MAX: usize = 4;
 
-/// Time after expiry for which a token of the identity provider still authorizes operations that were started with it,
-/// in seconds. This server cannot revoke such a token.
+/// Grace period after an identity provider token expires, in seconds, during which it still authorizes the operations
+/// started with it. This server cannot revoke such a token.
 const PROVIDER_TOKEN_GRACE_S: u64 = 24 * 3_600;
 
 /// Credentials that were valid when a client presented them.
@@ -32,12 +32,12 @@ impl fmt::Debug for ConnectionCredentials {
 #[derive(Clone)]
 struct PresentedCredential {
     identity: Identity,
-    /// The token; `None` for user and password.
+    /// The token; `None` if the client sent a user name and password.
     token: Option<Box<str>>,
     principal: VerifiedPrincipal,
 }
 
-/// The principal of the credentials, as it was when they were first presented.
+/// The principal that the credentials identified when they were first presented.
 #[derive(Clone)]
 enum VerifiedPrincipal {
     User(Arc<User>),
@@ -100,8 +100,8 @@ impl ConnectionCredentials {
         let mut shown = self.lock();
         let is_known = |one: &PresentedCredential| one.identity == login.identity && one.token == login.token;
         if let Some(known) = shown.iter_mut().find(|one| is_known(one)) {
-            // A token stays bound to the password that was current when the token was first presented. A valid password
-            // is always the current one, so it replaces the stored credentials.
+            // A stored token stays bound to the password that was current when the token was first presented. A newly
+            // verified password is always current, so it replaces the stored credentials.
             let is_renewed = login.token.is_none() && !known.principal.is_same(&login.principal);
             if is_renewed {
                 *known = login;

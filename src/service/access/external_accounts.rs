@@ -48,7 +48,7 @@ pub struct ExternalAuthenticator {
 pub struct UnlinkedAccount {
     /// The local user name that the account would get.
     pub user: String,
-    /// `ldap`, or the address of the provider.
+    /// Authentication source: `ldap`, or the URL of the identity provider.
     pub source: String,
     /// Stable ID of the account in LDAP or at the identity provider.
     pub id: String,
@@ -137,7 +137,7 @@ impl Access {
                 self.logins.record(LoginResult::LockedOut, user, from);
                 return Some(Err(AccessDenied::TooManyFailures));
             }
-            // A local password may have just been set for the user through another node.
+            // Catch up first: a local password may have just been set for the user through another node.
             self.catch_up().await;
             if is_local() {
                 return None;
@@ -176,8 +176,8 @@ impl Access {
                         self.accounts.record_account_status(&known.account, None);
                     }
                     if is_new {
-                        // Take as long as for a wrong local password; otherwise the timing would reveal which users
-                        // have a local password.
+                        // Verify a dummy hash, to take as long as a wrong local password. Otherwise the timing would
+                        // reveal which users have a local password.
                         self.passwords.verify(None, password).await;
                     }
                     return None;
@@ -230,7 +230,7 @@ impl Access {
         } else if is_user_name_taken(&login.user, directory.users().map(|(name, _)| name)) {
             return Err(self.reject_name_conflict(&login));
         }
-        // The account may have been renamed.
+        // Look up the user by account ID, because the external account may have been renamed.
         let known = directory.user_of_account(&source, &id).cloned();
         let who = Identity::User(known.unwrap_or_else(|| login.user.as_ref().into()));
         if self.accounts.require_external_accounts_feature().is_err() {

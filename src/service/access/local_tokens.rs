@@ -1,5 +1,5 @@
-//! Tokens for the command line on this node's machine. They are issued to any user who can write to the data directory,
-//! are stored only in memory, and are valid only on this node.
+//! Tokens for CLI commands on this node's machine. They are issued to any user who can write to the data directory, are
+//! stored only in memory, and are valid only on this node.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -15,7 +15,7 @@ const LOCAL_TOKEN_TTL: Duration = Duration::from_secs(600);
 /// Maximum number of valid tokens. Issuing another token evicts the oldest.
 const LOCAL_TOKENS_MAX: usize = 16;
 
-/// Prefix of local tokens. Tokens without it are ruled out without a lookup.
+/// Prefix of local CLI tokens. Tokens without this prefix skip the lookup.
 const LOCAL_TOKEN_PREFIX: &str = "machine-";
 
 /// The issued tokens with their times of expiry.

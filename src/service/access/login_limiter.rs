@@ -133,7 +133,7 @@ mod tests {
         [number; 32]
     }
 
-    /// True if even a password that has not been tried yet is rejected unchecked.
+    /// True if even a previously untried password is rejected without being verified.
     fn blocks_new_password(failures: &LoginFailureLimiter, from: IpAddr, user: &str) -> bool {
         failures.is_blocked(from, user, &password_fingerprint(9))
     }

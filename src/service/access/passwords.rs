@@ -22,7 +22,8 @@ pub(super) type PasswordFingerprint = [u8; 32];
 
 /// Verifies passwords against bcrypt hashes, and caches successful results.
 pub(super) struct PasswordVerifier {
-    /// Random per-process key. Without it, cached fingerprints are useless for guessing passwords.
+    /// Random per-process key for password fingerprints. An attacker without this key cannot use cached fingerprints to
+    /// guess passwords.
     key: [u8; 32],
     verified: Mutex<HashSet<PasswordFingerprint>>,
     /// Limits hashing to half of the CPU cores.

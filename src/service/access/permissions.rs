@@ -10,7 +10,7 @@ use domain::model::NamespaceId;
 use engine::error::Result;
 
 impl Access {
-    /// Checks a permission. Everything is allowed while the caller's area requires no login.
+    /// Checks a permission. Everything is allowed while the request's API area requires no authentication.
     ///
     /// # Errors
     /// The caller does not have the permission.
@@ -125,8 +125,8 @@ impl CallerPermissions {
             .any(|kind| self.visibility_filter(kind, Some(namespace)).is_ok())
     }
 
-    /// Like [`CallerPermissions::visibility_filter`] for all namespaces, for a list that is empty if the
-    /// caller may read nothing.
+    /// Like [`CallerPermissions::visibility_filter`] for all namespaces, but returns a deny-all filter instead of an
+    /// error if the caller may read nothing.
     pub fn visibility_filter_or_empty(&self, kind: Kind) -> VisibilityFilter {
         self.visibility_filter(kind, None)
             .unwrap_or_else(|_denied| VisibilityFilter::deny_all())

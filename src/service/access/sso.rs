@@ -75,7 +75,7 @@ impl Access {
     /// # Errors
     /// The provider does not respond, or this node has not loaded any users yet.
     pub async fn start_sso_login(&self, page: &str) -> Result<LoginRedirect, SsoLoginError> {
-        // The leader stores the token signing secret soon after the first start.
+        // Wait for the token signing secret, which the leader stores soon after the first start.
         self.wait_for_bootstrap_condition(|access| access.directory().generated_secret().is_some())
             .await;
         let (oidc, key) = self.provider_and_flow_key()?;
@@ -98,7 +98,7 @@ impl Access {
             .finish_login(&key, back)
             .await
             .map_err(SsoLoginError::Provider)?;
-        // The user may have been locked or linked through another node a moment ago.
+        // Catch up first: the user may have just been locked or linked through another node.
         self.catch_up().await;
         let user = self.record_external_login(arrival.login, from).await;
         let user = user.map_err(SsoLoginError::Denied)?;

@@ -12,8 +12,8 @@ use domain::access::{
 };
 use engine::clock;
 
-/// Sent in place of a token while applications need no login (nacos-protocol.md, "Authentication"). Some SDKs do not
-/// start without one. It grants no access.
+/// Placeholder token returned while applications need no authentication (nacos-protocol.md, "Authentication"). Some
+/// SDKs do not start without a token. It grants no access.
 pub(super) const PLACEHOLDER_TOKEN: &str = "AUTH_DISABLED";
 
 /// Maximum token lifetime for users with an external account, in seconds.
@@ -58,7 +58,7 @@ struct VerifiedToken {
 }
 
 impl Access {
-    /// The user whom a token was issued to.
+    /// The user to whom a token was issued.
     pub(super) fn token_user(&self, token: &str) -> Result<Arc<str>, AccessDenied> {
         if token == PLACEHOLDER_TOKEN {
             let has_begun = self.directory().is_initialized();
@@ -69,7 +69,7 @@ impl Access {
             });
         }
         let now_s = now_s();
-        // Clears the token cache if the keys have changed.
+        // This call also clears the token cache if the signing keys have changed.
         let keys = self.keys();
         let known = self
             .tokens
@@ -102,8 +102,8 @@ impl Access {
         let claims = keys.verify_token(token, now_s)?;
         let directory = self.directory();
         let secrets = directory.secrets();
-        // A cluster that was restored from a backup reuses the log indexes after the backup. A token of the previous
-        // cluster is treated as issued at the time of the restore, so that a password change revokes it.
+        // A cluster restored from a backup reuses the log indexes after the backup. A token issued before the restore
+        // is therefore treated as issued at the restore, so that a later password change revokes it.
         let is_foreign = !secrets.cluster.is_empty() && claims.cluster.as_deref() != Some(&*secrets.cluster);
         let latest = if is_foreign { secrets.since } else { u64::MAX };
         let checked = VerifiedToken {
@@ -142,7 +142,7 @@ impl Access {
             true => self.settings.console_ttl_s,
             false => self.settings.token_ttl_s,
         };
-        // Bounds how long a user keeps a valid token after the external account is closed.
+        // Cap the token lifetime, to limit how long a user keeps access after the external account is disabled.
         let most_s = if known.external.is_some() {
             EXTERNAL_TOKEN_TTL_MAX_S
         } else {
@@ -189,7 +189,7 @@ impl Access {
     pub(super) fn console_session(&self, token: &str) -> Option<(u64, u64)> {
         let now_s = now_s();
         let claims = self.keys()?.verify_token(token, now_s).ok()?;
-        // Another request may have renewed the token a moment ago.
+        // Assume the latest possible expiry, because another request may have just renewed the token.
         let until_s = claims
             .expires_s
             .max(now_s + u64::from(self.settings.console_ttl_s));

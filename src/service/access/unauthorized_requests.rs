@@ -132,8 +132,8 @@ impl UnauthorizedRequestLog {
         }
     }
 
-    /// Records that a client still has a subscription or similar state that would now be rejected. The original request
-    /// may be old, so it is not counted.
+    /// Records that a client still has a subscription or similar state that would now be rejected. The request count is
+    /// not incremented, because the original request may be old.
     pub fn record_existing_subscription(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
         self.increment_request_count(request, RequestDisposition::Served, denied, clock::wall_ms(), 0);
     }
@@ -168,7 +168,7 @@ impl UnauthorizedRequestLog {
         self.increment_request_count(request, answered, denied, now_ms, 1);
     }
 
-    /// Increases the request count of a row by `more`, creating the row if necessary.
+    /// Adds `more` to the request count of an unauthorized request log entry, creating the entry if necessary.
     fn increment_request_count(
         &self,
         request: &UnauthorizedRequest<'_>,
@@ -266,7 +266,7 @@ impl Access {
             denied,
             AccessDenied::NoUser | AccessDenied::Token(TokenError::Expired)
         );
-        // Verify as of time 0, so that only the signature is checked.
+        // Verify the token at time 0, so that its signature is checked but its expiry is ignored.
         let claims = credentials
             .token
             .filter(|_| has_ended)

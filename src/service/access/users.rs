@@ -11,14 +11,14 @@ use domain::access::{Directory, PasswordHash};
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Sent in place of a token while applications need no login (nacos-protocol.md, "Authentication").
+/// Placeholder token returned while applications need no authentication (nacos-protocol.md, "Authentication").
 const PLACEHOLDER_TOKEN: &str = "AUTH_DISABLED";
 /// Time for which clients keep the placeholder token, in seconds. It is short, so that they log in soon after logins
 /// become required.
 const PLACEHOLDER_TOKEN_TTL_S: u32 = 600;
 
-/// How long a login waits for the leader to store the first administrator and the token secret after the
-/// first start, and the polling interval.
+/// How long a login waits, after the first start, for the leader to store the first administrator and the token secret.
+/// The next constant is the polling interval.
 const BOOTSTRAP_WAIT: Duration = Duration::from_secs(2);
 const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -48,8 +48,8 @@ impl Access {
         from: IpAddr,
         strict: bool,
     ) -> std::result::Result<LoginGrant, AccessDenied> {
-        // The leader stores the first administrator and the secret for tokens soon after the first start, and a new secret
-        // after a restore.
+        // Wait until the leader has stored the first administrator and the token secret. It does so soon after the
+        // first start, and stores a new secret after a restore.
         self.wait_for_bootstrap_condition(|access| {
             access.settings.first_administrator.is_none() || access.is_initialized()
         })
@@ -135,7 +135,7 @@ impl Access {
         if self.passwords.verify(hash.clone(), password).await {
             return self.require_unlocked(user);
         }
-        // The user may have been created, or the password set, through another node a moment ago.
+        // Catch up first: the user may have just been created, or the password set, through another node.
         self.catch_up().await;
         let newer = local_password_hash(&self.directory(), user);
         if newer != hash && self.passwords.verify(newer, password).await {
@@ -168,9 +168,9 @@ impl Access {
         }
     }
 
-    /// The setup code for creating the first administrator. It is printed to the log of every node and proves
-    /// access to that log. It is the same on all nodes. `None` while the cluster has no secret to derive it
-    /// from, and once an administrator has been created.
+    /// The setup code for creating the first administrator. Every node prints the same code to its log, so knowing it
+    /// proves access to a log. `None` while the cluster has no secret to derive it from, and once an administrator
+    /// exists.
     pub fn setup_code(&self) -> Option<String> {
         let directory = self.directory();
         let secret = directory
@@ -203,7 +203,7 @@ impl Access {
         }
     }
 
-    /// True if the settings of this node decide whether applications need a login, and not the cluster-wide switch.
+    /// True if this node's settings, instead of the cluster-wide switch, decide whether applications must authenticate.
     pub fn is_auth_set_locally(&self) -> bool {
         self.settings.applications.is_some()
     }

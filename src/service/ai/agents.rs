@@ -25,8 +25,8 @@ pub struct AgentRelease {
     pub namespace: NamespaceId,
     /// The agent card.
     pub card: Object,
-    /// `URL` uses the addresses in the card, and `SERVICE` uses the registered instances. Blank keeps the previous
-    /// value.
+    /// Source of the agent's addresses: `URL` for those in the card, or `SERVICE` for the registered instances. Blank
+    /// keeps the previous value.
     pub registration_type: String,
     /// Whether the version becomes the latest one.
     pub as_latest: bool,
@@ -181,8 +181,8 @@ impl Agents {
         Some((entry, summary))
     }
 
-    /// Whether the config for this version belongs to another agent. Version `b-1` of `a` and version `1` of `a-b` have
-    /// the same Data ID.
+    /// Whether the config for this version belongs to another agent. For example, version `b-1` of agent `a` and
+    /// version `1` of agent `a-b` have the same Data ID.
     fn is_card_of_another_agent(&self, namespace: &NamespaceId, name: &str, version: &str) -> bool {
         let key = ConfigKey::new(
             namespace,

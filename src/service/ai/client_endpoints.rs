@@ -18,7 +18,7 @@ pub(super) const SERVER_NAME_METADATA_KEY: &str = "__nacos.ai.mcp.name__";
 const RESCAN_INTERVAL_MS: u64 = 2_000;
 /// Rescan interval for an unknown client, which may have just registered through another node.
 const UNKNOWN_CLIENT_RESCAN_MS: u64 = 200;
-/// The time between scans is at least this multiple of the duration of the last scan.
+/// The interval between registry scans is at least the last scan's duration multiplied by this factor.
 const SCAN_INTERVAL_FACTOR: u32 = 50;
 
 /// An MCP server endpoint that an HTTP client has registered.

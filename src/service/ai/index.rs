@@ -44,7 +44,8 @@ pub struct McpIndex {
 
 #[derive(Debug, Default)]
 struct McpNameIndex {
-    /// Namespace, server name, and Data ID of its summary. If two servers have the same name, the first one wins.
+    /// Namespace, server name, and Data ID of the server's summary config. If two servers have the same name, the first
+    /// one is used.
     by_name: BTreeSet<(NamespaceId, Box<str>, Box<str>)>,
     by_key: HashMap<ConfigKey, Box<str>>,
     /// Number of changes to MCP server summaries and versions so far.
@@ -91,7 +92,8 @@ impl McpIndex {
             changes: self.change_count() + 1,
             ..McpNameIndex::default()
         };
-        // Namespaces that were never created can have configs too, and the state does not list them.
+        // Scan every namespace that has configs, including implicit ones, which were never created and are not in the
+        // namespace list.
         for namespace in self.state.config_namespaces() {
             let query = Query {
                 group: Pattern::Exact(mcp::MCP_SUMMARY_GROUP.into()),
@@ -135,8 +137,8 @@ impl McpIndex {
         self.read().changes
     }
 
-    /// Calls `left` for each deleted MCP server version and collects the results. Versions for which it
-    /// returns `None` are no longer tracked.
+    /// Calls `left` for each deleted MCP server version and collects the results. Versions for which `left` returns
+    /// `None` are no longer tracked.
     pub(super) fn collect_deleted_versions<T>(
         &self,
         left: impl Fn(&NamespaceId, &str, &str) -> Option<T>,

@@ -197,7 +197,8 @@ impl McpServers {
                 continue;
             };
             let key = ConfigKey::new(namespace, group, &data_id);
-            // A manually edited config may reference the tools of another MCP server.
+            // A manually edited config may reference the tools of another MCP server, which require their own read
+            // permission.
             let is_own = data_id.strip_prefix(id).is_some_and(|rest| rest.starts_with('-'));
             if !is_own
                 && self
@@ -237,8 +238,8 @@ impl McpServers {
             .ok_or_else(|| version_not_found(name, version))?;
         let mut server: Object =
             serde_json::from_slice(&stored.content).map_err(|_| unreadable_config_error(&key))?;
-        // An MCP server stored before rnacos 0.4 has its fixed endpoint address only in the service of the
-        // original namespace, so rewriting the references of a copied server would lose the address.
+        // An MCP server stored before rnacos 0.4 keeps its fixed endpoint address only in the service of the original
+        // namespace. Rewriting the references of such a copy would lose that address.
         let service =
             mcp::backend_service_ref(&server).and_then(|service| referenced_service_key(&service).ok());
         let elsewhere = service.filter(|service| service.namespace_id() != *namespace);

@@ -51,7 +51,7 @@ pub enum McpReleaseMode {
     },
     /// Adds or updates a draft, which clients do not see yet. The version number defaults to the next one.
     Draft {
-        /// Whether the version must be the existing draft.
+        /// Whether the version must already exist as a draft.
         must_exist: bool,
     },
 }
@@ -231,7 +231,8 @@ impl McpServers {
                      {reason}"
                 ))
             })?;
-            // A client that only registers itself may not have read permission.
+            // Write permission is accepted too, because a client that only registers itself may have no read
+            // permission.
             allow(&service, Action::Read)
                 .or_else(|denied| allow(&service, Action::Write).map_err(|_| denied))?;
         }
@@ -243,7 +244,7 @@ impl McpServers {
         let is_used = |id: &str| self.index.find_by_id(namespace, id).is_some();
         let created = mcp::derive_server_id(namespace.as_str(), name);
         match given {
-            // A renamed server that previously had this name keeps its ID.
+            // The ID derived from the name is still used by a server that was renamed, so generate a random one.
             None if is_used(&created) => Ok(mcp::format_uuid(rand::random())),
             None => Ok(created),
             Some(id) if !mcp::is_uuid(id) => {

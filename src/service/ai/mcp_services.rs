@@ -35,7 +35,7 @@ impl McpServers {
         let mut seen = None;
         loop {
             let changes = self.index.change_count();
-            // Give the committing request time to update the services first.
+            // Give the request that committed the change time to update the services first.
             tokio::time::sleep(CHECK_INTERVAL).await;
             let deleted = self.index.collect_deleted_versions(|namespace, name, version| {
                 self.orphaned_service(namespace, name, version)
@@ -141,7 +141,7 @@ impl McpServers {
                 let server = self
                     .stored_specification(&namespace, &name, known.id(), version)
                     .ok();
-                // A manually edited config may contain the name of another MCP server.
+                // Skip a manually edited config that contains the name or version of another MCP server.
                 let server = server.filter(|it| {
                     string_field(it, "name") == Some(&name) && mcp::specification_version(it) == Some(version)
                 });
@@ -194,7 +194,7 @@ impl McpServers {
             .update_cluster(service.clone(), &endpoint.cluster, unchecked, caller)
             .await?;
         let (given, before) = (endpoint.to_string(), self.service_addresses(&service)?);
-        // An existing instance keeps its operator settings.
+        // Do not re-register an existing instance, so that it keeps the settings made by operators.
         if !before.contains(&endpoint) {
             registry
                 .register_persistent(service.clone(), endpoint.clone(), instance, true, caller)

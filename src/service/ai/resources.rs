@@ -111,8 +111,8 @@ impl AiResourceIndex {
         skill.map_err(|error| Error::Internal(format!("failed to read skill {}: {error}", key.name)))
     }
 
-    /// Sets the description of a skill to that of the version that clients receive after the change. Must be
-    /// called from a blocking thread.
+    /// Updates a skill's description from the version that clients will receive after the change. Must be called from a
+    /// blocking thread.
     pub(super) fn with_current_description(
         &self,
         key: &Key,
@@ -298,7 +298,8 @@ impl AiResources {
         .await
     }
 
-    /// Writes a prompt or skill if it still equals `before`, whose revision is 0 for a new resource.
+    /// Writes a prompt or skill only if it is unchanged since `before` was read. For a new resource, `before` has
+    /// revision 0.
     pub(super) async fn release_if_unchanged(
         &self,
         key: &Key,

@@ -107,7 +107,7 @@ impl VersionContent {
         })
     }
 
-    /// Sets the description of a skill to that of this version, unless clients receive another version.
+    /// Copies this version's description to the skill, if this is the version that clients receive.
     fn update_description(&self, resource: &mut Resource, version: &str) {
         if let VersionContent::Skill(skill) = self
             && resource
@@ -209,7 +209,7 @@ impl AiResources {
         };
         let (applied, skill) = (Arc::clone(&self.applied), Arc::clone(skill));
         let (key, version) = (key.clone(), version.to_owned());
-        // If the newest version of a skill cannot be read, a new version repairs the skill.
+        // An unreadable stored version counts as different, so that a new version can repair the skill.
         run_blocking(move || {
             applied
                 .skill(&key, &version)
@@ -263,7 +263,7 @@ impl AiResources {
         let read = move || match key.kind {
             Kind::Prompt => resources.read_prompt(&key, &version).map(VersionContent::Prompt),
             Kind::Skill => {
-                // The new skill content gets its own version number instead of that of the base version.
+                // Give the copied skill its own version number instead of the base version's.
                 let files = resources.skill_files(&key, &version)?;
                 Ok(VersionContent::Skill(Arc::new(Skill {
                     version: Ok(None),

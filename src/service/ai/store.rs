@@ -100,7 +100,7 @@ impl AiStore {
             .check_permission(caller, Resource::service(service), action)
     }
 
-    /// Adds a step that publishes a config to the release.
+    /// Adds a config publish step to the release.
     pub(super) fn add_publish_step(
         &self,
         release: &mut Release,
@@ -120,7 +120,7 @@ impl AiStore {
         Ok(())
     }
 
-    /// Adds a step that removes a config to the release, if the config exists.
+    /// Adds a config removal step to the release, if the config exists.
     pub(super) fn add_removal_step(
         &self,
         release: &mut Release,
@@ -136,8 +136,8 @@ impl AiStore {
         }
     }
 
-    /// Commits a release that deletes MCP server or agent versions. The deletions may not fit into one log
-    /// entry, so the change of the summary config must be last.
+    /// Commits a release that deletes MCP server or agent versions. The deletions may span several log entries, so the
+    /// summary config must be updated last.
     pub(super) async fn commit_deletion(&self, release: Release, caller: &Caller) -> Result<ReleaseResult> {
         if !caller.release_options.is_immediate() {
             return self.releases.execute(caller, release).await;

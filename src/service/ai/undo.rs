@@ -116,7 +116,7 @@ fn resource_key_from_record(record: &Record) -> Option<Key> {
     })
 }
 
-/// Returns the prompt or skill with these changes reverted, newest first, or the reason why it is left
+/// Reverts these changes, newest first, and returns the resulting prompt or skill, or the reason why it is left
 /// unchanged.
 fn revert(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, UndoEffect> {
     let (mut back, now_ms) = (now.clone(), clock::wall_ms());

@@ -57,7 +57,7 @@ impl Caller {
         }
     }
 
-    /// Name for histories and the audit log; empty without a login.
+    /// The user name for the config history and the audit log; empty for an anonymous caller.
     pub fn user(&self) -> &str {
         self.identity.name()
     }
@@ -88,12 +88,12 @@ impl Caller {
 /// Areas of the API that can be protected separately.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ApiArea {
-    /// Configs, services and locks, as used by applications.
+    /// Application API: configs, services and locks.
     #[default]
     Applications,
-    /// Namespaces, cluster, switches, connections.
+    /// Administration API: namespaces, cluster, switches and connections.
     Administration,
-    /// Users, roles, permissions.
+    /// Access control API: users, roles and permissions.
     Access,
 }
 
@@ -118,7 +118,7 @@ pub enum Identity {
     Anonymous,
     /// A user.
     User(Arc<str>),
-    /// A script or tool with an API token, by the name of the token.
+    /// A script or tool that uses an API token, identified by the token's name.
     Token(Arc<str>),
     /// A program with a token of the identity provider.
     OidcClient(OidcClient),
@@ -131,7 +131,7 @@ pub enum Identity {
 }
 
 impl Identity {
-    /// Name for histories and the audit log; empty without a login.
+    /// The user name for the config history and the audit log; empty for an anonymous client.
     pub fn name(&self) -> &str {
         match self {
             Identity::Anonymous => "",
@@ -170,7 +170,8 @@ impl Identity {
 pub struct OidcClient {
     /// `client NAME`, or `person NAME via CLIENT` for the token of a person. No user can have such a name.
     pub(in crate::service) name: Arc<str>,
-    /// Provider and account ID of the person; `None` for the client's own token.
+    /// Identity provider and account ID of the person for whom the program acts; `None` if the token belongs to the
+    /// program itself.
     pub(in crate::service) account: Option<Arc<Account>>,
     pub(in crate::service) roles: Arc<[Arc<str>]>,
     /// Expiry of the token, as Unix time in seconds.

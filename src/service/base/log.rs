@@ -155,8 +155,8 @@ impl ReplicatedLog {
         }
     }
 
-    /// Rejects changes to a namespace that is copied from another site. A node that has not yet applied the start of
-    /// the sync may let a change through; the sync then reverts and reports it.
+    /// Rejects changes to a read-only namespace that is synced from another site. A node that has not yet applied the
+    /// start of the sync may accept a change; the sync then reverts and reports it.
     pub(in crate::service) fn check_namespace_writable(
         &self,
         caller: &Caller,

@@ -124,8 +124,8 @@ impl ThisNode {
         &self.cluster.id
     }
 
-    /// Name of the console's cookie. It contains the cluster, because browsers share cookies between the ports of a
-    /// host.
+    /// Name of the console's session cookie. It includes the cluster ID, because browsers share cookies between the
+    /// ports of a host.
     pub fn session_cookie_name(&self) -> String {
         format!("rnacos-{}", self.short_cluster_id())
     }

@@ -41,17 +41,18 @@ struct ReadIndexRounds {
 }
 
 impl ReadIndexRounds {
-    /// True if the leader is responding. Waiting callers will then be served soon, however busy this machine is.
+    /// True if the leader is responding, in which case waiting reads will complete soon, even if this machine is
+    /// overloaded.
     fn is_leader_responding(&self) -> bool {
         self.done > 0 && self.failed.is_none()
     }
 }
 
-/// Records when a request arrived. After [`ReadIndexBatcher::wait_for_read_index`] has returned, everything
-/// that any node could serve before this point is visible on this node.
+/// Marks the time at which a request arrived. Once [`ReadIndexBatcher::wait_for_read_index`] has returned, this node
+/// has all data that any node could have served before that time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReadPoint {
-    /// The first ReadIndex round that is guaranteed to start after this point in time.
+    /// The first ReadIndex round that is guaranteed to start after this read point was taken.
     round: u64,
 }
 
@@ -196,7 +197,8 @@ mod tests {
         let all = (0..3).map(|_| freshness.wait_for_read_index(early, near_deadline(), round));
         let [a, b, c]: [_; 3] = all.collect::<Vec<_>>().try_into().ok().unwrap();
         let late = async {
-            // The round of the other three callers has started by now, so it is not sufficient for this caller.
+            // The ReadIndex round of the first three callers has already started, so this late caller needs a new
+            // round.
             freshness
                 .wait_for_read_index(freshness.read_point(), near_deadline(), round)
                 .await

@@ -38,7 +38,7 @@ const NO_PROGRESS_TIMEOUT: Duration = Duration::from_secs(15);
 /// Timeout for applying the entries that were known to be committed at startup. They are on the local disk, and there
 /// are few.
 const APPLY_COMMITTED_TIMEOUT: Duration = Duration::from_secs(30);
-/// Pause between two attempts to catch up. Each attempt itself lasts until it is certain that there is no leader.
+/// Delay between attempts to catch up. An attempt fails only once it is certain that there is no leader.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Time for which requests for replicated data wait for this node to catch up. SDKs wait 3 s for a response.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(2);
@@ -89,7 +89,7 @@ impl Readiness {
         }
     }
 
-    /// True once this node has everything that was acknowledged before its start.
+    /// True once this node has applied all writes that were acknowledged before it started.
     pub fn has_caught_up(&self) -> bool {
         self.stage() == STAGE_UP_TO_DATE
     }

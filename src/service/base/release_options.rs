@@ -59,7 +59,7 @@ pub struct ProposalRevision {
 #[derive(Clone, Debug, Default)]
 pub struct MultiPartRelease {
     pub(in crate::service) id: Arc<Mutex<Option<u64>>>,
-    /// The release ID that the caller has specified.
+    /// The ID of an earlier release that the caller wants to continue.
     pub(in crate::service) claimed: Option<u64>,
 }
 

@@ -36,14 +36,14 @@ const ADMISSION_LATENESS_MAX: Duration = Duration::from_millis(250);
 const PROBES_MAX: u32 = 10;
 const EXEMPT_REQUESTS_MAX: u32 = 1_000;
 
-/// Requests that are exempt from throttling, because delaying them would expire live clients or keep departed ones
-/// listed.
+/// Requests that are exempt from throttling, because delaying them would expire live clients or keep stopped instances
+/// registered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExemptRequest {
     /// A health check or a metrics query.
     Probe,
-    /// An instance heartbeat or deregistration, or a lock renewal or release. It waits for earlier writes on its
-    /// connection, which it might undo.
+    /// An instance heartbeat or deregistration, or a lock renewal or release. It still waits for earlier writes on its
+    /// connection, because it might undo them.
     Lifecycle,
 }
 
@@ -67,7 +67,7 @@ pub struct ConnectionSlot {
     pub counted: CountedConnection,
     /// Index of the current one-second window, and its counts of health checks and of other exempt requests.
     exempt_counts: Mutex<(u64, [u32; 2])>,
-    /// Number of requests that are queued or hold the admission permit, and of writes among them.
+    /// Number of requests that are queued or hold the admission permit. `queued_writes` counts the writes among them.
     queued: AtomicUsize,
     queued_writes: AtomicUsize,
     /// Lock that is granted to the queued requests in FIFO order.
@@ -237,8 +237,8 @@ impl Admission {
             sleep_until(arrived + WAIT_MAX).await;
             return None;
         };
-        // IMPORTANT: tokio may make a busy task yield before it has joined the lock's queue, and a later request would
-        // overtake it.
+        // IMPORTANT: `unconstrained` keeps tokio from making a busy task yield before it joins the lock's queue, which
+        // would let a later request overtake it.
         let kept = timeout_at(arrived + WAIT_MAX, unconstrained(slot.fifo_lock.lock()));
         let kept = kept.await.ok()?;
         if !wait.is_zero() {

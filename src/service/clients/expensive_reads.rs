@@ -119,8 +119,8 @@ impl ExpensiveReadLimiter {
                 },
             ));
         }
-        // IMPORTANT: unlock first. A permit whose waiter is gone is dropped, and dropping it takes the same
-        // lock.
+        // IMPORTANT: release the lock first. A permit whose waiter was cancelled is dropped here, and its destructor
+        // takes the same lock.
         drop(state);
         for (grant, room) in granted {
             drop(grant.send(room));

@@ -25,11 +25,11 @@ const NORMAL_SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 const OVERLOAD_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 /// Overload thresholds: timer lag, and number of tasks per worker in the global queue.
 const OVERLOAD_THRESHOLD: (Duration, usize) = (Duration::from_millis(20), 512);
-/// Timer lag and queue length at which tasks count as queueing. They are low, because a publish waits for a
-/// worker several times.
+/// Timer lag and queue length above which tasks are considered to be waiting for a worker. The thresholds are low,
+/// because a publish waits for a worker several times.
 const QUEUEING_THRESHOLD: (Duration, usize) = (Duration::from_millis(8), 32);
-/// Worker utilization above which queued work counts as overload, and below which the workers count as idle. A node
-/// that gets only a fraction of a CPU is saturated long before its workers look busy.
+/// Worker utilization thresholds: above the first, queued work counts as overload; below the second, the workers count
+/// as idle. They are low, because a node with only a fraction of a CPU is saturated long before its workers look busy.
 const BUSY_UTILIZATION: f64 = 0.5;
 const IDLE_UTILIZATION: f64 = 0.2;
 
@@ -47,7 +47,7 @@ impl Clients {
                 };
             sleep_until(due).await;
             let (now, worked_now) = (clock::now(), busy_time_per_worker());
-            // Workers report their busy time in bursts, so a single interval is noisy.
+            // Smooth the utilization: workers report their busy time in bursts, so a single interval is noisy.
             let part = worked_now.saturating_sub(worked).div_duration_f64(now - measured);
             busy = 0.6 * busy + 0.4 * part.min(2.0);
             (measured, worked) = (now, worked_now);

@@ -101,7 +101,7 @@ fn merge_unnamed_groups(all: Vec<ClientProcess>) -> Vec<ClientProcess> {
     let mut halves: Vec<Vec<ClientProcess>> = vec![Vec::new(); nameless.len()];
     let mut found = Vec::new();
     for one in others {
-        // The groups without an application name are sorted by connect time.
+        // Binary search works here, because the groups without an application name are sorted by connect time.
         let first = nameless
             .partition_point(|group| group.newest_connection_ms() < one.begun_ms - SAME_PROCESS_WINDOW_MS);
         let is_half = !one.application.is_empty()
@@ -138,9 +138,9 @@ struct NamedConnection {
     run: usize,
 }
 
-/// Partitions the connections of an address, oldest first, by application. The Python SDK sends the application name on
-/// config connections, but not on naming connections. An unnamed connection is therefore assigned to the only
-/// application if there is one connection per module, or else to the only application that connected at the same time.
+/// Groups the connections of one address, oldest first, by application. The Python SDK sends no application name on
+/// naming connections. Such a connection is assigned to the address's only application if there is one connection per
+/// SDK module, and otherwise to the only application that connected at the same time.
 fn group_by_application(
     connections: Vec<(u64, ConnectedClient)>,
 ) -> BTreeMap<String, Vec<(u64, ConnectedClient)>> {

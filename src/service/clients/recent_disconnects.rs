@@ -1,5 +1,5 @@
-//! The services and configs of recently closed connections. A crashed process can no longer be queried, and the config
-//! that caused the crash is the first thing that operators look for.
+//! Remembers the services and configs of recently closed connections. A crashed process can no longer be queried, and
+//! operators first look for the config that caused the crash.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Mutex, PoisonError};
@@ -99,8 +99,8 @@ impl RecentDisconnects {
 }
 
 impl Clients {
-    /// The configs that were read by the process of a service's last instance, given the address of the instance and
-    /// the time at which it was lost. Queries all nodes.
+    /// The configs that the process behind a service's last instance was reading, given the instance's address and the
+    /// time at which it was lost. Queries all nodes.
     pub(in crate::service) async fn last_read_configs(
         &self,
         service: &ServiceKey,
@@ -111,7 +111,8 @@ impl Clients {
             let found = all.iter().min_by_key(|one| one.at_ms.abs_diff(at_ms));
             found.map(|one| (one.ip.clone(), one.at_ms))
         };
-        // The address of an instance may differ from the one that its client reports.
+        // Find the client by the service that it registered, because the instance address may differ from the address
+        // that the client reports.
         let publishers = self.cluster_disconnects(at_ms, Some(service), "").await;
         let (ip, at_ms) = nearest(&publishers, at_ms).unwrap_or((ip.to_owned(), at_ms));
         let readers = self.cluster_disconnects(at_ms, None, &ip).await;

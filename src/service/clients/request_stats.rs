@@ -23,10 +23,11 @@ const WINDOW_MINUTES: usize = 5;
 /// Number of shards, each with its own lock, to reduce contention.
 const SHARDS: usize = 16;
 
-/// The counters of some clients, by the hash of their identity.
+/// One shard of the per-client request counters, keyed by a hash of the client's identity.
 type Shard = HashMap<u64, ClientCounters, RandomSeedHashBuilder>;
 
-/// Maximum number of clients per shard. At the limit, the half with the lowest request cost is evicted.
+/// Maximum number of clients per shard. When it is reached, the half of the clients with the lowest request cost is
+/// evicted.
 const CLIENTS_PER_SHARD_MAX: usize = 640;
 
 /// Maximum length of each string that a client reports about itself, in bytes.
@@ -63,7 +64,7 @@ pub struct CountedRequest<'a> {
     pub is_write: bool,
 }
 
-/// Handle to the counters of a client, for recording later details of its request.
+/// Handle to a client's request counters, used to add the cost or delay of a request later.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ClientCounterKey(u64);
 

@@ -1,4 +1,4 @@
-//! Checks that this node has the same state as the other members.
+//! Checks that this node has the same replicated state as the other members.
 //!
 //! Once a second, this node queries all peers for digests of their state after certain log entries: its own latest
 //! entry, those that the peers had reached a second ago, and checkpoints further back, so that nodes that are far apart

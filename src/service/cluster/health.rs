@@ -105,7 +105,8 @@ impl Cluster {
         let ids =
             |set: &std::collections::BTreeSet<raft::NodeId>| set.iter().map(|id| id.0).collect::<Vec<_>>();
         let configuration = &raft.configuration;
-        // During a membership change, `voters` contains the new voters, whereas r-nacos shows the old ones first.
+        // During a membership change, `voters` contains the new voters, whereas r-nacos lists the old voters as
+        // `members`.
         let is_joint = !configuration.outgoing.is_empty();
         let members = if is_joint {
             ids(&configuration.outgoing)
@@ -121,7 +122,7 @@ impl Cluster {
                 RoleKind::Learner => "NonVoter",
             },
             current_term: raft.term.0,
-            // `raft.last` may be one tick old. An applied index was certainly in the log.
+            // `raft.last` may be one tick old, and the applied index is a lower bound for the last log index.
             last_log_index: raft.last.max(applied).0,
             last_applied: applied.0,
             current_leader: raft.leader.map(|id| id.0),

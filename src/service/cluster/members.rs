@@ -42,7 +42,7 @@ pub struct MemberState {
     /// Whether the member's state is up to date: `starting`, `current`, `lagging` or `isolated`. Versions
     /// before 0.5 do not report it.
     pub replica_state: Option<String>,
-    /// Term of the member.
+    /// The member's current Raft term.
     pub term: u64,
     /// Last log index that the member knows to be committed.
     pub committed: u64,
@@ -88,7 +88,7 @@ pub enum MemberRole {
     Candidate,
     /// Replicates the log, but does not vote.
     Learner,
-    /// The member did not respond, or reported a role from a later version.
+    /// The member did not respond, or reported a role that this version does not know.
     #[default]
     #[serde(rename = "", other)]
     Unknown,
@@ -105,7 +105,7 @@ pub enum MemberDiskStatus {
     Low,
     /// The member accepts no writes.
     Critical,
-    /// The member did not respond, or reported a level from a later version.
+    /// The member did not respond, or reported a disk space level that this version does not know.
     #[default]
     #[serde(rename = "", other)]
     Unknown,

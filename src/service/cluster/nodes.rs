@@ -106,7 +106,7 @@ impl Cluster {
         let moves = plan_client_moves(&nodes, factor);
         let here = self.log.consensus().status().identity.id.0;
         for ClientMove { from, to, keep } in moves {
-            // Clients accept an IP address but no host name.
+            // Clients accept an IP address as the redirect target, but not a host name.
             let to = is_redirect_address(&to).then_some(to);
             if from == here {
                 done &= self.clients.redirect_excess_clients(keep, to.as_deref()).is_ok();
@@ -119,7 +119,7 @@ impl Cluster {
         done
     }
 
-    /// Transfers leadership to the member with this address, which may have its peer port or its HTTP port.
+    /// Transfers leadership to the member with this address, given with either its peer port or its HTTP port.
     ///
     /// # Errors
     /// There is no such member, or this node is not the leader.

@@ -141,7 +141,7 @@ impl Notices {
             .iter()
             .flat_map(|tls| tls.active_certificates())
             .collect();
-        // During CA rotation, the file also contains the old CA certificate.
+        // During CA rotation, the CA file also contains the old CA certificate, so one valid CA certificate is enough.
         let has_authority = in_use.iter().any(|one| {
             one.is_authority
                 && one
@@ -167,7 +167,8 @@ impl Notices {
                      (docs/guides/api-tokens.md)",
                     token.name
                 ),
-                // Not treated as a problem: many tokens expire because they are no longer needed.
+                // An expiring API token is not treated as a failure: many tokens expire because they are no longer
+                // needed.
                 is_problem: false,
                 is_node_specific: false,
             })

@@ -53,7 +53,7 @@ impl Cluster {
                 "this node is isolated: it has no leader and knows of no peer that is more up to date. It rejects \
                  writes and serves data that may be stale. Start the other nodes, or check the network"
             ),
-            // `Readiness::run` has already logged the end of startup.
+            // Do not log the transition from `Starting`: `Readiness::run` has already logged it.
             ReplicaState::Current if before != ReplicaState::Starting => {
                 tracing::info!(
                     applied = applied.0,

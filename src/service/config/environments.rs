@@ -98,8 +98,8 @@ pub struct EnvironmentComparison {
 }
 
 impl Configs {
-    /// Compares all configs of some namespaces that match and that the client may see. This visits each of
-    /// them, so call it from a blocking thread.
+    /// Compares the configs in the given namespaces that match the filter and that the client may see. This visits
+    /// every config, so call it from a blocking thread.
     pub fn compare_environments(
         &self,
         namespaces: &[(NamespaceId, VisibilityFilter)],
@@ -154,8 +154,8 @@ impl Configs {
     }
 }
 
-/// Builds the comparison row of one config. `places` contains the config with the position of each namespace in which
-/// it was found.
+/// Builds the comparison row of one config. `places` contains the config's entry in each namespace that has it, with
+/// the index of that namespace.
 fn build_environment_row(
     places: &[(usize, Arc<Entry>)],
     namespaces: &[(NamespaceId, VisibilityFilter)],

@@ -16,8 +16,8 @@ use engine::error::Result;
 /// Maximum length of the line that is shown for a match, in characters.
 const SNIPPET_LENGTH_MAX: usize = 160;
 
-/// Lower bound for pruning search results. Results beyond the requested page are dropped once the list is
-/// twice as long as needed, and twice this long.
+/// Minimum threshold for pruning search results. Results beyond the requested page are dropped once the list exceeds
+/// both twice the needed length and twice this value.
 const PRUNE_THRESHOLD_MIN: usize = 64;
 
 /// Search criteria. Empty strings match all configs.
@@ -93,7 +93,7 @@ impl ConfigSearchQuery {
 }
 
 impl Configs {
-    /// A page of the configs that match and that the client may see. This visits every config of the
+    /// A page of the configs that match the search and that the client may see. This visits every config of the
     /// namespaces, so call it from a blocking thread.
     ///
     /// # Errors

@@ -47,7 +47,7 @@ pub const LISTENED_CONFIGS_MAX: usize = 10_000;
 /// immediately after an error.
 const REJECTION_DELAY_MS: std::ops::Range<u64> = 1_000..3_000;
 
-/// Interval at which a poll checks whether the client has been granted permission for a changed config.
+/// Interval at which a long poll checks whether the client has been granted permission for a changed config.
 const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Returns whether the client may currently read a config.
@@ -149,8 +149,8 @@ impl Configs {
     }
 }
 
-/// The config state against which client MD5s are compared. There are two implementations: the server, and a
-/// scripted one for tests.
+/// The config state against which client MD5s are compared. It is implemented by the server and by a scripted test
+/// double.
 pub(in crate::service) trait ConfigStateSource: Sync {
     /// MD5 of the version that this client currently sees on this node.
     fn md5(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Md5>;

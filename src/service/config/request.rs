@@ -70,7 +70,7 @@ pub struct PublishRequest<'a> {
     pub beta_ips: Option<&'a str>,
     /// Publishes a gray version with a name and a rule; takes precedence over `tag` and `beta_ips`.
     pub gray: Option<NewGrayVersion<'a>>,
-    /// MD5 that the stored content must have, if there is one. A value that is not an MD5 matches no stored content.
+    /// Expected MD5 of the stored content, for compare-and-swap. A value that is not an MD5 matches no stored content.
     pub cas_md5: Option<&'a str>,
     /// Name of the application; `None` keeps the stored one.
     pub app_name: Option<&'a str>,
@@ -88,7 +88,7 @@ pub struct PublishRequest<'a> {
     pub schema: Option<&'a str>,
     /// Encrypted data key of an encrypted config (the `encryptedDataKey` request parameter).
     pub encrypted_data_key: Option<&'a str>,
-    /// Author, for callers without a login.
+    /// The author to record if the caller is not authenticated.
     pub source_user: Option<&'a str>,
     /// Reason for the change, stored in the history.
     pub message: Option<&'a str>,

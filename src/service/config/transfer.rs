@@ -58,7 +58,7 @@ pub struct ImportTarget {
     pub policy: ImportConflictPolicy,
     /// The caller, including its release options.
     pub caller: Caller,
-    /// Author, for callers without a login.
+    /// The author to record if the caller is not authenticated.
     pub source_user: String,
 }
 
@@ -120,7 +120,7 @@ enum ItemOutcome {
 }
 
 impl Configs {
-    /// Writes the configs that match a query and that the client may see to a file.
+    /// Writes an archive of the configs that match a query and that the client may see.
     ///
     /// # Errors
     /// The writer fails, or reading from storage fails.
@@ -155,7 +155,7 @@ impl Configs {
         Ok(())
     }
 
-    /// Writes the configs with these IDs to a file. Unknown IDs are ignored.
+    /// Writes an archive of the configs with these IDs. Unknown IDs are ignored.
     ///
     /// # Errors
     /// Same as [`Configs::export`].

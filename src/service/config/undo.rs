@@ -1,4 +1,5 @@
-//! Plans the release that reverts another one: its contents, attributes, gray versions and removals.
+//! Plans the undo of a release: a new release that restores its configs' contents, attributes and gray versions, and
+//! reverts its removals.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -61,10 +62,10 @@ pub(in crate::service) enum UndoEffect {
 
 /// The changes that a release has made to one version of a config.
 struct VersionChanges {
-    /// The release's first change to this config version. It contains the content before the release, unless
-    /// it created the version.
+    /// The release's first change to this config version. The row contains the previous content, unless the release
+    /// created the version.
     first: Option<ConfigHistoryRow>,
-    /// The history row of another release that follows the row being read.
+    /// The next history row after the one being scanned, if it belongs to another release.
     next: Option<ConfigHistoryRow>,
     /// Whether an undo would overwrite what another release has changed.
     is_superseded: bool,
@@ -121,8 +122,7 @@ impl Configs {
         Ok((release, changes))
     }
 
-    /// The MCP server or agent that all these changes belong to, if the caller's permission for it allows reverting
-    /// them.
+    /// The MCP server or agent that all these changes belong to, if the caller has permission to revert changes to it.
     fn owning_ai_entry<'a>(
         &self,
         caller: &Caller,
@@ -172,8 +172,8 @@ impl Configs {
             })
     }
 
-    /// The most recent releases with this change message. Those that the caller may revert are preferred,
-    /// because several teams may use the same message. `times` contains the releases of prompts and skills.
+    /// The most recent releases with this change message. Releases that the caller may revert are preferred, because
+    /// several teams may use the same message. `times` contains the matching prompt and skill releases.
     pub(in crate::service) fn latest_releases_with_reason(
         &self,
         caller: &Caller,
@@ -287,8 +287,8 @@ impl Configs {
         }
     }
 
-    /// Checks that the config has not changed since its history was read. The undo steps use contents that
-    /// were read later as their preconditions.
+    /// Checks that the config has not changed since its history was read. This is needed because the preconditions of
+    /// the undo steps use content that was read after the history.
     fn check_unchanged(&self, key: &ConfigKey, seen: HistoryId) -> Result<()> {
         let newest = self.history.page(key, PageRequest { number: 1, size: 1 })?;
         if newest.items.first().is_some_and(|row| row.id == seen) {

@@ -87,8 +87,8 @@ pub struct ConfigWatch {
     listens: watch::Sender<ListenActivity>,
     /// True if the client ignores the response to a listen request for a single config.
     ignores_listen_response: bool,
-    /// Set while a reconnected Rust SDK client may be listening to configs that it has not yet sent a listen
-    /// request for.
+    /// Set while a reconnected Rust SDK client may be listening to configs for which it has not yet sent a listen
+    /// request.
     unreported: Option<UnreportedListens>,
 }
 
@@ -120,13 +120,13 @@ struct ConfigWatchState {
     by_key: BTreeMap<ConfigKey, Slot>,
     /// The watched configs, indexed by watch slot ID.
     watched: Vec<Option<WatchedConfig>>,
-    /// Configs that the client has requested but may not read, with the version that it has. It is not notified of them
-    /// until it has permission.
+    /// Configs that the client listens to but may not read, each with the client's cached version. The client is not
+    /// notified of them until it has permission.
     withheld: HashMap<ConfigKey, DeniedConfig>,
     /// Notifications and responses must wait for a ReadIndex that began after this point in time. `None` while there
     /// are no watches.
     read_point: Option<ReadPoint>,
-    /// The namespace ID as the client sent it for the config that it most recently started listening to.
+    /// The client's spelling of the namespace ID in its most recently added config listener.
     spelling: Arc<ClientNamespaceSpelling>,
 }
 
@@ -136,7 +136,8 @@ struct WatchedConfig {
     /// The namespace ID as the client sent it. Shared with the client's other configs, which are usually in
     /// the same namespace.
     spelling: Arc<ClientNamespaceSpelling>,
-    /// True if the client was notified since its last listen request, in which case its current version is unknown.
+    /// True if the client was notified since its last listen request, so this node does not know which version the
+    /// client has.
     was_notified: bool,
     /// True if the client was notified and has neither listened to the config again nor read it since.
     is_refresh_pending: bool,
@@ -369,7 +370,7 @@ impl ConfigWatchState {
                     watched.spelling = Arc::clone(&self.spelling);
                     watched.was_notified = false;
                     watched.is_refresh_pending = false;
-                    // All watches of a config share its name in memory.
+                    // Share one allocation of the config key among all watches of the config.
                     entry.key = watched.key.clone();
                 }
                 said_before != Some(entry.seen) && !self.client_is_current(truth, entry)
@@ -619,7 +620,7 @@ async fn wait_for_read_index(truth: &impl ConfigStateSource, watch: &ConfigWatch
         };
         let deadline = clock::now() + READ_INDEX_TIMEOUT;
         match truth.caught_up(asked, deadline).await {
-            // If another listen request has reported a newer version in the meantime, the loop continues.
+            // If another listen request has set a newer read point in the meantime, wait again.
             Ok(()) if watch.lock_state().read_point == Some(asked) => return,
             Ok(()) => {}
             Err(_not_now) => tokio::time::sleep(READ_INDEX_BACKOFF).await,

@@ -15,7 +15,7 @@ use domain::kinds::CopyOperation;
 use domain::model::NamespaceId;
 use migration::skipped_data;
 
-/// Describes what is never copied from a Nacos or r-nacos namespace.
+/// Message that lists the resources that are never copied from a Nacos or r-nacos namespace.
 const NOT_COPIED_FROM_NACOS: &str =
     "gray versions, config history, service settings: use `rnacos import` to copy them";
 
@@ -106,9 +106,9 @@ impl SyncWorker {
         Ok(())
     }
 
-    /// Copies a prompt or skill version to this cluster. In a read-only synced namespace, also updates the
-    /// state, labels and settings of an existing version. Content is never replaced, because no history would
-    /// keep it.
+    /// Copies a prompt or skill version to this cluster. In a read-only synced namespace, also updates the state,
+    /// labels and settings of an existing version. Existing content is never replaced, because prompts and skills have
+    /// no history to preserve it.
     async fn copy_version(&self, client: &mut Client, mut copy: ExportedAiVersion) -> Result<()> {
         let (resources, overwrites) = (&self.services.resources, self.task.is_read_only);
         match resources.differing_fields(&copy, copy.md5)? {

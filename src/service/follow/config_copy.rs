@@ -94,8 +94,7 @@ impl SyncWorker {
             let remote = Md5::from_hex(&there.md5).unwrap_or(local);
             return Ok(CopyOutcome::Equal(LastSyncedMd5Pair { remote, local }, None));
         }
-        // If a change wins over a deletion, record the MD5 of the deleted content as overwritten in the
-        // conflict.
+        // If an update wins a conflict with a deletion, record the MD5 of the deleted content as overwritten.
         let base = self.lock_sync_state().configs.get(key).copied();
         let deleted = base
             .filter(|_| is_conflict(step, pair.0, pair.1, base))

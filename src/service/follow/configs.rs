@@ -39,7 +39,8 @@ impl SyncedKind for RemoteConfigs {
         factor: 9,
         max: Duration::from_secs(60),
     };
-    /// Never fall back to a full listing: changed configs must be read for copying anyway.
+    /// No limit on changed configs: a full listing would not help, because each changed config must be read anyway to
+    /// copy it.
     const CHANGED_MAX: usize = usize::MAX;
 
     fn local_changes(changes: &LocalChanges) -> &ChangedKeySet<ConfigKey> {
@@ -57,7 +58,8 @@ impl SyncedKind for RemoteConfigs {
             for config in client.configs(id, "", "").await? {
                 let key = ConfigKey::new(namespace, &config.group, &config.data_id);
                 let md5 = match is_cipher_data_id(key.data_id()) {
-                    // Nacos 2 lists contain only the decrypted content, whose MD5 differs from the stored one.
+                    // Read an encrypted config individually: Nacos 2 lists contain only the decrypted content, whose
+                    // MD5 differs from the stored one.
                     true => remote_md5(client, &key).await?.flatten(),
                     false => Md5::from_hex(config.md5()),
                 };
@@ -234,8 +236,8 @@ impl SyncWorker {
         for gone in failed.iter().filter(|key| pair(key) == (None, None)) {
             memory.record_config_synced(gone);
         }
-        // Count the configs that have just become equal, because their last-synced records are stored only
-        // later.
+        // Also count the configs that have just become equal in both registries, because their last-synced records are
+        // not stored yet.
         let agreed = notes.iter().filter(|(_, note)| note.is_some()).count();
         let kept = (memory.configs.len() + agreed).saturating_sub(gone_here.len() + gone_there.len());
         let now_ms = self.now_ms();
@@ -274,8 +276,8 @@ impl SyncWorker {
     }
 }
 
-/// Finds configs that were added to the remote registry since its list was read. If they cannot be found, the next full
-/// listing finds them.
+/// Finds configs that were added to the remote registry since the last listing. Any that are missed are found by the
+/// next full listing.
 async fn find_new_configs(
     client: &mut Client,
     namespace: &NamespaceId,

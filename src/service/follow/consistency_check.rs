@@ -29,7 +29,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Number of rechecks that a new leader needs to tell persistent differences between the registries from
 /// transient ones.
 const RECHECKS_UNTIL_STABLE: usize = 3;
-/// Maximum number of configs per consistency check. The next check continues after them.
+/// Maximum number of configs per consistency check. The next check continues with the following configs.
 const CONFIGS_PER_CHECK_MAX: usize = 2_000;
 /// Number of concurrent requests to the remote registry during a consistency check.
 const WORKERS: usize = 4;
@@ -55,7 +55,7 @@ impl fmt::Display for CheckTarget {
 struct CheckState {
     pool: RemoteClientPool,
     differences: DifferenceTracker<CheckTarget>,
-    /// The last config of the previous consistency check; the next one continues after it.
+    /// The last config that the previous consistency check compared; the next check continues after it.
     last: Option<ConfigKey>,
 }
 
@@ -232,7 +232,7 @@ impl SyncWorker {
             ours.retain(|(at, _)| is_copied(at));
             theirs.retain(|(at, _)| is_copied(at));
             if describe_difference(&theirs, &ours, |_| false).is_some() {
-                // Instances that were themselves synced to the remote registry are not synced back, and pre-existing
+                // Instances that the remote site has itself synced from elsewhere are not replicated, and pre-existing
                 // persistent instances stay local.
                 let listed = client.all_service_instances(key, product).await?;
                 theirs.retain(|(at, _)| {

@@ -75,7 +75,7 @@ impl From<tokio::task::JoinError> for SyncError {
 }
 
 impl From<SyncError> for Error {
-    /// Converts the error for the operator who made the request.
+    /// Converts a sync error into an API error for the operator who made the request.
     fn from(error: SyncError) -> Error {
         Error::Invalid(format!("remote registry: {error}"))
     }

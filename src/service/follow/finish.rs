@@ -30,7 +30,7 @@ use engine::error::Error;
 
 /// Number of services whose subscribers are queried concurrently.
 const QUERY_CONCURRENCY: usize = 16;
-/// Time after which a write is visible in the lists of Nacos.
+/// Delay before a write becomes visible in the list APIs of Nacos.
 const LIST_VISIBILITY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
 /// The reason why a paused sync cannot be finished. The word before the colon is part of the JSON API and
 /// must not change.
@@ -43,9 +43,10 @@ const PAUSED_MESSAGE: &str = "copying: paused, so the two registries may differ;
 pub struct RemainingClient {
     /// Namespace, group and name of a service; empty for an application that is only connected.
     pub service: String,
-    /// `instance`, `subscriber` or `connection`. With `difference`, `service` is what differs and `who` is the reason.
+    /// `instance`, `subscriber`, `connection` or `difference`. For a `difference`, `service` names the item that
+    /// differs between the registries and `who` is the reason.
     pub kind: &'static str,
-    /// Address and, if known, application and SDK.
+    /// The client's address and, if known, its application name and SDK.
     pub who: String,
 }
 
@@ -177,7 +178,7 @@ async fn list_remote_subscribers(
     Ok(users)
 }
 
-/// Adds the applications that are registered in a namespace.
+/// Adds the applications with instances in a remote namespace to the list of remaining clients.
 async fn add_registered_clients(
     client: &mut Client,
     id: &NamespaceId,
@@ -190,7 +191,7 @@ async fn add_registered_clients(
         let known = one.ephemeral.or_else(|| kinds.get(&service).copied());
         let is_ephemeral = match known {
             Some(is_ephemeral) => is_ephemeral,
-            // Nacos 1 and 2 do not list whether an instance is ephemeral.
+            // The listings of Nacos 1 and 2 do not report whether an instance is ephemeral.
             None => client
                 .probe_service_ephemeral(id.as_public_str(), one)
                 .await?
@@ -317,9 +318,9 @@ impl SyncWorker {
         Ok(())
     }
 
-    /// Returns the last-synced state to keep for a later export or registry sync task. Records of read-only
-    /// namespaces are dropped: a site that was restored from a backup would appear to have changed everything
-    /// that is newer locally.
+    /// Returns the last-synced records to keep for a later export or registry sync task. Records of read-only
+    /// namespaces are dropped: if the remote site were restored from a backup, all its outdated data would look like
+    /// new remote changes.
     fn final_sync_records(&self, notes: BTreeMap<SyncKey, SyncRecord>) -> Vec<(SyncKey, Option<SyncRecord>)> {
         if self.task.is_read_only || !self.services.follow.supports_last_synced_state() {
             return notes.into_keys().map(|about| (about, None)).collect();

@@ -7,8 +7,8 @@ use tokio::time::sleep;
 
 use domain::follow::pause_after_comparison;
 
-/// Minimum and maximum delay between full listings while notifications cover all changes in between. Listing takes 1%
-/// of the time, or at most 10% if the lists are very long.
+/// Minimum and maximum delay between full listings of a remote registry that sends change notifications. Listings then
+/// take 1% of the time, or at most 10% if the lists are very long.
 const NOTIFIED_RELIST_DELAY_MIN: Duration = Duration::from_secs(5);
 const NOTIFIED_RELIST_DELAY_MAX: Duration = Duration::from_secs(60);
 /// Delay before the next full listing of the remote registry while deletions await confirmation.
@@ -17,9 +17,9 @@ pub(super) const REMOVAL_RELIST_DELAY: Duration = Duration::from_secs(30);
 /// The delays between full listings of a remote registry that sends no change notifications.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RelistDelays {
-    /// The delay as a multiple of the duration of the last listing.
+    /// The delay between full listings, as a multiple of the duration of the last listing.
     pub(super) factor: u32,
-    /// Maximum delay.
+    /// Maximum delay between full listings.
     pub(super) max: Duration,
 }
 
@@ -35,7 +35,7 @@ impl RelistSchedule {
         self.wanted.notify_one();
     }
 
-    /// Waits until the next listing is due. `took` is the duration of the last one.
+    /// Waits until the next full listing of the remote registry is due. `took` is the duration of the previous listing.
     pub(super) async fn wait_until_due(&self, took: Duration, pauses: RelistDelays, is_notified: bool) {
         let pause = match is_notified {
             true => (took * 99)

@@ -18,8 +18,8 @@ use engine::clock;
 /// Heartbeat interval, the same as in the SDKs. After 15 s without a heartbeat, a mirrored instance is marked
 /// unhealthy.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
-/// Number of heartbeats that one connection sends per heartbeat interval. Over a network, this takes a second
-/// or two.
+/// Number of heartbeats that one connection sends per heartbeat interval. Sending that many over a network takes one or
+/// two seconds.
 const HEARTBEATS_PER_CONNECTION: usize = 100;
 /// Maximum number of connections for heartbeats.
 const WORKERS_MAX: usize = 64;

@@ -27,10 +27,10 @@ use engine::settings::HealthChecks;
 pub(super) struct RemoteServices {
     /// All listed services, including those without instances.
     pub(super) services: BTreeMap<ServiceKey, RemoteService>,
-    /// The remote service count of each namespace at the time when the names were read.
+    /// The remote service count of each namespace at the time when the service names were listed.
     counts: HashMap<NamespaceId, u64>,
     instance_counts: ServiceInstanceCounts,
-    /// Services that must be compared again, even if nothing changes.
+    /// Services that must be compared between the two registries again, even if they do not change.
     unfinished: BTreeSet<ServiceKey>,
     /// The services in `unfinished` that have pending removals. Removals are evaluated together, so these services are
     /// part of every comparison.

@@ -95,9 +95,9 @@ impl RegistrySync {
         read.map_err(|error| Error::Internal(error.to_string()))?
     }
 
-    /// Moves the last-synced state entries of the given registry IDs to `registry`. An import does not see
-    /// what the source has deleted, so those entries would otherwise remain only under the old ID, with
-    /// nothing linking them to the registry.
+    /// Reassigns the last-synced entries of the registry IDs in `aliases` to `registry`. An import does not see items
+    /// that the source has deleted, so their entries would otherwise remain under the old ID, with no link to the
+    /// registry.
     ///
     /// # Errors
     /// Same as [`RegistrySync::store_last_synced_state`].

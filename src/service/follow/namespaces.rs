@@ -12,7 +12,8 @@ use domain::model::NamespaceId;
 use engine::error::Error;
 
 impl SyncWorker {
-    /// The namespaces to sync, sorted. A deleted or empty namespace stays in the list, because its contents outlive it.
+    /// Syncs the namespaces and returns the sorted IDs of those whose contents are synced. A deleted or empty namespace
+    /// stays in the list, because deleting a namespace does not delete its contents.
     pub(super) async fn sync_namespaces(&self, client: &mut Client) -> Result<Vec<NamespaceId>> {
         // Several loops call this function. The lock prevents one loop from recreating a namespace that
         // another loop has just seen deleted.
@@ -73,8 +74,8 @@ impl SyncWorker {
         Ok(memory.namespaces.iter().cloned().collect())
     }
 
-    /// Adds namespaces to the sync: those that are `listed` in the remote registry, and the `others` if it accepts
-    /// their IDs.
+    /// Adds namespaces to the sync: those `listed` by the remote registry, and any `others` whose IDs the remote
+    /// registry accepts.
     pub(super) async fn add_namespaces(
         &self,
         client: &mut Client,
@@ -89,7 +90,7 @@ impl SyncWorker {
                 continue;
             }
             match client.config_count(id.as_public_str()).await {
-                // Nacos rejects every request for some namespace IDs.
+                // For some namespace IDs, Nacos rejects every request.
                 Err(ClientError::Refused(reason)) => failures.push(format!("namespace {id}: {reason}")),
                 Err(error) => return Err(error.into()),
                 Ok(_) => self.lock_sync_state().namespaces.extend([id]),
@@ -118,8 +119,8 @@ impl SyncWorker {
         }
     }
 
-    /// The namespaces with local configs or services. Applications can use an implicit namespace, which was never
-    /// created.
+    /// The namespaces with local configs or services, including implicit namespaces, which applications use without
+    /// creating them.
     pub(super) fn local_namespaces_in_use(&self) -> Vec<NamespaceId> {
         let mut used = self.services.configs.state.config_namespaces();
         let discovery = &self.services.registry.discovery;

@@ -27,8 +27,8 @@ type SyncedInstanceChange = (ServiceKey, Endpoint, Option<Registered>);
 type InstanceSyncRecordChange = (ServiceKey, WriteTarget, Endpoint, Option<SyncRecord>);
 
 impl SyncWorker {
-    /// Executes service sync plans. `compared` has the local instances from which each was computed. `total`
-    /// counts all services. Returns the pending removals.
+    /// Executes the sync plans of services and returns the pending removals. `compared` has the local instances from
+    /// which each plan was computed; `total` is the instance count over all services.
     pub(super) async fn execute_plans(
         &self,
         pool: &mut RemoteClientPool,
@@ -52,8 +52,8 @@ impl SyncWorker {
                         .drain(..)
                         .map(|(at, copy)| (service.clone(), at, copy)),
                 ),
-                // Leave the mirrored instances unchanged: they are needed to detect what has changed
-                // remotely.
+                // If the local changes fail, leave the mirrored instances unchanged: they are needed to detect remote
+                // changes.
                 Err(error) => self
                     .lock_sync_state()
                     .set_service_failure(service, Some(error.to_string())),
@@ -256,8 +256,8 @@ impl SyncWorker {
             }
             WriteOperation::Deregister => {
                 if product == Product::RNacos {
-                    // The remote server keeps the metadata of an address, and applies it to the next instance at that
-                    // address.
+                    // r-nacos keeps the metadata of a deregistered instance, and applies it to the next instance at
+                    // that address.
                     mark_mirror_as_removed(&mut one);
                     client.register_instance(namespace, &one).await?;
                 }

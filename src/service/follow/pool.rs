@@ -7,7 +7,7 @@ use client::http::{Limits, Route};
 use client::{Client, ClientError, Credentials, Product, Transport};
 use domain::follow::SyncTask;
 
-/// Limits for each request. A heartbeat that takes longer would arrive too late.
+/// Limits for each request to the remote registry. A heartbeat that exceeded the timeout would arrive too late anyway.
 const REQUEST_LIMITS: Limits = Limits {
     connect: Duration::from_secs(3),
     response: Duration::from_secs(10),
@@ -17,7 +17,7 @@ const REQUEST_LIMITS: Limits = Limits {
 /// Number of concurrent requests to the remote registry per sync loop.
 pub(super) const WORKERS: usize = 16;
 
-/// A client for one node of the remote registry. It connects on its first request.
+/// Creates a client for one node of the remote registry. The client connects on its first request.
 pub(super) fn new_remote_client(task: &SyncTask, url: &str) -> Result<Client> {
     let login = match &*task.user {
         "" => Credentials::None,
@@ -32,7 +32,7 @@ pub(super) fn new_remote_client(task: &SyncTask, url: &str) -> Result<Client> {
     ))
 }
 
-/// Clients for the node of the remote registry that is responding.
+/// A pool of clients, all connected to one responsive node of the remote registry.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RemoteClientPool {
     /// The pooled clients. The first is used for single requests, and has the latest token.
@@ -47,7 +47,7 @@ pub(super) struct RemoteClientPool {
 }
 
 impl RemoteClientPool {
-    /// Returns a client whose node has responded, connecting if needed. Tries each node once.
+    /// Returns a client for a responsive node of the remote registry, connecting if needed. Tries each node once.
     pub(super) async fn connect(&mut self, task: &SyncTask) -> Result<&mut Client> {
         let urls: Vec<&str> = task.urls().collect();
         let mut attempts = urls.len();

@@ -36,7 +36,7 @@ pub struct Preview {
     pub there: Vec<PlannedWrite>,
     /// Writes to this cluster.
     pub here: Vec<PlannedWrite>,
-    /// Number of local ephemeral instances that will be copied to the remote registry.
+    /// Number of local ephemeral instances that will be synced to the remote registry.
     pub copies_there: usize,
     /// Warnings for requested namespaces that do not exist in the remote registry.
     pub warnings: Vec<String>,
@@ -47,9 +47,9 @@ pub struct Preview {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct PlannedWrite {
-    /// Kind and name, such as `config prod/shop/app.yaml`.
+    /// Kind and name of the item to write, such as `config prod/shop/app.yaml`.
     pub item: String,
-    /// `create`, `update` or `delete`.
+    /// The type of write: `create`, `update` or `delete`.
     pub action: &'static str,
     /// Whether the write discards a change in the target registry.
     pub is_conflict: bool,
@@ -109,8 +109,8 @@ fn write_action_name(exists: bool) -> &'static str {
     if exists { "update" } else { "create" }
 }
 
-/// Compares both registries, and selects the stored last-synced states that the sync task starts from. With
-/// `ignores_base`, it selects none.
+/// Compares both registries and returns the writes that the sync would make. Also selects the stored last-synced states
+/// that the task starts from, unless `ignores_base` is set.
 pub(super) async fn preview(
     parts: &Arc<SyncDependencies>,
     task: &mut SyncTask,

@@ -17,7 +17,7 @@ pub(super) struct RemoteConfigs {
 struct NamespaceConfigs {
     /// MD5s of the remote configs; `None` for those that are not synced.
     md5s: BTreeMap<ConfigKey, Option<Md5>>,
-    /// Number of configs that the remote registry counts but does not list in `md5s`.
+    /// Number of configs that are included in the remote registry's config count but missing from its listing (`md5s`).
     unlisted_count: i64,
     /// Difference between the remote config count and the number of known configs, as of the last poll.
     unexplained: i64,
@@ -28,7 +28,7 @@ struct NamespaceConfigs {
 pub(super) enum CountComparison {
     /// The remote config count matches the known configs.
     Same,
-    /// There are this many new configs.
+    /// The remote config count exceeds the number of known configs by this amount.
     New(usize),
     /// The remote config count differs from the known configs for the first time.
     Different,
@@ -68,7 +68,7 @@ impl RemoteConfigs {
         all.filter_map(|(key, md5)| Some((key, (*md5)?)))
     }
 
-    /// Adds a config, or replaces its MD5.
+    /// Adds a remote config, or replaces its MD5.
     pub(super) fn put(&mut self, key: ConfigKey, md5: Option<Md5>) {
         let md5 = md5.filter(|_| is_synced(&key));
         if let Some(list) = self.lists.get_mut(key.namespace()) {
@@ -76,7 +76,7 @@ impl RemoteConfigs {
         }
     }
 
-    /// Removes a config.
+    /// Removes a config from the known remote configs.
     pub(super) fn remove(&mut self, key: &ConfigKey) {
         if let Some(list) = self.lists.get_mut(key.namespace()) {
             list.md5s.remove(key);

@@ -19,7 +19,7 @@ pub(super) const NAMES_MAX: usize = 100;
 pub struct SyncReport {
     /// The node that runs the registry sync.
     pub node: u64,
-    /// Start time, as Unix time in milliseconds.
+    /// Time at which the registry sync started, as Unix time in milliseconds.
     pub since_ms: i64,
     /// Time of the last response from the remote registry, as Unix time in milliseconds; 0 if there was none.
     pub heard_ms: i64,
@@ -52,13 +52,13 @@ pub struct SyncReport {
     pub difference_count: u64,
     /// Differences between the two registries (truncated if there are many), each with its reason.
     pub differences: Vec<String>,
-    /// The cluster that syncs with the remote registry instead of this one; empty if there is none.
+    /// The other cluster that has taken over syncing with the remote registry; empty if there is none.
     pub displaced_by: String,
     /// The items that could not be copied, each with its reason.
     pub failures: Vec<String>,
     /// Kinds of resources that are never copied, and why.
     pub left_out: Vec<String>,
-    /// State for the next leader. Not shown to operators.
+    /// Registry sync state that is handed over to the next leader. Not shown to operators.
     #[serde(skip_serializing_if = "HandoverState::is_empty")]
     pub(super) kept: HandoverState,
 }
@@ -72,8 +72,8 @@ pub(super) struct HandoverState {
     pub(super) site: String,
     /// Set if a different cluster now responds at the remote address, as after a restore from backup.
     pub(super) restored: Option<RestoredSite>,
-    /// Namespaces that have existed in both registries. If one is missing in one of them, it was deleted
-    /// there.
+    /// Namespaces that have existed in both registries. If one of these namespaces is missing from a registry, it was
+    /// deleted there.
     pub(super) namespaces: BTreeSet<String>,
 }
 

@@ -13,7 +13,7 @@ use domain::naming::{Instance, LocalInstances};
 /// Metadata key that marks an instance as synced to the remote registry. Its value is the ID of the cluster that synced
 /// it.
 pub(super) const SYNC_MARKER_METADATA_KEY: &str = "rnacos.follow";
-/// Number of services that are read under one lock of the registry.
+/// Number of services that are read per acquisition of the registry lock.
 const READ_BATCH_SIZE: usize = 16;
 
 impl SyncWorker {
@@ -207,7 +207,7 @@ pub(super) fn instance_endpoint(instance: &FullInstance) -> Endpoint {
     Endpoint::new(&instance.ip, instance.port, &instance.cluster)
 }
 
-/// An instance as the client sends it.
+/// Converts a registered instance into the form that the client sends to the remote registry.
 pub(super) fn to_full_instance(
     service: &ServiceKey,
     endpoint: &Endpoint,

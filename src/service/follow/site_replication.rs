@@ -1,8 +1,8 @@
-//! Replication from another site: an rnacos cluster, of whose namespaces this one keeps read-only copies.
+//! Multi-site replication: this cluster keeps read-only copies of the namespaces of another rnacos cluster (the remote
+//! site).
 //!
-//! Local applications read the configs of the remote site, and discover its instances alongside local ones.
-//! Nothing is written to the remote site. Its data can only be changed there; `ReplicatedLog` rejects local
-//! changes.
+//! Local applications read the configs of the remote site, and discover its instances alongside local ones. Nothing is
+//! written to the remote site. Its data can only be changed there; `ReplicatedLog` rejects local changes.
 
 use http::Method;
 use serde::{Deserialize, Serialize};
@@ -59,7 +59,8 @@ impl RegistrySync {
     }
 }
 
-/// Returns whether the registry at this address is the cluster `id` itself. Other registries do not have this route.
+/// Returns whether the remote registry is in fact the rnacos cluster `id`. Other products do not serve the site info
+/// route.
 pub(in crate::service) async fn is_same_cluster(client: &mut Client, id: &str) -> bool {
     query_source_cluster(client)
         .await

@@ -107,8 +107,8 @@ impl RegistrySync {
         Ok(())
     }
 
-    /// The identity of the remote registry: the cluster ID of another site, or else the marker that this cluster has
-    /// written.
+    /// The expected identity of the remote registry: the stored cluster ID of the remote site for read-only
+    /// replication, or else this cluster's ID, as written to the remote marker config.
     fn stored_remote_identity(&self, task: &SyncTask, report: &SyncReport) -> String {
         match task.is_read_only {
             true => report.kept.site.clone(),

@@ -32,7 +32,7 @@ const BATCH_DELAY: Duration = Duration::from_millis(30);
 
 /// The resources that one comparison of the two registries covers.
 pub(super) enum ComparisonScope<K> {
-    /// Everything, after a full listing. Contains the number of removals that an operator has confirmed.
+    /// All resources, after a full listing. The value is the number of removals that an operator has confirmed.
     Listed(u64),
     /// All resources that are currently known.
     All,
@@ -82,7 +82,8 @@ impl<K: WatchableKey> SyncContext<K> {
     }
 }
 
-/// A kind of resource that is synced. A value of this type is the known remote state of those resources.
+/// A kind of resource that is synced (configs or services). A value of the implementing type holds the last known
+/// remote state of those resources.
 pub(super) trait SyncedKind: Sized + Send {
     /// The name of one config or service.
     type Key: WatchableKey;
@@ -93,11 +94,11 @@ pub(super) trait SyncedKind: Sized + Send {
     /// Number of changed resources above which a full listing is faster than reading each one.
     const CHANGED_MAX: usize;
 
-    /// The pending local changes of this kind.
+    /// The pending local changes for this resource kind.
     fn local_changes(changes: &LocalChanges) -> &ChangedKeySet<Self::Key>;
     /// Lists all resources of this kind in the remote registry.
     fn list(tools: &mut SyncContext<Self::Key>) -> impl Future<Output = Result<Self>> + Send;
-    /// Subscribes to notifications for all resources.
+    /// Subscribes to remote change notifications for all resources of this kind.
     fn watch_all(&self, watch: &RemoteChangeWatcher<Self::Key>);
     /// Resolves change notifications to the configs or services that they refer to.
     fn resolve_notified(&self, noticed: HashSet<Self::Key>, namespaces: &[NamespaceId]) -> Vec<Self::Key>;
@@ -109,7 +110,7 @@ pub(super) trait SyncedKind: Sized + Send {
         &mut self,
         tools: &mut SyncContext<Self::Key>,
     ) -> impl Future<Output = Result<PollResult<Self::Key>>> + Send;
-    /// Reads some resources again, and subscribes to their notifications.
+    /// Re-reads the given resources from the remote registry, and subscribes to their change notifications.
     fn read(
         &mut self,
         tools: &mut SyncContext<Self::Key>,
@@ -167,8 +168,8 @@ async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirme
     }
 }
 
-/// Periodically reads full listings of the remote registry and sends them to the sync loop. Takes the
-/// duration of the first listing as input.
+/// Periodically reads full listings of the remote registry and sends them to the sync loop. The first delay is based on
+/// the duration of the initial listing.
 async fn relist_periodically<S: SyncedKind>(
     mut tools: SyncContext<S::Key>,
     lists: Sender<Result<S>>,
@@ -260,8 +261,7 @@ async fn sync_incrementally<S: SyncedKind>(
 }
 
 impl SyncWorker {
-    /// Records that a full comparison of the two registries was made as of `at_ms`, as Unix time in
-    /// milliseconds.
+    /// Records the time of a full comparison of the two registries; `at_ms` is Unix time in milliseconds.
     fn record_comparison(&self, part: SyncLoopKind, at_ms: i64) {
         self.record_progress(part);
         match part {

@@ -1,4 +1,4 @@
-//! The in-memory registry sync state of the leader. The part that a successor needs is in the replicated
+//! The in-memory registry sync state of the leader. The part that the next leader needs is stored in the replicated
 //! state.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -38,7 +38,7 @@ pub(super) enum FailureCategory {
 /// Why a config could not be copied.
 #[derive(Debug)]
 struct ConfigCopyFailure {
-    /// The MD5s of both registries at the time of the failure.
+    /// The config's MD5 in each of the two registries at the time of the failure.
     pair: Md5Pair,
     reason: String,
     at: Instant,
@@ -57,12 +57,12 @@ pub(super) struct SyncState {
     pub(super) configs: HashMap<ConfigKey, LastSyncedMd5Pair>,
     /// The registry sync state of each service.
     pub(super) services: HashMap<ServiceKey, ServiceSyncState>,
-    /// Whether each remote service is ephemeral, where the listings do not report it.
+    /// Whether each remote service is ephemeral, for registries whose listings do not report this.
     pub(super) kinds: HashMap<ServiceKey, bool>,
-    /// Config deletions that await confirmation, by the registry in which they would be made.
+    /// Config deletions that await confirmation, grouped by the registry that they would be applied to.
     pub(super) config_removals: LocalAndRemote<RemovalGuard<ConfigKey>>,
-    /// Deletions of persistent instances that await confirmation, by the registry in which they would be
-    /// made.
+    /// Deletions of persistent instances that await confirmation, grouped by the registry that they would be applied
+    /// to.
     pub(super) persistent_removals: LocalAndRemote<RemovalGuard<(ServiceKey, Endpoint)>>,
     /// Pending removals of instances that were synced from the remote registry.
     pub(super) copy_removals: RemovalGuard<(ServiceKey, Endpoint)>,

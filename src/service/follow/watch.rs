@@ -56,7 +56,8 @@ pub(super) trait WatchableKey: Clone + Ord + Hash + Send + Sync + 'static {
 /// Subscribes to the remote registry's change notifications for configs or for services.
 #[derive(Debug)]
 pub(super) struct RemoteChangeWatcher<K> {
-    /// Remote changes. The set is incomplete after a connection has closed; all names must then be subscribed again.
+    /// The configs or services that have changed remotely. The set is marked incomplete when a connection closes; all
+    /// subscriptions must then be renewed.
     pub(super) pending: ChangedKeySet<K>,
     requests: Mutex<HashMap<K, Option<Md5>>>,
     request_added: Notify,
@@ -87,8 +88,8 @@ struct WatchConnections<K> {
 }
 
 impl<K: WatchableKey> RemoteChangeWatcher<K> {
-    /// Requests notifications for these configs or services. For a config, also reports the version that was
-    /// read, because some servers repeat a notification until then.
+    /// Requests change notifications for these configs or services. For a config, also reports the MD5 that was last
+    /// read, because some servers repeat the notification until they receive the current MD5.
     pub(super) fn request_watches(&self, wishes: impl IntoIterator<Item = WatchRequest<K>>) {
         self.watch_requests().extend(wishes);
         self.request_added.notify_one();
@@ -104,7 +105,7 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
     }
 
     /// Returns the connection epoch, which changes when the remote registry may have restarted; `None` if a restart
-    /// would go unnoticed. Nacos 1 has no gRPC, but it is polled every second and takes much longer to start.
+    /// would go unnoticed. Nacos 1 has no gRPC, but polling every second detects its restarts, which take much longer.
     pub(super) fn connection_epoch(&self, product: Product) -> Option<u64> {
         let breaks = self.connection_epoch.load(Ordering::Acquire);
         (self.is_connected() || product == Product::Nacos1).then_some(breaks)
@@ -115,7 +116,7 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
         self.connection_epoch.fetch_add(1, Ordering::AcqRel);
     }
 
-    /// Maintains the connections until the future is dropped.
+    /// Maintains the gRPC watch connections to the remote registry until the future is dropped.
     pub(super) async fn run(self: Arc<Self>, task: SyncTask) {
         let (mut pool, mut is_logged) = (RemoteClientPool::default(), false);
         loop {
@@ -316,7 +317,7 @@ async fn subscribe(mut requester: RequestSender, wishes: &[WatchRequest<ServiceK
         let key = (namespace.as_public_str(), service.group(), service.name());
         match requester.watch_service(key).await {
             Ok(_) => {}
-            // Nacos rejects gRPC subscriptions for some service names that it lists itself.
+            // Nacos rejects gRPC subscriptions for some service names, even though it lists those services.
             Err(ClientError::Refused(why)) => {
                 tracing::warn!(%service, why, "failed to subscribe to a remote service; its changes are detected only by polling full lists");
             }

@@ -15,7 +15,7 @@ use crate::service::naming::ServiceRegistry;
 use domain::follow::{SyncPhase, SyncTask};
 use engine::clock;
 
-/// The services that the registry sync reads and writes.
+/// The service-layer components through which the registry sync reads and writes local data.
 #[derive(Debug)]
 pub struct SyncDependencies {
     /// Stores the registry sync task and its last-synced state.
@@ -49,7 +49,7 @@ pub(super) struct SyncWorker {
     progress: Mutex<SyncProgress>,
 }
 
-/// Number of pending deletions that an operator saw in the sync status and confirmed. No more than these are
+/// Number of pending deletions that an operator saw in the sync status and confirmed. At most this many deletions are
 /// executed.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct ConfirmedRemovals {

@@ -1,4 +1,4 @@
-//! Pushes to a client that watches patterns, step by step.
+//! Step-by-step tests of the pushes to a fuzzy watch client.
 
 use super::*;
 use crate::service::base::read_index::ReadIndexBatcher;
@@ -26,7 +26,7 @@ fn pattern_request(known: &[&str], initializing: bool) -> PatternWatchRequest<Co
 /// A push that was sent: its key, its content, and the configs that it reports.
 type SentPush = (FuzzyPushKey<ConfigKey>, FuzzyNotice, Vec<(ConfigKey, bool)>);
 
-/// Sends everything that is due; `there` are the existing names.
+/// Sends all pushes that are due; `there` is the set of existing configs.
 fn send_due_pushes(teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<ConfigKey>) -> Vec<SentPush> {
     let mut sent = Vec::new();
     while let Some((subject, _)) = teller.outbox.take_next_push() {

@@ -15,7 +15,7 @@ use engine::clock;
 use engine::error::Result;
 use engine::push::{FuzzyPattern, FuzzyPush, MATCHES_MAX};
 
-/// Number of services that are visited under one lock; this takes about 20 µs.
+/// Number of services that are scanned per acquisition of the registry lock; one batch takes about 20 µs.
 const SCAN_BATCH_SIZE: usize = 256;
 
 /// A kind of name that patterns can match, and how this node finds such names.
@@ -33,7 +33,7 @@ pub trait Watchable: GroupedKey {
     /// from a blocking thread.
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<Self>;
 
-    /// Waits until this node knows at least what a client could have known at the given point in time.
+    /// Waits until this node has caught up with all data that a client could have seen at the given point in time.
     fn caught_up(
         services: &Services,
         asked: ReadPoint,

@@ -26,7 +26,7 @@ fn lock(names: &Mutex<HashSet<String>>) -> MutexGuard<'_, HashSet<String>> {
 }
 
 impl Access {
-    /// Imports a user with the password hash.
+    /// Imports a user, keeping the existing password hash.
     pub(super) async fn import_user(&self, it: &User, options: &ImportOptions) -> Result<ItemImportResult> {
         check_name("username", &it.user)?;
         if it.user.starts_with(LDAP_PREFIX) {
@@ -75,7 +75,7 @@ impl Access {
             lock(&options.dry_run_accounts.users).insert(it.user.clone());
         }
         if is_guessable.unwrap_or(false) {
-            // The default users of older Nacos and r-nacos versions have their name as password.
+            // The default users of older Nacos and r-nacos versions have their username as password.
             "the password is the same as the username: change it".clone_into(&mut done.why);
         }
         Ok(done)

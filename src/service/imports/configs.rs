@@ -14,7 +14,7 @@ use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
 use domain::state::{Feature, IMPORTED_HISTORY_MAX};
 use engine::error::{Error, Result};
 
-/// MD5 that no content has: the config is only written if it does not exist.
+/// A `casMd5` value that matches no content, so the config is written only if it does not exist.
 const CREATE_ONLY_MD5: &str = "0";
 
 /// Number of recent history rows of a config that are searched for its last beta publish.

@@ -30,11 +30,11 @@ use migration::source::SourceError;
 
 /// Number of items that are read ahead from the source.
 const READ_AHEAD_ITEMS: usize = 64;
-/// Maximum number of items. An import that finds more ends with a message.
+/// Maximum number of items per import job. A job that finds more fails with an error.
 const ITEMS_MAX: usize = 1_000_000;
 /// Maximum number of items that the report lists for each outcome.
 const ITEMS_PER_OUTCOME_MAX: usize = 1_000;
-/// Number of attempts for a batch. A new leader is elected within two seconds.
+/// Maximum number of attempts to write an import batch. This outlasts a leader election, which takes up to two seconds.
 const BATCH_ATTEMPTS_MAX: u32 = 5;
 
 /// File in the data directory with the status of the last finished job.
@@ -48,7 +48,7 @@ pub struct ImportJobs {
     peers: PeerQuerier,
     stopping: Shutdown,
     newest: Mutex<Option<Arc<ImportJob>>>,
-    /// The latest job from before this process started.
+    /// Status of the last import job that ran before this process started.
     persisted_status: Option<JobStatus>,
 }
 
@@ -73,7 +73,7 @@ struct JobProgress {
     ended_ms: i64,
 }
 
-/// State of a job.
+/// State of an import job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -88,7 +88,7 @@ enum JobState {
     Cancelled,
 }
 
-/// A job as operators see it.
+/// Status of an import job, as shown to operators.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -108,13 +108,13 @@ pub struct JobStatus {
     taken: usize,
     /// Number of configs among the items received from the source.
     configs: usize,
-    /// Number of configs that the source has announced; 0 if unknown.
+    /// Total number of configs that the source registry has reported; 0 if unknown.
     configs_expected: usize,
     /// Number of skipped items, plus item kinds that are skipped entirely. `report` may list fewer.
     left_out: usize,
     /// Number of configs whose local content differs from the source after the import. `report` may list fewer.
     differing: usize,
-    /// The same as the report of `rnacos import`. While the job runs, it has only counts.
+    /// The import report, in the same format as for `rnacos import`. While the job runs, it contains only counts.
     #[cfg_attr(
         feature = "openapi",
         schemars(with = "migration::report::ReportJson<'static>")
@@ -149,7 +149,7 @@ impl ImportJobs {
         Ok(())
     }
 
-    /// Cancels the job of this node. Returns whether one was running.
+    /// Cancels the import job on this node. Returns whether one was running.
     pub(in crate::service) fn cancel_local(&self) -> bool {
         let newest = self.lock_latest_job();
         let running = newest.as_ref().filter(|job| job.is_running());
@@ -218,7 +218,7 @@ impl ImportJobs {
         Ok(())
     }
 
-    /// The job of this node, as other nodes see it.
+    /// Status of this node's import job, as reported to other nodes.
     pub(in crate::service) fn local_status(&self) -> Option<JobStatus> {
         match self.lock_latest_job().clone() {
             Some(job) => Some(job.status(self.node.id())),
@@ -226,7 +226,8 @@ impl ImportJobs {
         }
     }
 
-    /// The running job of the cluster, or else the latest one. Each request of a browser may reach a different node.
+    /// The import job that is running on any node, or else the most recent job. All nodes are queried, because each
+    /// browser request may reach a different node.
     pub async fn status(&self) -> Option<JobStatus> {
         let here = self.local_status();
         if here.as_ref().is_some_and(|job| job.state == JobState::Running) {
@@ -382,7 +383,7 @@ impl ImportJob {
         Ok(())
     }
 
-    /// Records the end of the job; `None` means that it was cancelled.
+    /// Records the result of the import job; `None` means that the job was cancelled.
     fn record_end(&self, done: Option<std::result::Result<(), String>>) {
         let mut progress = self.progress();
         progress.ended_ms = clock::wall_ms();

@@ -25,7 +25,7 @@ impl Importer {
             .import_version(it, options.overwrites, &options.caller)
             .await
         {
-            // Another draft already exists.
+            // The prompt or skill already has another draft.
             Err(Error::Ai {
                 refusal: AiRejection::Exists,
                 text,

@@ -79,7 +79,7 @@ impl ServiceRegistry {
         let here = self
             .describe(&service)
             .map(ComparedServiceSettings::from_description);
-        // A service that exists only through its instances has no settings that could be overwritten.
+        // A service that was created implicitly by instance registrations has no settings that could be overwritten.
         let set = here
             .as_ref()
             .filter(|here| **here != ComparedServiceSettings::default() || **here == wanted);

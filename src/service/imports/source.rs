@@ -16,14 +16,15 @@ use migration::live_server::{self, SourceProduct};
 use migration::r_nacos::{fetch_backup, read_export_file};
 use migration::source::{Result, SourceError, read_blocking};
 
-/// Size limits for downloading an r-nacos backup, in bytes. The largest one for which the disk has free space is used.
+/// Candidate size limits for downloading an r-nacos backup, in bytes. The largest limit that fits in the free disk
+/// space is used.
 const BACKUP_SIZE_LIMITS: [usize; 4] = [1 << 30, 1 << 28, 1 << 26, 1 << 24];
 
 /// A source registry, or a file exported from one.
 pub struct ImportSource(ImportSourceKind);
 
 enum ImportSourceKind {
-    /// A running server.
+    /// A running registry server, read through its API.
     LiveServer(Box<Route>, Credentials, SourceProduct),
     /// A running r-nacos that returns an export file for this backup token.
     Backup(Box<Route>, String),
@@ -46,7 +47,7 @@ impl ImportSource {
     /// Creates a source that reads from a running server, subject to the limits for all outgoing requests.
     ///
     /// # Errors
-    /// The text is not an HTTP URL.
+    /// `url` is not an HTTP URL.
     pub fn from_server(
         url: &str,
         login: Credentials,
@@ -60,10 +61,11 @@ impl ImportSource {
         )))
     }
 
-    /// A running r-nacos with its `RNACOS_BACKUP_TOKEN`, which also provides descriptions, history and users.
+    /// Creates a source that downloads a backup from a running r-nacos, using its `RNACOS_BACKUP_TOKEN`. A backup also
+    /// includes descriptions, history and users.
     ///
     /// # Errors
-    /// The text is not an HTTP URL.
+    /// `url` is not an HTTP URL.
     pub fn from_backup_endpoint(url: &str, token: String) -> std::result::Result<ImportSource, ClientError> {
         let route = Route::direct(client::parse_nacos_url(url)?);
         Ok(ImportSource(ImportSourceKind::Backup(Box::new(route), token)))

@@ -9,7 +9,8 @@ use engine::metrics::{MetricsWriter, names};
 /// Number of Raft ticks per second.
 const TICKS_PER_SECOND: f64 = 50.0;
 
-/// Raft metrics. `status` may be one tick old, while `applied` is current. Applied entries are committed and durable.
+/// Renders the Raft metrics. `status` may be one tick old, while the `applied` index is current. Applied entries are
+/// committed and durable.
 pub(in crate::service) fn render_raft_metrics(page: &mut MetricsWriter, status: &NodeStatus, applied: Index) {
     let raft = &status.raft;
     page.add_integer(&names::RAFT_TERM, &[], raft.term.0);
@@ -82,7 +83,7 @@ fn render_follower_metrics(page: &mut MetricsWriter, status: &NodeStatus) {
     }
 }
 
-/// Lengths of the queues around the Raft core.
+/// Renders the lengths of the input and output queues of the Raft core.
 pub(in crate::service) fn render_queue_metrics(page: &mut MetricsWriter, queues: &QueueLengths) {
     let lengths = [
         ("peer_messages", queues.messages),

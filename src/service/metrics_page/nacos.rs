@@ -34,7 +34,7 @@ impl Services {
         ];
         let naming = [
             ("serviceCount", services as f64),
-            // The name of this metric in Nacos 1.
+            // Nacos 1 calls the service count `domCount`.
             ("domCount", services as f64),
             ("ipCount", instances as f64),
             (

@@ -19,7 +19,7 @@ use engine::error::{Error, Result};
 /// The group or namespace that a quota applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum QuotaScope {
-    /// A group in all namespaces together.
+    /// A config group, counted across all namespaces.
     Group(String),
     /// A namespace.
     Namespace(NamespaceId),
@@ -74,7 +74,7 @@ impl Document for Quota {
     }
 }
 
-/// The quotas of the cluster.
+/// The service that manages the group and namespace quotas.
 #[derive(Clone, Debug)]
 pub struct Quotas {
     state: Arc<Reader>,
@@ -129,7 +129,7 @@ impl Quotas {
             .await
     }
 
-    /// The quota to store; `None` if it equals the defaults.
+    /// Applies a change to the stored quota and returns the result; `None` if the result equals the defaults.
     fn apply_change(&self, seen: &DocumentSnapshot, wanted: QuotaChange) -> Result<Option<Quota>> {
         let or_old = |given: Option<u32>, old: fn(Quota) -> u32| match given {
             Some(given) => Ok(given),

@@ -29,13 +29,13 @@ pub struct NamespaceSettingsView {
     settings: Settings,
     syntax: syntax::Rules,
     rules: Vec<Rule>,
-    /// The stored values that cannot be parsed. Their defaults are shown instead.
+    /// Errors for stored namespace settings that cannot be parsed. The defaults are shown instead of those settings.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     errors: Vec<String>,
 }
 
-/// A change of namespace settings. It adds and removes individual keys, so that two users can edit the list
-/// concurrently.
+/// A change to namespace settings. Expected-difference keys are added and removed individually, so that two users can
+/// edit the list concurrently.
 #[derive(Debug, Default)]
 pub struct SettingsChange {
     /// The new colour: `Some(None)` removes it, and `None` keeps it.

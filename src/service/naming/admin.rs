@@ -93,8 +93,8 @@ impl ServiceRegistry {
         if bugs::inject_persistent_instance_bug(&self.discovery, &service, &endpoint, &persistent) {
             return Ok(());
         }
-        // An address has one instance per service (nacos-protocol.md, "Data model"). Its previous instance in another
-        // cluster is removed only afterwards, so that consumers never see the service without it.
+        // A service has at most one instance per address (nacos-protocol.md, "Data model"). A previous instance in
+        // another cluster is removed only after the new one is registered, so that consumers always see the address.
         let before =
             |registry: &Registry, _| registry.persistent_instances_in_other_clusters(&service, &endpoint);
         let before = self.discovery.with_registry(before);
@@ -289,7 +289,7 @@ impl ServiceRegistry {
     }
 
     /// Sets weight, `enabled` and metadata of an instance, which override the client's values. The instance need not
-    /// exist yet. `meant` is its kind according to the request, if given.
+    /// exist yet. `meant` is the instance kind (ephemeral or persistent) in the request, if any.
     ///
     /// # Errors
     /// The service does not exist or has instances of the other kind, or the Raft write fails.
@@ -309,7 +309,7 @@ impl ServiceRegistry {
         }
         if kind.is_none() {
             let namespace = service.namespace_id();
-            // The message is copied from Nacos, including the fields of a Java class.
+            // The error message is copied from Nacos, including the Java class fields that it prints.
             return Err(naming_rejection_error(
                 NamingRejection::Instance,
                 format!(
@@ -331,7 +331,7 @@ impl ServiceRegistry {
         self.put_override(&service, place, patch, caller).await
     }
 
-    /// Overrides some of the client's values of an instance.
+    /// Overrides some of the values that the client registered for an instance.
     ///
     /// # Errors
     /// The instance does not exist, or the Raft write fails.

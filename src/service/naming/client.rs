@@ -31,11 +31,13 @@ use engine::push::{ClientSubscriptions, NamingPush, NamingWatcher, Slot, TooMany
 use engine::shared_json::SharedJson;
 use engine::shutdown::Shutdown;
 
-/// Maximum number of instances of a connection. Programs that mirror another registry have thousands.
+/// Maximum number of instances per connection. Programs that mirror another registry register thousands.
 pub const INSTANCES_PER_CONNECTION_MAX: usize = 100_000;
-/// Maximum number of instances in a batch. All of them are written under one lock, in about 2 µs each.
+/// Maximum number of instances in a batch registration. The whole batch is written while holding the registry lock, at
+/// about 2 µs per instance.
 pub const BATCH_INSTANCES_MAX: usize = 10_000;
-/// Number of instances of a closed connection that are removed under one lock, in about 2 µs each.
+/// Number of a closed connection's instances that are removed per acquisition of the registry lock, at about 2 µs per
+/// instance.
 const REMOVAL_BATCH_SIZE: usize = 1_000;
 /// Pause between two removal batches, so that other tasks can take the lock.
 const REMOVAL_BATCH_PAUSE: Duration = Duration::from_millis(1);
@@ -45,8 +47,8 @@ const MOVE_GRACE: Duration = Duration::from_secs(10);
 /// Maximum number of services that a connection subscribes to. Gateways subscribe to all services.
 pub const SUBSCRIPTIONS_PER_CONNECTION_MAX: usize = 100_000;
 
-/// SDKs that use the subscribe response. Nacos pushes a service after each subscription, and many clients rely on that;
-/// these SDKs were tested to work without that push.
+/// SDKs that read the instance list from the subscribe response. Nacos also pushes the list after each subscription,
+/// and many clients rely on that; these SDKs were tested to work without the push.
 const SDKS_USING_SUBSCRIBE_RESPONSE: [&str; 2] = ["Nacos-Go-Client", "Nacos-Python-Client"];
 
 /// Delay between the response to a subscriber and the first push of the same service. The response must arrive first:
@@ -69,7 +71,8 @@ pub struct NamingClient {
     /// Whether the client was asked to move to another node.
     is_moving: AtomicBool,
     subscriptions: Mutex<HashMap<ServiceKey, Subscription, RandomSeedHashBuilder>>,
-    /// Subscriptions for which the client has no permission. Never locked together with `subscriptions`.
+    /// Subscriptions for which the client has no permission. This lock is never held together with the `subscriptions`
+    /// lock.
     withheld: Mutex<HashMap<ServiceKey, Filter>>,
 }
 
@@ -114,7 +117,7 @@ impl Subscribers {
         Ok(self.registry.discovery.query_shared_json(service, filter, form))
     }
 
-    /// The subscriptions of clients, and the pushes to them.
+    /// The component that tracks service subscriptions and pushes changes to subscribers.
     pub fn naming_push(&self) -> &Arc<NamingPush> {
         &self.naming_push
     }
@@ -141,7 +144,7 @@ impl NamingClient {
         }
     }
 
-    /// Sets all instances of the connection in a service; this replaces the previous ones.
+    /// Replaces all instances that this connection has registered in a service.
     ///
     /// # Errors
     /// The service has persistent instances, or there are too many instances; nothing is changed.
@@ -221,7 +224,7 @@ impl NamingClient {
         json
     }
 
-    /// Pushes a subscribed service, even if the client should already have its current instance list.
+    /// Pushes the instance list of a subscribed service, even if the client should already have the current version.
     pub fn push(&self, service: &ServiceKey) {
         if let Some(subscription) = self.subscriptions().get_mut(service) {
             subscription.known = Timestamp::default();
@@ -253,7 +256,7 @@ impl NamingClient {
         let full = || Error::Overloaded(TooManySubscriptions.to_string());
         let mut subscriptions = self.subscriptions();
         let is_full = subscriptions.len() >= SUBSCRIPTIONS_PER_CONNECTION_MAX;
-        // Most clients request the same clusters in all subscriptions.
+        // Share the filter, because most clients request the same clusters in all their subscriptions.
         let filter = match subscriptions.values().next() {
             Some(other) if *other.filter == *filter => Arc::clone(&other.filter),
             _ => Arc::new(filter.clone()),
@@ -376,8 +379,8 @@ impl NamingClient {
         self.watch.remove(&slots);
     }
 
-    /// Removes the instances of the connection. If there are many, the rest are removed in the background, so that
-    /// other tasks do not wait for the lock.
+    /// Removes the instances of the connection. If there are many, all but the first batch are removed in the
+    /// background, so that other tasks do not wait for the registry lock.
     fn remove_instances(&self) {
         let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
         let some = move || {

@@ -44,7 +44,7 @@ pub(in crate::service) struct NamingClientReport {
     app: String,
     /// Namespace, group and name of each service that the client subscribes to.
     services: Vec<(String, String, String)>,
-    /// True if the list of services was truncated to fit the response.
+    /// True if the list of services was truncated to fit the response size limit.
     is_cut: bool,
 }
 
@@ -103,7 +103,7 @@ impl Subscribers {
         })
     }
 
-    /// Instances of a client, with their services. Must be called from a blocking thread, as
+    /// Instances of a client, with their services. Must be called from a blocking thread, like
     /// [`Subscribers::client_view`].
     ///
     /// # Errors
@@ -119,8 +119,8 @@ impl Subscribers {
             .collect())
     }
 
-    /// Services that a client subscribes to, with its description. Must be called from a blocking thread, as
-    /// [`Subscribers::client_view`].
+    /// Services that a client subscribes to, each with the client's connection details. Must be called from a blocking
+    /// thread, like [`Subscribers::client_view`].
     ///
     /// # Errors
     /// There is no client with this ID, or it is connected to another node and subscribes to more services than that
@@ -140,7 +140,7 @@ impl Subscribers {
             )));
         }
         let Some(who) = elsewhere.client_info(id) else {
-            // Subscriptions of HTTP clients are only stored by service.
+            // Subscriptions of HTTP clients are indexed only by service, so they cannot be listed per client.
             return self.client_view(id).map(|_| Vec::new());
         };
         let services = elsewhere.services.iter().map(|(namespace, group, name)| {
@@ -188,7 +188,7 @@ impl Subscribers {
         })
     }
 
-    /// Clients that have registered an instance of a service, optionally only those with an address and a port.
+    /// Clients that have registered an instance of a service, optionally filtered by address and port.
     pub fn service_publishers(
         &self,
         service: &ServiceKey,
@@ -208,7 +208,7 @@ impl Subscribers {
         found.into_iter().collect()
     }
 
-    /// Subscribers of a service on this node, optionally only those with an address and a port.
+    /// Subscribers of a service on this node, optionally filtered by address and port.
     pub fn service_subscribers(
         &self,
         service: &ServiceKey,

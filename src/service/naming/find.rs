@@ -102,7 +102,7 @@ impl<'a> MachineFilter<'a> {
 }
 
 impl ServiceRegistry {
-    /// Services that match the search and that the client may see. Visits all services of the namespaces.
+    /// Services that match the search and that the caller may see. Scans all services in the searched namespaces.
     pub fn search_services(
         &self,
         namespaces: &[NamespaceId],
@@ -131,7 +131,7 @@ impl ServiceRegistry {
     /// Instances on the selected hosts, in all services that the client may see.
     ///
     /// # Errors
-    /// There are more than `INSTANCES_MAX` instances, and the text is not a complete address.
+    /// There are more than `INSTANCES_MAX` instances, and the search text is not a complete address.
     pub fn find_machine_instances(
         &self,
         machines: MachineFilter<'_>,

@@ -18,7 +18,7 @@ use engine::probe::{InstanceKey, ProbeRunner};
 /// details are shown.
 const QUERIED_INSTANCES_MAX: usize = 1_000;
 const QUERY_BYTES_MAX: usize = 512 << 10;
-/// Number of instances that are looked up under one lock of the registry.
+/// Number of instances that are looked up per acquisition of the registry lock.
 const LOOKUP_BATCH_SIZE: usize = 1_000;
 
 /// What is known about the health of an instance. Times are given as ages, because clocks of nodes differ.
@@ -76,7 +76,7 @@ pub struct HealthReports {
 }
 
 impl HealthReports {
-    /// Creates the report service. `probes` runs the health checks of this node.
+    /// Creates the service that reports instance health. `probes` runs the health checks of this node.
     pub fn new(
         shared: &SharedDependencies,
         registry: Arc<ServiceRegistry>,
@@ -122,7 +122,7 @@ impl HealthReports {
         reports
     }
 
-    /// True if this node lists the instance.
+    /// True if the instance is in this node's service registry.
     pub fn has_instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         self.registry
             .discovery

@@ -207,8 +207,8 @@ impl ServiceRegistry {
         (count, found)
     }
 
-    /// Names of services that contain `part` and that the client may see, in one namespace or in all. Visits all of
-    /// them.
+    /// Names of services that contain `part` and that the client may see, in one namespace or in all namespaces. Scans
+    /// all their services.
     pub fn find_service_names(
         &self,
         namespace: Option<&NamespaceId>,
@@ -430,8 +430,9 @@ impl NameMatcher<'_> {
     }
 }
 
-/// Most users write `order*` to mean any name that starts with `order`, but a regular expression would repeat the `r`.
-/// So `*` is a wildcard, unless it follows a dot, a group, a class or an escaped character.
+/// Expands `*` wildcards in a search pattern. Most users write `order*` to mean any name that starts with `order`, but
+/// a regular expression would repeat the `r`. So `*` is a wildcard, unless it follows a dot, a group, a class or an
+/// escaped character.
 fn expand_wildcards(text: &str) -> String {
     let mut expression = String::with_capacity(text.len() + 8);
     let (mut may_repeat, mut is_escaped) = (false, false);

@@ -48,7 +48,7 @@ pub struct LostService {
     pub subscribers: Option<usize>,
     /// Address of the service's last instance.
     pub last: Endpoint,
-    /// The configs that the process of the last instance read. Filled in when the subscribers are counted.
+    /// The configs that the last instance's application process had read. Filled in when the subscribers are counted.
     pub configs: Vec<ConfigKey>,
 }
 
@@ -110,8 +110,8 @@ impl LostServiceList {
         }
     }
 
-    /// Removes a service that has recovered or was dismissed. A service that recovers immediately was never
-    /// shown as lost.
+    /// Removes a service that has recovered or was dismissed from the lost-service list. An outage shorter than the
+    /// reconnect grace period was never shown, and is not recorded.
     fn resolve_outage(&mut self, service: &ServiceKey, now_ms: i64, how: OutageResolution) {
         let number = self.numbers.remove(service);
         let lost = number.and_then(|number| self.services.remove(&number));
@@ -139,7 +139,7 @@ impl LostServiceList {
         all
     }
 
-    /// Services that were lost longer ago than the grace period and have not recovered, newest first.
+    /// Services that have had no instances for longer than the reconnect grace period, newest first.
     fn unrecovered_services(&self, now_ms: i64) -> impl Iterator<Item = &LostService> {
         let shown = now_ms - RETENTION_MS + 1..=now_ms - RECONNECT_GRACE.as_millis() as i64;
         let latest_first = self.services.values().rev();

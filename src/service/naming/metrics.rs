@@ -33,8 +33,8 @@ pub struct NamingMetrics {
 }
 
 impl ServiceRegistry {
-    /// The status that this node reports: `UP`, unless an operator has set another one. A starting node does not
-    /// respond at all.
+    /// The status that this node reports: `UP`, unless an operator has overridden it. A node that is still starting
+    /// does not respond at all.
     pub fn status(&self) -> &'static str {
         let overridden = self.switches().overridden_server_status;
         overridden.unwrap_or(ServerStatus::Up).as_str()
@@ -84,7 +84,7 @@ impl Subscribers {
         }
     }
 
-    /// Adds the metrics of the registry.
+    /// Adds the service registry metrics to the metrics page.
     pub(in crate::service) fn render_naming_metrics(&self, page: &mut MetricsWriter) {
         let (services, instances) = self
             .registry

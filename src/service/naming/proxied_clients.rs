@@ -1,7 +1,8 @@
-//! Keeps the instances behind a proxy while it restarts (`RNACOS_NAMING_KEEP_LOST`).
+//! Keeps the instances of clients behind a proxy registered while the proxy restarts (`RNACOS_NAMING_KEEP_LOST`).
 //!
-//! Otherwise the subscribers that reconnect first would get empty lists for healthy applications. [`ProxyFailureDetector`] makes the
-//! decisions, and the registry replaces a kept instance as soon as its client registers or deregisters it on any node.
+//! Otherwise the subscribers that reconnect first would get empty lists for healthy applications.
+//! [`ProxyFailureDetector`] decides which instances to retain, and the registry replaces a retained instance as soon as
+//! its client registers or deregisters it on any node.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -22,14 +23,14 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub struct ProxiedClients {
     networks: Vec<Subnet>,
-    /// Detects proxy failures. Never locked while the registry lock is held.
+    /// Detects proxy failures. This lock is never acquired while the registry lock is held.
     proxies: Mutex<ProxyFailureDetector>,
     discovery: Arc<Discovery>,
     peers: PeerQuerier,
 }
 
 impl ProxiedClients {
-    /// Creates the tracker with no clients.
+    /// Creates the tracker for proxied clients, initially empty.
     pub fn new(shared: &SharedDependencies, registry: &ServiceRegistry) -> ProxiedClients {
         ProxiedClients {
             networks: registry.settings.keep_lost.clone(),
@@ -39,8 +40,8 @@ impl ProxiedClients {
         }
     }
 
-    /// Counts a new client if its connection comes from a configured proxy. If so, [`ProxiedClients::on_connection_closed`] must be called
-    /// later.
+    /// Counts a new client and returns true if its connection comes from a configured proxy. In that case,
+    /// [`ProxiedClients::on_connection_closed`] must be called later.
     pub fn on_connection_opened(&self, address: IpAddr) -> bool {
         let is_proxy = self.networks.iter().any(|network| network.contains(address));
         if is_proxy {
@@ -49,7 +50,8 @@ impl ProxiedClients {
         is_proxy
     }
 
-    /// Records that a connection from a proxy has closed. `lost` is its ID if its instances must be kept.
+    /// Records that a connection from a proxy has closed. `lost` is the connection ID if the connection's instances
+    /// must be retained.
     pub fn on_connection_closed(&self, proxy: IpAddr, lost: Option<&Arc<str>>) {
         if let Some(connection) = lost {
             self.discovery

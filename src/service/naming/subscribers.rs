@@ -35,7 +35,7 @@ pub struct Subscriber {
 }
 
 impl Subscriber {
-    /// Approximate size when sent to another node, in bytes.
+    /// Approximate size of the subscriber in a peer response, in bytes.
     fn estimated_size_bytes(&self) -> usize {
         let texts = [&self.ip, &self.agent, &self.app, &self.clusters, &self.id];
         100 + texts.iter().map(|text| text.len()).sum::<usize>()
@@ -55,7 +55,7 @@ pub struct SubscriberList {
 }
 
 impl SubscriberList {
-    /// The subscribers of a page.
+    /// Returns one page of the subscriber list.
     ///
     /// # Errors
     /// The page extends beyond the number of subscribers that a node can return to a peer.
@@ -90,12 +90,12 @@ pub struct Subscribers {
     /// Services that have lost their last instance.
     pub lost: Arc<LostServices>,
     pub(super) metrics: Arc<Metrics>,
-    /// Ends waiting requests at shutdown.
+    /// Shutdown signal, which cancels waiting requests.
     pub(super) stopping: Shutdown,
 }
 
 impl Subscribers {
-    /// Creates the subscriber service. `registry` must report its changes to gRPC push, UDP push and `lost`.
+    /// Creates the subscriber service. `registry` must report its changes to `naming_push`, `udp_push` and `lost`.
     pub fn new(
         shared: &SharedDependencies,
         registry: Arc<ServiceRegistry>,

@@ -1,8 +1,8 @@
-//! Runtime switches of naming, with the names that Nacos uses (`SwitchDomain`).
+//! Runtime naming switches, with the names that Nacos uses (`SwitchDomain`).
 //!
-//! A switch is set on all nodes through the Raft log, or with `debug=true` on a single node. In the latter
-//! case it is lost after a restart, or when the same switch is set on all nodes. Most switches exist only so
-//! that tools find them. These have an effect:
+//! A switch is set on all nodes through the Raft log, or with `debug=true` on a single node. In the latter case it is
+//! lost after a restart, or when the same switch is set on all nodes. Most switches exist only for compatibility with
+//! Nacos tools. The following have an effect:
 //!
 //! | switch | effect |
 //! |---|---|
@@ -75,9 +75,9 @@ pub struct Switches {
     #[serde(rename = "pushCSharpVersion")]
     push_c_sharp_version: String,
     enable_authentication: bool,
-    /// Status that this node reports regardless of its real one.
+    /// The status that this node reports instead of its actual status, if set.
     pub overridden_server_status: Option<ServerStatus>,
-    /// Kind of an instance if its registration does not specify one.
+    /// Whether an instance is ephemeral if its registration does not specify the kind.
     pub default_instance_ephemeral: bool,
     health_check_white_list: Vec<String>,
     name: &'static str,
@@ -92,7 +92,7 @@ struct HealthParams {
     factor: f64,
 }
 
-/// Status of a node, in the terms of Nacos.
+/// Status of a node, with the values that Nacos uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum ServerStatus {
@@ -129,7 +129,7 @@ impl ServerStatus {
         all.into_iter().find(|status| status.as_str() == name)
     }
 
-    /// True if requests are served in this status.
+    /// True if a node with this status serves a read (`reads`) or write request.
     pub fn allows_request(self, reads: bool) -> bool {
         match self {
             ServerStatus::Up => true,
@@ -269,9 +269,9 @@ type SwitchValues = BTreeMap<Box<str>, Box<str>>;
 
 #[derive(Debug, Default)]
 struct SwitchOverrides {
-    /// Values set on all nodes, from the log.
+    /// Switch values that are set on all nodes through the Raft log.
     cluster_wide: SwitchValues,
-    /// Values set on this node only. They take precedence.
+    /// Switch values that are set on this node only. They take precedence over cluster-wide values.
     local: SwitchValues,
 }
 
@@ -443,7 +443,7 @@ pub fn version_parts(version: &str) -> Option<[u32; 3]> {
     Some([part()?, part()?, part()?])
 }
 
-/// True for the strings that the Java server accepts as true.
+/// Parses a boolean, accepting the same strings for true as Nacos.
 pub fn parse_bool(text: &str) -> bool {
     ["true", "on", "yes", "y", "t", "1"]
         .iter()

@@ -38,11 +38,11 @@ const SEND_BATCH_SIZE: usize = 64;
 const COMPRESSION_THRESHOLD_BYTES: usize = 1_024;
 /// Maximum size of a datagram over IPv4. Larger lists are not sent; clients must poll for them.
 const DATAGRAM_BYTES_MAX: usize = 65_507;
-/// Above this size, a list cannot fit into a datagram even when compressed.
+/// Maximum JSON size of an instance list for UDP push. A larger list cannot fit into a datagram even when compressed.
 const JSON_BYTES_MAX: usize = 2 << 20;
-/// Lists of at least this size are compressed on the blocking thread pool.
+/// Instance lists of at least this size are compressed on the blocking thread pool.
 const BLOCKING_COMPRESSION_THRESHOLD_BYTES: usize = 64 << 10;
-/// Maximum size of an acknowledgement. Real ones have less than a hundred bytes.
+/// Maximum size of a UDP acknowledgement. SDKs send fewer than a hundred bytes.
 const ACK_BYTES_MAX: usize = 1_024;
 /// Interval at which expired subscriptions are removed.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
@@ -103,9 +103,8 @@ impl Subscribers {
         let mut sender = UdpPushSender {
             subscribers: self,
             socket,
-            // The initial reference number is higher than all those of the previous run, so that late acknowledgements
-            // match nothing. It is below 2^53, because the Node SDK reads the number as a floating-point value and
-            // sends it back.
+            // The initial reference number is higher than any used before the restart, so that late acknowledgements
+            // match no datagram. It is below 2^53, because the Node SDK parses the number as a float before echoing it.
             reference: u64::try_from(clock::wall_ms()).unwrap_or_default() * 1_000,
         };
         let mut sweeps_at = clock::now() + SWEEP_INTERVAL;
@@ -214,7 +213,7 @@ impl UdpPushSender {
     }
 }
 
-/// True for an SDK that can receive datagrams, in a version that understands them.
+/// True if the SDK and version in this user agent support UDP push.
 fn supports_udp_push(switches: &Switches, agent: &str) -> bool {
     const SDKS: [(&str, Sdk); 6] = [
         ("Nacos-Java-Client", Sdk::Java),

@@ -95,7 +95,7 @@ async fn run_push_loop(
     let mut outbox = Outbox::new(PushRetryPolicy::FIXED_INTERVAL);
     let mut in_flight = UnacknowledgedPushes::default();
     let marks = &client.watcher().marks;
-    // While this is set, changes accumulate without waking the task, and nothing is sent.
+    // While this deadline is set, changes accumulate without waking the push task, and nothing is sent.
     let mut batch_deadline = None;
     loop {
         if batch_deadline.is_none() {

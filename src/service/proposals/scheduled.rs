@@ -102,8 +102,8 @@ impl Proposals {
         }
     }
 
-    /// Publishes all proposals that are due. Returns the error of the last proposal that must be retried. Later
-    /// schedules for the same configs wait for it.
+    /// Publishes all proposals that are due. If some must be retried, returns the last error, and postpones later
+    /// proposals for the same configs.
     async fn publish_all_due(&self, timed: Vec<Proposal>, wall_clock: &WallClock) -> Result<()> {
         let Some(now_ms) = wall_clock.trusted_now_ms() else {
             return Ok(());
@@ -128,7 +128,7 @@ impl Proposals {
         result
     }
 
-    /// Publishes a proposal, or stores the reason for the rejection in it. After an error, the proposal is still
+    /// Publishes a proposal, or records in the proposal why it was rejected. After an error, the proposal remains
     /// scheduled.
     async fn publish_now(&self, proposal: &Proposal, late_ms: i64) -> Result<()> {
         let (id, revision) = (proposal.id, proposal.revision);
@@ -184,7 +184,8 @@ impl Proposals {
         Ok(())
     }
 
-    /// Applies an edit as the server. Returns false if the proposal was changed or closed in the meantime.
+    /// Applies a proposal edit on behalf of the server itself. Returns false if the proposal was changed or closed in
+    /// the meantime.
     async fn edit_unless_changed(&self, edit: Edit) -> Result<bool> {
         match self.commit(&Caller::default(), edit.into()).await {
             Err(Error::Conflict(_) | Error::NotFound(_)) => Ok(false),

@@ -24,7 +24,7 @@ const SCANNED_ROWS_MAX: usize = 200_000;
 
 type ReadResult<T> = std::result::Result<T, ReadError>;
 
-/// A proposal in a list.
+/// An entry in the list of proposals.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

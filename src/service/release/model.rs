@@ -39,7 +39,8 @@ pub struct Release {
     pub(super) entry_kind: ReleaseEntryKind,
     /// Whether all contents are imported from a registry or backup, so syntax errors do not reject them.
     pub(super) is_copy: bool,
-    /// The MCP server, agent, prompt or skill that is changed. Its permission applies instead of those of its configs.
+    /// The MCP server, agent, prompt or skill that the release changes. Permissions are checked for this entry instead
+    /// of its underlying configs.
     pub(super) subject: Option<(NamespaceId, String)>,
 }
 

@@ -1,9 +1,9 @@
 //! Alerts that the leader raises in addition to changes: services without instances, unreachable nodes, blocked logins,
 //! and failed backups.
 //!
-//! Alerts have no numbered rows. A message reports the difference from the previous one: each alert when it
-//! is raised, and when it is resolved. The alerts that the receiver has accepted are stored with the position
-//! of the webhook, as far as they fit. A new leader may therefore repeat an alert, but never omits one.
+//! Alerts have no audit log rows. A message reports the alerts that were raised or resolved since the previous message.
+//! The alerts that the receiver has accepted are stored with the webhook's delivery position, up to a size limit. A new
+//! leader may therefore repeat an alert, but never omits one.
 
 use std::collections::BTreeSet;
 

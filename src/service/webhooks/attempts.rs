@@ -34,7 +34,8 @@ pub struct DeliveryAttempt {
     pub(super) error: String,
 }
 
-/// Recent delivery attempts by numeric webhook ID: the webhook's random ID and its attempts, oldest first.
+/// Recent delivery attempts, indexed by numeric webhook ID. Each slot holds the webhook's random ID and its attempts,
+/// oldest first.
 #[derive(Debug, Default)]
 pub(in crate::service) struct DeliveryAttemptLog(
     Mutex<[(String, VecDeque<DeliveryAttempt>); HOOKS_MAX as usize]>,

@@ -36,7 +36,7 @@ const RETRY_DELAYS: [Duration; 3] = [
     Duration::from_secs(30),
     Duration::from_mins(10),
 ];
-/// The server stops retrying a webhook after failing for this long.
+/// Time of continuous delivery failures after which the server stops retrying a webhook, in milliseconds.
 const GIVE_UP_AFTER_MS: i64 = 86_400_000;
 /// Minimum interval between writes of the delivery position to the Raft log.
 const STORE_INTERVAL: Duration = Duration::from_secs(10);
@@ -46,7 +46,7 @@ const IDLE_STORE_INTERVAL: Duration = Duration::from_mins(10);
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 /// HTTP status with which a webhook receiver asks to stop all deliveries.
 const STATUS_GONE: u16 = 410;
-/// Status for a message that is larger than the receiver allows.
+/// HTTP status with which a webhook receiver rejects a message as too large.
 const STATUS_PAYLOAD_TOO_LARGE: u16 = 413;
 /// Number of audit log rows that are read at a time.
 const READ_BATCH_SIZE: usize = 2_000;
@@ -127,7 +127,7 @@ struct WebhookDeliveryState {
 
 /// The changes and alerts collected for the next webhook message.
 struct PendingBatch {
-    /// Rows of the audit log with their IDs.
+    /// The audit log rows to deliver, with their IDs.
     changes: Vec<(u64, Record)>,
     /// Offset that is added to audit log row IDs in messages, to keep them unique after a restore.
     offset: u64,
@@ -245,7 +245,7 @@ impl WebhookDeliveryState {
         true
     }
 
-    /// Reads the next audit log rows. Returns true if none of them is for this webhook.
+    /// Reads the next audit log rows into the pending batch. Returns true if none of them matches the webhook's filter.
     async fn read_changes(&mut self, webhooks: &Webhooks) -> Result<bool> {
         let before = self.batch.changes.len();
         while self.batch.changes.len() < CHANGES_MAX {
@@ -322,7 +322,7 @@ impl WebhookDeliveryState {
         self.record_failure(webhooks, answered, now_ms);
     }
 
-    /// Decides when to retry the message, if at all.
+    /// Records a failed delivery, and decides whether and when to retry.
     fn record_failure(&mut self, webhooks: &Webhooks, answered: ReceiverResponse, now_ms: i64) {
         let now = clock::now();
         if let Some(asked) = answered.retry_after {
@@ -342,7 +342,7 @@ impl WebhookDeliveryState {
         self.progress.error = answered.error;
     }
 
-    /// Writes the delivery position to the Raft log if that is due.
+    /// Writes the webhook's delivery position to the Raft log if a checkpoint is due.
     async fn store_position_if_due(&mut self, webhooks: &Webhooks) -> Result<()> {
         let now = clock::now();
         if self.progress == self.stored || now < self.stored_at + STORE_INTERVAL {

@@ -18,22 +18,21 @@ use domain::state::{ReadError, Record};
 )]
 #[serde(rename_all = "lowercase")]
 pub enum WebhookEventKind {
-    /// Configs are published and deleted.
+    /// A config was published or deleted.
     Config,
-    /// Proposals are opened, approved and published.
+    /// A proposal was opened, approved or published.
     Proposal,
-    /// Administrators change users, permissions, namespaces, services and switches.
+    /// An administrator changed a user, permission, namespace, service or switch.
     Administration,
-    /// Services lose their last instance, and recover.
+    /// A service lost its last instance, or recovered.
     Service,
-    /// Nodes become unreachable, and recover.
+    /// A node became unreachable, or recovered.
     Node,
     /// Logins from an address are blocked because of too many failed attempts.
     Login,
-    /// Backups fail, and succeed again.
+    /// A backup failed, or backups succeed again.
     Backup,
-    /// A proxy fails, and the instances behind it are kept registered. Sent to webhooks that subscribe to
-    /// `Service`.
+    /// A proxy failed, and the instances behind it are kept registered. Sent to webhooks that subscribe to `Service`.
     Proxy,
 }
 
@@ -48,11 +47,11 @@ pub enum WebhookEventKind {
 pub struct WebhookFilter {
     /// Kinds of events.
     pub kinds: Vec<WebhookEventKind>,
-    /// Namespace, for events that belong to one.
+    /// Namespace pattern; applies only to events that belong to a namespace.
     pub namespace_id: String,
-    /// Group of configs and services.
+    /// Group pattern for configs and services.
     pub group_name: String,
-    /// Data ID of configs, and name of services.
+    /// Pattern for the Data ID of a config or the name of a service.
     pub data_id: String,
 }
 

@@ -45,7 +45,7 @@ pub(super) struct Payload {
 }
 
 impl Format {
-    /// The format with this name.
+    /// Parses the name of a webhook message format.
     pub fn from_name(name: &str) -> Option<Format> {
         serde_json::from_value(Value::from(name)).ok()
     }
@@ -150,7 +150,7 @@ pub(super) fn decode_signing_key(secret: &str) -> Option<Vec<u8>> {
 
 /// HMAC-SHA256 in base64.
 pub(super) fn hmac(key: &[u8], text: &[u8]) -> String {
-    // Keys of any length are allowed.
+    // HMAC accepts keys of any length, so this cannot fail.
     let Ok(mut mac) = Hmac::<Sha256>::new_from_slice(key) else {
         return String::new();
     };

@@ -178,7 +178,8 @@ impl Webhook {
 pub(super) struct DeliveryPosition {
     /// ID of the first audit row that was not sent.
     pub(super) next: u64,
-    /// Number of audit rows that were skipped by an operator or removed by retention. The next message reports it.
+    /// Number of audit log rows that were never sent, because an operator skipped them or retention removed them. The
+    /// next message reports this number.
     pub(super) missed: u64,
     /// Time since which deliveries have been failing, as Unix time in milliseconds.
     pub(super) failing_since_ms: Option<i64>,
@@ -204,7 +205,7 @@ impl Document for DeliveryPosition {
 impl DeliveryPosition {
     /// Returns a position that replaces the stored one and restarts delivery from the given audit row.
     pub(super) fn restart_from_row(next: u64, seen: &DocumentSnapshot) -> DeliveryPosition {
-        // If the stored position cannot be parsed, no delivery is running, so its resume count is irrelevant.
+        // If the stored position cannot be parsed, no delivery is running, so the previous resume count is irrelevant.
         let before = seen.value::<DeliveryPosition>().ok().flatten();
         DeliveryPosition {
             next,
@@ -237,7 +238,7 @@ mod tests {
         ] {
             assert!(is_refused(rejected, &guard), "{rejected}");
         }
-        // Host names can resolve differently by the time a message is sent.
+        // Host names are accepted, because they may resolve differently when a message is sent.
         for fine in [
             "http://10.0.0.1/x",
             "https://chat.example:8443/x",

@@ -39,7 +39,7 @@ const TARGET_ANNOTATIONS: [LocalizedTemplate; 11] = [
 ];
 
 impl Language {
-    /// The language with this name: `en` or `zh`.
+    /// Parses a language code: `en` or `zh`.
     pub fn from_name(name: &str) -> Option<Language> {
         serde_json::from_value(name.into()).ok()
     }
@@ -67,7 +67,7 @@ impl Language {
         text
     }
 
-    /// The sentence for a row of the audit log.
+    /// Renders an audit log row as a sentence for a chat message.
     pub(super) fn render_change(self, who: &str, action: &str, target: &str, reason: &str) -> String {
         let deed = match Action::from_name(action) {
             Some(action) => {
@@ -94,7 +94,7 @@ impl Language {
         }
     }
 
-    /// The sentence for an alert.
+    /// Renders an alert as a sentence for a chat message.
     pub(super) fn render_alert(self, notice: &AlertNotice) -> String {
         let Alert { kind, target, reason } = &notice.trouble;
         let wording = match (kind, notice.is_over) {

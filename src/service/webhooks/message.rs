@@ -116,7 +116,7 @@ pub(super) fn changes_message(
     }
 }
 
-/// The console page that shows the diff.
+/// Returns the URL of the console page that shows the diff of a change.
 fn console_link(node: &ThisNode, record: &Record) -> Option<String> {
     let subject = AuditSubject::from_audit_row(Action::from_name(&record.action)?, &record.target);
     let page = match subject.kind {
@@ -131,7 +131,7 @@ fn console_link(node: &ThisNode, record: &Record) -> Option<String> {
 }
 
 impl Message {
-    /// The human-readable text. Alerts come first, so that no limit truncates them.
+    /// Renders the message as human-readable text. Alerts come first, so that the length limits never truncate them.
     pub(super) fn render_text(&self, language: Language) -> String {
         let head = match (self.r#type, self.changes.len()) {
             ("test", _) => ["{0}: this is a test.", "{0}：这是一条测试消息。"],

@@ -68,8 +68,8 @@ impl AlertMonitor {
             {
                 found.extend(others);
             }
-            // A leader that runs an older version could not read a stored delivery position that contains this alert
-            // kind.
+            // Report proxy alerts only if all nodes support them: a leader on an older version could not read a
+            // delivery position that contains one.
             found.retain(|problem| {
                 problem.kind != WebhookEventKind::Proxy
                     || webhooks.state.has_feature(Feature::WebhookLanguages)
@@ -110,7 +110,7 @@ impl AlertMonitor {
     }
 }
 
-/// The alerts that only this node knows. Handles [`PeerQuery::Troubles`].
+/// The alerts that are known only to this node. Handles [`PeerQuery::Troubles`].
 pub(in crate::service) fn local_alerts(
     access: &Access,
     backups: &Backups,

@@ -24,7 +24,7 @@ const RESPONSE_BYTES_MAX: usize = 64 << 10;
 /// Maximum length of the response excerpt that is shown, in characters.
 const EXCERPT_CHARS_MAX: usize = 500;
 
-/// A random secret for signatures.
+/// Formats a random key as a webhook signing secret.
 pub(super) fn new_secret(key: [u8; 32]) -> String {
     format!("{SECRET_PREFIX}{}", BASE64_STANDARD.encode(key))
 }
@@ -52,7 +52,7 @@ pub struct ReceiverResponse {
 pub struct EgressSettings {
     /// Restricts the addresses that receivers may have.
     pub guard: AddressGuard,
-    /// The proxy, if there is one.
+    /// The HTTP proxy for outgoing requests, if configured.
     pub proxy: Option<Proxy>,
 }
 
@@ -73,7 +73,7 @@ pub(super) struct WebhookSender {
 impl WebhookSender {
     pub(super) fn new(hook: &Webhook, egress: &EgressSettings) -> WebhookSender {
         let uri: Uri = hook.url.parse().unwrap_or_default();
-        // Unlike `path_and_query`, `path` is never empty.
+        // Build the request target from `path`, which unlike `path_and_query` is never empty.
         let query = uri.query().map(|query| format!("?{query}"));
         WebhookSender {
             format: hook.form,
@@ -182,7 +182,7 @@ fn signature(secret: &str, id: &str, seconds: i64, body: &[u8]) -> String {
 fn build_http_client(url: &str, egress: &EgressSettings) -> Result<HttpClient, HttpError> {
     let guard = egress.guard.clone();
     let mut url = Url::parse(url)?;
-    // Each request specifies its full path.
+    // Clear the URL's path prefix, because each request specifies its full path.
     url.prefix.clear();
     let proxy = egress
         .proxy

@@ -1,5 +1,5 @@
-//! Creates a new data directory from a backup. It belongs to the only node of a new cluster, whose log continues at the
-//! position of the backup.
+//! Restores a backup into a new data directory. The directory belongs to the only node of a new cluster, whose log
+//! continues from the log position of the backup.
 
 use std::fs;
 use std::io;
@@ -26,7 +26,7 @@ const TIMESTAMP_MARGIN_MS: u64 = 5 * 60_000;
 pub struct NewNode {
     /// ID of the node.
     pub id: NodeId,
-    /// Incarnation; must be random.
+    /// Incarnation (data directory ID) of the node; must be random.
     pub incarnation: Incarnation,
     /// Peer address of the node.
     pub address: String,
@@ -89,7 +89,7 @@ pub fn restore(
     if directory.stage()? != InitStage::Empty {
         return Err(OpenError::HasData { folder: paths.root });
     }
-    // The restored data needs about as much space as the file.
+    // The restored data needs about as much disk space as the backup file.
     DiskBudget::new(statvfs(&paths.root), None)
         .check_space_for_snapshot(file.size_bytes())
         .map_err(StorageError::from)?;
@@ -131,7 +131,8 @@ pub fn restore(
     Ok(point)
 }
 
-/// Makes the node wait for the clients of the old cluster before it reports their instances as missing.
+/// The initial timestamp high-water mark of a restored node. It makes the node wait for the old cluster's clients to
+/// re-register before it reports their instances as missing.
 fn initial_watermark(now_ms: u64) -> Watermark {
     Watermark {
         reserved: now_ms.saturating_add(TIMESTAMP_MARGIN_MS),

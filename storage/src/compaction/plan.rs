@@ -20,10 +20,11 @@ const COMPACTION_TRIGGER_BYTES: u64 = 256 << 20;
 const CONSTRAINED_COMPACTION_BYTES_MIN: u64 = 64 << 20;
 const CONSTRAINED_COMPACTION_BYTES_MAX: u64 = 192 << 20;
 
-/// Disk space counts as tight if less than this remains beyond what the next compaction needs.
+/// Disk space counts as tight if less than this amount would remain after reserving space for the next compaction.
 pub(super) const COMPACTION_HEADROOM_BYTES: u64 = 4 * COMPACTION_TRIGGER_BYTES;
 
-/// Memory that a range scan may need before an idle node compacts its sorted runs to reduce it.
+/// Maximum memory that a range scan may need. Above this, an idle node compacts its sorted runs to reduce the memory
+/// use.
 pub(super) const SCAN_BYTES_MAX: u64 = 32 << 20;
 
 /// Maximum total table size for a full compaction under load. Flushes wait for a compaction, so it must be short.
@@ -38,7 +39,7 @@ const UNCOMPACTED_AGE_MAX: Duration = Duration::from_secs(12 * 3_600);
 /// A compaction strategy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CompactionPlan {
-    /// Compact all tables into the last level. Only this is guaranteed to free the space of deleted rows.
+    /// Compact all tables into the last level. Only a full compaction is guaranteed to free the space of deleted rows.
     All,
     /// Use fjall's leveled compaction, which compacts the sorted runs into the first level that has tables.
     Leveled,
@@ -63,7 +64,7 @@ impl LevelStats {
     ) -> Option<CompactionPlan> {
         let (all, waited) = (self.total_bytes(), now.duration_since(self.uncompacted_since?));
         let timeout = UNCOMPACTED_AGE_MAX.saturating_mul(u32::try_from(all >> 30).unwrap_or(u32::MAX).max(1));
-        // A time far in the future comes from a wrong clock, which must not postpone the compaction.
+        // A timestamp far in the future indicates a wrong clock, which must not postpone the compaction.
         let is_old = waited.unwrap_or_else(|ahead| ahead.duration()) >= timeout;
         if quiet_garbage.is_some_and(|garbage| is_old || garbage >= GARBAGE_BYTES_MIN.max(all / 3)) {
             return Some(CompactionPlan::All);
@@ -92,7 +93,7 @@ impl LevelStats {
         }
     }
 
-    /// Maximum size that this compaction writes.
+    /// Maximum number of bytes that a compaction with this plan writes.
     pub(super) fn compaction_output_bytes_max(&self, plan: CompactionPlan) -> u64 {
         let first_level = self.level_bytes.iter().find(|bytes| **bytes > 0);
         match plan {

@@ -42,7 +42,7 @@ const VERIFY_CHUNK_BYTES: usize = 1 << 20;
 /// A message that describes the corruption in a file and names the file.
 pub(crate) type CorruptionMessage = String;
 
-/// The current list of a keyspace's tables.
+/// The current manifest of a keyspace: the list of its SST files.
 pub(crate) struct Manifest {
     pub(crate) number: u64,
     pub(crate) tables: Vec<TableFile>,
@@ -52,7 +52,7 @@ impl Manifest {
     /// Reads the manifest that `current` references.
     ///
     /// # Errors
-    /// The outer error is an OS error.
+    /// The outer `Err` is an OS error; the inner `Err` describes corruption.
     pub(crate) fn read(keyspace: &Path) -> Result<Result<Manifest, CorruptionMessage>, StorageError> {
         let path = keyspace.join("current");
         let Some(current) = dir::read(&path)? else {

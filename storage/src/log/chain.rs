@@ -12,13 +12,13 @@ const SIZE_STEP_BYTES: u64 = 512 << 10;
 
 /// Result of reading the log and verifying its checksum chain.
 pub(crate) struct LogScan {
-    /// Last entry whose checksum chain leads back to the compaction point.
+    /// Last log entry with an unbroken checksum chain back to the compaction point.
     pub(crate) last: LogBase,
-    /// First index of each run of entries of one term.
+    /// First log index of each term.
     pub(crate) terms: Vec<(Index, Term)>,
     /// Memberships found in the verified entries.
     pub(crate) memberships: Memberships,
-    /// The entries above the requested index.
+    /// The verified log entries above the index that was passed to the scan (`keep_above`).
     pub(crate) above: Vec<Entry>,
     /// Cumulative size of the log at sampled entries, and at the last one.
     sizes: Vec<(Index, u64)>,

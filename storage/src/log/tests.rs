@@ -74,7 +74,8 @@ fn log_without_worker_writes_no_table() {
     );
 }
 
-/// Writes batches with one entry of 1 MiB. Returns the size of the largest memtable and the maximum number of sealed ones.
+/// Writes batches of one 1 MiB entry each. Returns the size of the largest memtable and the peak number of sealed
+/// memtables.
 fn write_and_measure_memtables(wal: &Wal, batches: u64) -> (u64, usize) {
     let (mut seen, mut previous) = ((0, 0), Checksum(0));
     for index in 1..=batches {

@@ -74,8 +74,8 @@ impl OpenContext {
         if !survey.damage.is_empty() {
             return self.replace_log(survey.damage.join("; "));
         }
-        // Verifying the checksum chain reads these tables anyway, and fjall would fail on a corrupt one at its next
-        // compaction.
+        // Verify the log's SST files in full: the checksum chain check reads them anyway, and fjall would fail on a
+        // corrupt file at its next compaction.
         let damage = Some(survey.verify()?.join("; ")).filter(|damage| !damage.is_empty());
         self.scan_log()?;
         survey.prepare_for_open(&self.data_dir.paths, &mut self.findings)?;
@@ -331,8 +331,8 @@ impl OpenContext {
     }
 }
 
-/// Moves a rewritten log into place once the original has been moved away. While the original exists, the rewritten log
-/// is incomplete.
+/// Moves a rewritten log into place if the original log has already been quarantined. While the original still exists,
+/// the rewritten log is incomplete.
 pub(super) fn finish_rewrite(paths: &Paths) -> Result<(), StorageError> {
     let copy = paths.new_wal_dir();
     if !dir::exists(&copy)? {

@@ -75,7 +75,7 @@ impl OpenContext {
                 .memberships
                 .extend(found.map(|members| (tables.applied_position().id.index, members))),
             Err(error) if error.is_os_error() => return Err(error.into()),
-            // Startup detects the corruption again when it loads the state.
+            // Ignore corruption here: startup detects it again when it loads the state tables.
             Err(_damaged) => {}
         }
         Ok(())
@@ -95,7 +95,7 @@ impl OpenContext {
         self.reconcile_with_log(log, tables)
     }
 
-    /// Whether the log begins with the first entry, or continues from a snapshot.
+    /// Whether the state tables can be rebuilt, because the log begins at its first entry or continues from a snapshot.
     fn can_rebuild_state(&self, log: &RecoveredLog) -> Result<bool, StorageError> {
         Ok(log.base.base == LogBase::default() || self.snapshot_matching_log(log)?.is_some())
     }
@@ -186,7 +186,7 @@ impl OpenContext {
                 Ok(tables)
             }
             None => {
-                // The tables contain entries that are missing at the end of the log.
+                // The state tables have applied entries that are missing from the end of the log.
                 self.record_possible_data_loss(format!(
                     "the log ends at entry {}, but the state tables are at entry {}",
                     log.last().id.index,

@@ -70,8 +70,8 @@ fn block_device(dir: &Path) -> io::Result<PathBuf> {
     let name = about.lines().find_map(|line| line.strip_prefix("DEVNAME="));
     let name = name.ok_or(io::ErrorKind::NotFound)?;
     let device = Path::new("/dev").join(name);
-    // The systemd unit hides devices and forbids `quotactl`. With the unit file of version 0.3, that call
-    // kills the process.
+    // Check that the device is visible: the systemd unit hides devices and forbids `quotactl`. With the unit file of
+    // version 0.3, calling `quotactl` kills the process.
     fs::metadata(&device).map(|_| device)
 }
 

@@ -52,7 +52,7 @@ pub(crate) fn is_open_file_limit_reached() -> bool {
 /// Checks that this process may read and write a file or directory.
 pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
     match rustix::fs::accessat(CWD, path, Access::WRITE_OK, AtFlags::EACCESS) {
-        // Some sandboxes do not support this system call.
+        // Some sandboxes do not implement the access check system call (`ENOSYS`).
         Ok(()) | Err(Errno::NOSYS) => File::open(path).map(drop),
         Err(errno) => Err(errno.into()),
     }

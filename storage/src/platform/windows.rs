@@ -77,7 +77,7 @@ pub(crate) fn is_open_file_limit_reached() -> bool {
     false
 }
 
-/// A directory cannot be opened like a file, so it is only listed.
+/// Checks that a path is writable. Windows cannot open a directory like a file, so a directory is only listed.
 pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
     if fs::metadata(path)?.is_dir() {
         return fs::read_dir(path).map(drop);
@@ -85,8 +85,8 @@ pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
     File::options().read(true).write(true).open(path).map(drop)
 }
 
-/// The standard library does not expose file IDs. This matters less on Windows, which cannot move a directory that
-/// contains an open file.
+/// Compares creation times, because the standard library does not expose file IDs. That is sufficient on Windows, which
+/// cannot move a directory that contains an open file.
 pub(crate) fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
     one.creation_time() == other.creation_time()
 }

@@ -141,7 +141,8 @@ impl fmt::Display for Inspection {
         writeln!(f, "members: {}{alone}", members.join(", "))?;
         if let Some(last) = self.journal_last {
             writeln!(f, "log: the last Raft log index in the WAL files is {last}")?;
-            // After a snapshot, the fjall journal files may have only older entries.
+            // After a snapshot installation, the fjall journal files may contain only older entries; that is not data
+            // loss.
             if let CheckpointSlots::Read { mark, .. } = &self.slots
                 && last < mark.synced.id.index
                 && mark.snapshot != mark.synced.id

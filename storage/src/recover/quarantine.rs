@@ -147,7 +147,7 @@ fn is_newer(one: EntryId, other: EntryId) -> bool {
 
 fn open_source_log(dir: &DataDir, source: &Path) -> Result<Wal, String> {
     let text = |error: StorageError| error.to_string();
-    // Opening would create an empty database.
+    // Check that the log exists first, because opening a missing log would create an empty database.
     if !source.join("keyspaces").is_dir() {
         return Err("no Raft log found at this path".to_owned());
     }

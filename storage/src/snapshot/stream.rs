@@ -15,7 +15,7 @@ pub const BLOCK_BYTES: usize = 256 << 10;
 /// Maximum accepted size of a block.
 const BLOCK_BYTES_MAX: usize = PAYLOAD_BYTES_MAX + FULL_KEY_BYTES_MAX + 8;
 
-/// Maximum accepted size of a membership.
+/// Maximum accepted size of the encoded cluster membership in a snapshot.
 const MEMBERSHIP_BYTES_MAX: usize = 1 << 20;
 
 const MAGIC: &[u8; 8] = b"rnacosSN";

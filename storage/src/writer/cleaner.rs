@@ -49,7 +49,7 @@ impl LogCleaner {
     pub(super) fn request_cleanup(&self, first: Index) {
         self.first.store(first.0, Relaxed);
         if let Some(wake) = &self.wake {
-            // This fails if a wakeup is already pending, or if the thread has exited with an error.
+            // Ignore a failed send: either a wakeup is already pending, or the cleaner thread has exited with an error.
             let _needless = wake.try_send(());
         }
     }

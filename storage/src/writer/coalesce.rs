@@ -176,8 +176,8 @@ impl CoalescedWrites {
         );
         if state.tables.durable_position().id.index < base.id.index {
             // If the log were compacted before the rows are durable, a power cut could lose rows that can no longer be
-            // restored from the log. The applier syncs them before it allows a compaction, so this is normally not
-            // needed.
+            // restored from the log. The applier syncs the rows before it allows a compaction, so this sync is normally
+            // not needed.
             state.tables.sync()?;
         }
         let applied = state.tables.durable_position().id.index;

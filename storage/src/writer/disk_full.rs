@@ -125,7 +125,8 @@ impl Writer<'_> {
         // Rows are written twice: first by the flush, then again by the compaction.
         let mut pending_bytes = self.state.wal.pending_bytes() + 2 * store.pending_bytes();
         if store.is_waiting_for_space() {
-            // While rows cannot be flushed, for whatever reason, no additional ones may be accepted.
+            // While buffered rows cannot be flushed for any reason, report no free space, so that no more writes are
+            // accepted.
             pending_bytes = pending_bytes.max(self.state.disk_budget.free_bytes());
         }
         let changed = self.state.space.measure(pending_bytes);

@@ -21,7 +21,7 @@ pub(crate) const CLUSTER: ClusterId = ClusterId(0xc1);
 pub(crate) const NODE: NodeId = NodeId(1);
 pub(crate) const INCARNATION: Incarnation = Incarnation(77);
 
-/// Timeout for all waits. Only a failing test reaches it.
+/// Timeout for all waits. It expires only in a failing test.
 pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A membership of these voters.
@@ -201,7 +201,7 @@ impl Node {
         self.wait_until_persisted(token)
     }
 
-    /// Appends commands of `term` and waits for them.
+    /// Appends command entries in `term` and waits until they are durable.
     pub(crate) fn append(&mut self, term: u64, payloads: &[&[u8]]) -> Result<(), String> {
         let entries = self.next_entries(term, payloads);
         let newer = self.hard_state.term < Term(term);

@@ -198,7 +198,8 @@ const SAMPLE_MCP_SERVER: &str = r#"{"name": "com.example/notes", "title": "笔�
 const SAMPLE_AGENT_CARD: &str =
     r#"{"name": "Help Desk", "description": "订票", "version": "1", "url": "http://a/", "own": [1]}"#;
 
-/// A file, its content, the commands that upload it, and the command that prints it again or writes it below `out`.
+/// Round-trip cases: a file name, its content, the commands that upload the file, and the command that prints it or
+/// downloads it into `out`.
 const ROUND_TRIPS: &[(&str, &str, &[&str], &str)] = &[
     (
         "a.txt",
@@ -315,7 +316,7 @@ const IPV6_COMMANDS: &[(&str, &str)] = &[
 
 #[test]
 fn ipv6_addresses_are_compared_by_value() {
-    // The address of a webhook is a URL. The `bootstrap` tests cover a cluster on IPv6.
+    // These commands are not tested here: `webhook add` takes a URL, and the `bootstrap` tests cover a cluster on IPv6.
     let others = ["webhook add", "cluster add"];
     assert_commands_covered(
         &["ADDRESS", "IP:PORT"],

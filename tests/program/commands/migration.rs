@@ -124,7 +124,7 @@ fn export_in_r_nacos_format_has_all_supported_data() {
     let dir = dir.path();
     unpack_fixture(Path::new(SAMPLES_ARCHIVE), dir);
     run_and_parse_report(dir, &["import", "r-nacos", "rnacos-transfer.data"]);
-    // An item that r-nacos cannot store.
+    // Create a role with a permission that the r-nacos export cannot represent.
     run(dir, &["role", "add", "auditor", "ci_bot"]);
     run(
         dir,
@@ -191,7 +191,8 @@ fn zip_export_and_import_round_trip() {
     let reported = String::from_utf8(try_run(dir, &["import", "zip", "a.yaml"]).stderr).expect("text");
     assert!(reported.contains("invalid zip file"), "{reported}");
 
-    // A second export must replace the file, not write into it. So a hard link keeps the bytes of the first.
+    // A second export must replace the file instead of overwriting it in place, so a hard link to the first export
+    // keeps its content.
     let former = fs::read(dir.join("all.zip")).expect("a file");
     fs::hard_link(dir.join("all.zip"), dir.join("former.zip")).expect("a link");
     run(dir, &["config", "put", "b.yaml", "a.yaml", "-g", "g"]);

@@ -32,7 +32,7 @@ fn display_name_is_rejected_as_namespace_id() {
             .stderr,
         ""
     );
-    // The namespace ID now contains data.
+    // The namespace with the mistyped ID now contains a config, so reading it succeeds with a warning.
     assert_eq!(
         server
             .run("config get a -n Production")

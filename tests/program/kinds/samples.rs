@@ -36,7 +36,8 @@ const SAMPLE_MCP_SERVER: &str =
 const SAMPLE_AGENT_CARD: &str = r#"{"name": "NAME", "version": "1.0.0", "protocolVersion": "0.3.0", "url": "http://agent.invalid/",
     "preferredTransport": "JSONRPC"}"#;
 
-/// Every namespace has a config and a service named `base`, and the cluster a user and a role of that name.
+/// Returns the sample requests for an object kind. They assume that every namespace has a config and a service named
+/// `base`, and that a user and a role named `base` exist.
 #[rustfmt::skip]
 pub(super) fn requests_for_kind(kind: StoredKind) -> ObjectRequests {
     use SampleRequest::{Http, Program};

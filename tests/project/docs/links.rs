@@ -78,7 +78,7 @@ fn files_cited_in_pages_exist() {
             let first = word.split_once('/').map_or("", |(first, _)| first);
             let is_path = !["", ".", "..", "target", "nacos_db"].contains(&first)
                 && repository_root().join(first).is_dir();
-            // Capital letters and these characters mark a placeholder.
+            // Skip path patterns, which contain one of these characters or an uppercase placeholder.
             let is_pattern = word.contains(['*', '{', '<', '$', ':', '…'])
                 || ["NAME", "TARGET"].iter().any(|part| word.contains(part));
             if is_path && !is_pattern {

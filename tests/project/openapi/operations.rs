@@ -20,7 +20,7 @@ pub(super) fn render_operation(route: &Route, own: &Operation, schemas: &Schemas
     let listed: Vec<_> = parameters(own)
         .filter(|it| it.presence != Presence::Hidden)
         .collect();
-    // Parameters can be passwords, which do not belong in a URL.
+    // Use a form body, because parameters can contain passwords, which do not belong in a URL.
     let has_form = matches!(own.method, Verb::Post | Verb::Put) && own.body.is_empty() && !listed.is_empty();
     if has_form {
         let has_upload = listed.iter().any(|it| it.presence == Presence::Upload);
@@ -50,7 +50,7 @@ pub(super) fn parameters(own: &Operation) -> impl Iterator<Item = &'static Param
     own.parameters.iter().copied().flatten()
 }
 
-/// The segment after `/v3/…/rnacos`, such as `proposals`.
+/// Returns the OpenAPI tag of a path: the segment after `/v3/…/rnacos`, such as `proposals`.
 fn operation_tag(path: &str) -> &str {
     match path.split('/').collect::<Vec<_>>()[1..] {
         ["v3", _, "rnacos", topic, ..] => topic,

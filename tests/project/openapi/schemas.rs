@@ -144,7 +144,8 @@ impl SchemaSet {
         schema
     }
 
-    /// A variant of an internally tagged enum is a reference with an additional property, which generators would drop.
+    /// Inlines a variant of an internally tagged enum. Its schema is a reference plus the tag property, which client
+    /// generators would drop.
     fn inline_tagged_variant(&self, part: &mut Map<String, Value>) {
         if part.contains_key("properties")
             && let Some(Value::String(target)) = part.remove("$ref")
@@ -181,7 +182,8 @@ fn extract_variants(components: &mut BTreeMap<String, Value>) {
     components.extend(extracted);
 }
 
-/// Moves the fields of a struct into each variant of its flattened enum. Generators support either fields or variants.
+/// Moves the fields of a struct into each variant of its flattened enum, because client generators do not support a
+/// schema with both fields and variants.
 fn merge_flattened_enum(part: &mut Map<String, Value>) {
     if part.contains_key("properties") && part.contains_key("oneOf") {
         let shared = json!({"properties": part.remove("properties"), "required": part.remove("required")});

@@ -342,7 +342,8 @@ fn reject_unknown_fields(schema: &mut Value) {
     });
 }
 
-/// False for null, an empty list and an empty page, which would match a wrong schema too.
+/// Whether a response contains data. False for null, an empty list and an empty page, which would also match a wrong
+/// schema.
 fn has_data(value: &Value) -> bool {
     match value {
         Value::Null => false,

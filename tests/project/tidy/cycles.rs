@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{allowed_dependencies, is_test_file, non_test_lines, rust_files};
 
-/// Maximum number of files in an import cycle. Such files can only be understood together.
+/// Maximum number of files in an import cycle in `src/http`. Files in a cycle can only be understood together.
 const HTTP_CYCLE_MAX: usize = 4;
 /// Maximum number of files in an import cycle in `src/service`, where a submodule and the files that implement its
 /// methods import each other.

@@ -91,8 +91,8 @@ async fn console_session_is_renewed_while_in_use() {
     server.close().await;
 }
 
-/// A person who finds an unattended console must not be able to take over the account. Scripts have already proven that
-/// they know the password or have a token.
+/// A person who finds an unattended console must not be able to take over the account. Scripts need not send the old
+/// password, because they have already presented it or a token.
 #[tokio::test(flavor = "multi_thread")]
 async fn console_password_change_requires_old_password() {
     let server = server_with_auth().await;

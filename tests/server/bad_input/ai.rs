@@ -205,7 +205,7 @@ fn mcp_version_routes() -> Routes {
     ]
 }
 
-/// These routes need a client ID in a header, which the cases do not send.
+/// Invalid requests to the MCP endpoint routes. These routes need a client ID header, which the test cases omit.
 fn endpoint_routes() -> Routes {
     let address = || {
         vec![

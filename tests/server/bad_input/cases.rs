@@ -281,7 +281,7 @@ fn long_poll_cases() -> Vec<InvalidRequestCase> {
             500,
             "invalid probeModify",
         ),
-        // The text is decoded twice, as in Nacos. The result of the first decoding is malformed.
+        // The parameter is URL-decoded twice, as in Nacos. The first pass yields a malformed escape sequence.
         case(listening("%25zz"), 400, invalid()),
         case(listening("%25ff"), 400, invalid()),
         case(

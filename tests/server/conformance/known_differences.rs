@@ -61,8 +61,8 @@ pub(crate) const ALLOWED_EXTRA_FIELDS: &[(&str, &[&str])] = &[
     ("/v3/console/cs/history", &["attributes", "release"]),
 ];
 
-/// Recorded responses of Nacos 3.0.3 that Nacos 3.2 or 3.3 replaced, with the newer behavior. `newest.json` has cases
-/// for it. They are not scored, and must differ from the recording.
+/// Recorded Nacos 3.0.3 responses whose behavior changed in Nacos 3.2 or 3.3, with a description of the new behavior,
+/// which `newest.json` tests. These cases are not scored, and must differ from the recording.
 pub(crate) const SUPERSEDED_RECORDINGS: &[(&str, &[&str])] = &[
     (
         "names that are not allowed are refused with `{code,message,data}` and not with text",

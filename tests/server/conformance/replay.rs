@@ -127,9 +127,9 @@ impl ReplayPass {
         .await;
     }
 
-    /// Sends a case, and its `background` request concurrently. A read is retried until `good` returns true or it times
-    /// out. The Java server needs this because it applies writes asynchronously; this server must respond correctly on
-    /// the first attempt.
+    /// Sends the request of a test case, concurrently with its `background` request. A read is retried until `good`
+    /// returns true or the timeout expires. Only Nacos needs the retries, because it applies writes asynchronously;
+    /// this server must respond correctly on the first attempt.
     pub(crate) async fn send(
         &mut self,
         case: &Case,

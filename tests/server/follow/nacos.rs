@@ -62,7 +62,7 @@ type Params = BTreeMap<String, String>;
 impl MockNacos {
     pub(crate) fn start() -> MockNacos {
         let (listener, grpc) = bind_port_pair();
-        // A syncing server also tries the gRPC port, which must not belong to another server.
+        // Hold the gRPC port as well: a syncing server also connects to it, so it must not belong to another server.
         std::thread::spawn(move || grpc.incoming().for_each(drop));
         let url = format!("http://{}", listener.local_addr().expect("an address"));
         let nacos = MockNacos {

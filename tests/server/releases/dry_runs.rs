@@ -175,7 +175,8 @@ fn random_ai_request(rng: &mut StdRng) -> (&'static str, String) {
     (verb, target + pick_random(rng, &routes))
 }
 
-/// Returns the newest change and the entire visible state of the AI registry. Direct addresses are service instances.
+/// Returns the newest audit log row and the entire visible state of the AI registry, including direct endpoint
+/// addresses, which are stored as service instances.
 async fn ai_registry_state(site: &ReleaseFixture) -> Vec<Value> {
     let mut all = Vec::new();
     for (path, query) in [
@@ -226,7 +227,7 @@ async fn ai_registry_dry_run_matches_real_run() {
             assert_eq!(ai_registry_state(&site).await, before, "{about}");
         }
         seen.insert((response.0, response.1["proposal"].is_u64()));
-        // Ignore the result in the comparison, since it may contain a timestamp.
+        // Exclude the `result` field from the comparison, since it may contain a timestamp.
         let without_result = |(status, mut data): (u16, Value)| {
             data.as_object_mut().map(|data| data.remove("result"));
             strip_generated_ids((status, data))

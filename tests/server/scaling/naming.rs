@@ -173,7 +173,7 @@ async fn node_started_without_majority_accepts_clients() {
             "{name}: {reported:?}"
         );
     }
-    // By now the node has waited long enough for earlier clients. None of them has registered again.
+    // By now the node's grace period for earlier clients has expired, and none of them has registered again.
     let first = wait_until("it gets ready", async || {
         instance_ips(node.server().http_address(), 0).await
     })

@@ -131,7 +131,7 @@ async fn write(
         if outcome == WriteOutcome::Done {
             done.send_modify(|done| *done += 1);
         } else {
-            // Another node may accept the write.
+            // Try the next node, which may accept the write.
             place += 1;
             tokio::task::yield_now().await;
         }

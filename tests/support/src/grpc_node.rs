@@ -132,7 +132,8 @@ impl Client {
                 if push.type_name() != "ClientDetectionRequest" {
                     return Some(push);
                 }
-                // The server probes idle clients for liveness. A slow test must not mistake the probe for its push.
+                // The server probes idle clients for liveness. A slow test must not mistake the probe for the push that
+                // it expects.
                 self.acknowledge(&push, "ClientDetectionResponse").await;
             }
         };

@@ -28,7 +28,8 @@ pub fn unpack_release_fixture(release: &str) -> TempDir {
 
 /// Path of the `rnacos` binary that was built with the running test.
 pub fn binary_path() -> PathBuf {
-    // Only Cargo sets the variable. A test binary that is run manually is in `deps`, which is next to `rnacos`.
+    // The environment variable is only set under Cargo. A test binary that is run manually is in `deps`, which is next
+    // to `rnacos`.
     let beside = || {
         std::env::current_exe()
             .expect("a path")
@@ -183,8 +184,8 @@ impl Drop for Node {
     }
 }
 
-/// Waits until a port is free. The ports are fixed by the stored data directories, and another run of this test may
-/// still be using them.
+/// Waits until a port is free. The data directory fixtures require fixed ports, which another test run may still be
+/// using.
 pub fn wait_for_port(port: u16) {
     wait_until_blocking(&format!("port {port} is free"), || {
         TcpListener::bind((Ipv4Addr::LOCALHOST, port))

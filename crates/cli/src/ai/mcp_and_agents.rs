@@ -112,8 +112,8 @@ impl McpOrAgentVersion {
         })
     }
 
-    /// Decides whether this version replaces `before` as the latest. The `is_latest` field of the file applies, unless
-    /// the user forces the replacement (`insists`).
+    /// Decides whether this version replaces the version `before` as the latest. The `is_latest` field of the input
+    /// file applies, unless `insists` forces the replacement.
     fn set_latest(&mut self, before: Option<&str>, insists: bool) -> bool {
         let numbers = Version::parse_short(&self.version).zip(before.and_then(Version::parse_short));
         let by_rule = numbers.is_none_or(|(new, before)| new >= before);

@@ -8,7 +8,7 @@ use domain::model::{NamespaceId, address};
 
 pub(super) const SERVER_SPEC_FIELD: &str = "serverSpecification";
 const ENDPOINT_SPEC_FIELD: &str = "endpointSpecification";
-/// Request parameters other than [`SERVER_SPEC_FIELD`], by their field names in a file.
+/// Maps field names in the input file to request parameters, except for [`SERVER_SPEC_FIELD`].
 const RELEASE_PARAM_FIELDS: [(&str, &str); 5] = [
     ("toolSpec", "toolSpecification"),
     ("toolSpecification", "toolSpecification"),
@@ -34,7 +34,7 @@ pub(super) fn invalid_document(near: &str, reason: impl Into<String>) -> Invalid
     }
 }
 
-/// Returns the parameters of the release request, by name.
+/// Parses the input of `rnacos mcp put` into the parameters of the release request, keyed by name.
 pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object, InvalidDocument> {
     let mut parts = take_release_params(&mut given);
     let mut server = match given.remove(SERVER_SPEC_FIELD) {
@@ -248,7 +248,7 @@ impl RemoteEndpoint {
     fn from_url(url: &str, remote: &Value) -> Option<RemoteEndpoint> {
         let uri: http::Uri = url.parse().ok().filter(|_| !url.contains('{'))?;
         let scheme = uri.scheme_str()?;
-        // An out-of-range port is parsed as no port.
+        // The URI parser treats an out-of-range port as absent.
         if uri.port().is_none() && !uri.authority()?.as_str().ends_with(uri.host()?) {
             return None;
         }

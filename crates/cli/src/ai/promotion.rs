@@ -36,13 +36,13 @@ struct PromotedVersion {
     copy: ExportedAiVersion,
     /// Whether the target namespace has a published version of this prompt or skill.
     exists_in_target: bool,
-    /// Whether the version number is higher than all versions in the target namespace. If not, the version gets the
-    /// next number there.
+    /// Whether the version number is higher than all versions in the target namespace. If not, the version is published
+    /// under the next version number in that namespace.
     keeps_number: bool,
 }
 
 impl Promotion {
-    /// Compares the prompts and skills whose names contain `pattern`, or match it if it has a `*`.
+    /// Plans the promotion of the prompts and skills whose names contain `pattern`, or match it if it contains `*`.
     pub(crate) async fn plan(
         context: &mut Context,
         from: &str,
@@ -245,8 +245,8 @@ impl Promotion {
     }
 }
 
-/// Adapts the content of a config in namespace `from` for the target config `to`. An MCP server then refers to the
-/// services of the target namespace, and stays disabled if an operator disabled it there.
+/// Adapts the content of a config in namespace `from` for the target config `to`. An MCP server definition is rewritten
+/// to refer to the services of the target namespace, and stays disabled if an operator disabled it there.
 pub(crate) async fn adapt_content_to_target(
     context: &mut Context,
     from: &str,

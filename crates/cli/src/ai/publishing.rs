@@ -78,7 +78,7 @@ pub(super) fn outcome_message(
     }
 }
 
-/// A new version of a prompt, or of a skill if it has a file.
+/// A new version of a prompt or, if `file` is set, of a skill.
 pub(super) struct NewVersion<'a> {
     pub(super) namespace: &'a str,
     pub(super) name: &'a str,

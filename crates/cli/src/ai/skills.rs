@@ -54,7 +54,7 @@ pub(super) async fn push(pushed: &SkillPushCommand, settings: &Settings) -> Comm
     Ok(release::release_output(&context, lines.join("\n"), &all))
 }
 
-/// Publishes one skill. `names` are the names of the skills processed so far.
+/// Publishes one skill. `names` contains the skills processed so far.
 async fn push_skill(
     context: &mut Context,
     dir: &Path,
@@ -101,8 +101,8 @@ async fn push_skill(
     Ok((created.message, created.released))
 }
 
-/// Downloads a version of a skill into a directory named after the skill. `chosen` are the parameters that select the
-/// version.
+/// Downloads a version of a skill into a directory named after the skill. `chosen` contains the request parameters that
+/// select the version.
 pub(super) async fn get(
     mut context: Context,
     name: &str,

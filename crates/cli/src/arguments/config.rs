@@ -365,7 +365,7 @@ pub(crate) struct PromoteCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct UndoCommand {
-    /// ID of the namespace [default with --release: all].
+    /// Namespace ID [default: all, with --release].
     #[arg(required_unless_present = "release")]
     pub(crate) namespace: Option<String>,
     /// Revert the most recent release that has this message.
@@ -426,8 +426,8 @@ impl ExcludePatterns {
             .any(|pattern| matches_config(pattern, group, data_id))
     }
 
-    /// Warns about each `--exclude` pattern that matches none of the given configs, and so protects nothing
-    /// from deletion.
+    /// Warns about each `--exclude` pattern that matches none of the given configs, because such a pattern protects no
+    /// config from deletion.
     pub(crate) fn warn_of_unmatched_patterns<'a>(
         &self,
         names: impl Iterator<Item = &'a (String, String)> + Clone,

@@ -30,7 +30,8 @@ pub(crate) struct ConfigDirToLoad {
     pub(crate) dir: PathBuf,
 }
 
-/// Parses a value of `--load`. A path can also contain `=`; a `./` prefix prevents it from being parsed as a namespace.
+/// Parses a `--load` value: `[NAMESPACE=]DIR`. A path that contains `=` needs a `./` prefix, so that its first part is
+/// not parsed as a namespace.
 fn parse_load_flag(text: &str) -> Result<ConfigDirToLoad, String> {
     let (namespace, dir) = match text.split_once('=') {
         Some((id, dir)) if !id.is_empty() && validate::namespace_id(id).is_ok() => (id, dir),

@@ -57,7 +57,7 @@ pub(crate) enum FollowCommand {
     },
     /// Resume the sync after a pause or a restore from a backup.
     Resume {
-        /// Also sync the config and instance deletions that are waiting for confirmation by an operator.
+        /// Also sync the config and instance deletions that await confirmation by an operator.
         #[arg(long)]
         remove: bool,
         #[command(flatten)]

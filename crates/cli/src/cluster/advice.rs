@@ -23,8 +23,8 @@ pub(super) fn membership_source_message(base: &StatusReport, is_explained: bool)
     )
 }
 
-/// Explains why there is no leader and what to do, if the status reports show the cause. `base` is the node
-/// whose membership is used. Returns no advice if the nodes can elect a leader.
+/// Explains why there is no leader and what to do, if the status reports show the cause. `base` is the report that
+/// provides the member list. Returns no advice if the nodes can elect a leader.
 pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> Vec<String> {
     let configuration = &base.status.configuration;
     let report_of = |id| {
@@ -92,8 +92,7 @@ fn is_wiped_for_repair(report: &StatusReport) -> bool {
     report.status.suspicion.is_some() && report.status.last == Index(0)
 }
 
-/// Returns advice for when members have discarded their data for a repair and the remaining members have no
-/// quorum.
+/// Returns advice for a loss of quorum caused by members that discarded their data for a repair.
 fn wiped_members_advice(reports: &MemberReports, silent: &[NodeId]) -> Vec<String> {
     let heard = || reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     let emptied = format_node_ids(
@@ -129,8 +128,8 @@ fn wiped_members_advice(reports: &MemberReports, silent: &[NodeId]) -> Vec<Strin
     sentences
 }
 
-/// Returns advice for when a follower is in contact with a leader that this command cannot reach. No data is
-/// lost.
+/// Returns advice for a leader that this command cannot reach but that a follower still can. No data is lost in this
+/// case.
 fn unreachable_leader_advice(follower: &StatusReport, reports: &MemberReports) -> String {
     let id = follower.identity.node_id;
     let missing = reports.iter().filter_map(|(member, report)| {
@@ -149,7 +148,7 @@ fn counts_toward_quorum(report: &StatusReport) -> bool {
     report.status.suspicion.is_none() && report.failure.is_none()
 }
 
-/// Returns advice for when there is no quorum without the members that may have lost data.
+/// Returns advice for a cluster that has no quorum because some members may have lost data.
 fn possible_data_loss_advice(doubtful: &[NodeId], silent: &[NodeId]) -> String {
     let runbook = "follow docs/operations/runbooks/machines-rolled-back.md";
     let doubtful = format_node_ids(doubtful.iter().copied());
@@ -218,9 +217,9 @@ fn rejecting_nodes_advice(base: &StatusReport, reports: &MemberReports, are_majo
     sentences
 }
 
-/// Returns advice for one member; `None` if it has no problem. `leads` is true if the membership comes from a
-/// leader, and only then is it known to be current. If the missing leader has already been explained
-/// (`is_explained`), members with no other problem get no advice.
+/// Returns advice for one member; `None` if the member has no problem. `leads` is true if the member list comes from a
+/// leader and is therefore current. If the absence of a leader has already been explained (`is_explained`), members
+/// with no other problem get no advice.
 pub(super) fn member_advice(
     member: &MemberView,
     report: &Result<StatusReport, StatusError>,

@@ -1,4 +1,4 @@
-//! The commands that make changes: add, remove, transfer.
+//! The `rnacos cluster` subcommands that change the cluster: `add`, `remove` and `transfer`.
 
 use raft::{Change, Member, NodeId, Refusal, RoleKind};
 
@@ -112,8 +112,8 @@ pub(super) async fn remove(operator: &ClusterAdminClient, id: u64) -> Result<Str
             is_out,
         )
         .await?;
-    // The leader already uses the new membership. It is committed when everything currently in the leader's log is
-    // committed.
+    // The leader already uses the new membership. The membership change is committed once the commit index reaches the
+    // leader's current last log index.
     let end = out.status.last;
     let is_committed = |report: &StatusReport| is_out(report) && report.status.committed >= end;
     let after = operator

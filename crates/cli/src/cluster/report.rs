@@ -18,7 +18,7 @@ use engine::capacity::{LimitUsage, failover_capacity_notice};
 use engine::clock;
 use engine::cluster::{Divergence, ReplicaState, StatusReport};
 
-/// Time that a lagging member gets to apply all entries that were committed when its status was first queried.
+/// Timeout for a lagging member to apply all entries that were committed when its status was first queried.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The current state of a cluster according to its leader and its members.
@@ -89,7 +89,7 @@ pub struct MemberView {
     pub quarantined_logs: BTreeMap<String, u64>,
     /// The member's usage of each resource limit; empty if the member does not report usage.
     pub shares: Vec<LimitUsage>,
-    /// Where the member serves DNS, and for which names; `None` if it has no DNS port.
+    /// The member's DNS listen address and the names that it serves; `None` if it has no DNS port.
     pub dns: Option<String>,
 }
 
@@ -135,9 +135,9 @@ async fn view_with_lag_warnings(
     view
 }
 
-/// Returns a warning if a member does not catch up. Any member may lag by some entries at a given moment. The warning
-/// is only given if it has not applied within [`CATCH_UP_TIMEOUT`] what was committed at the first query, and its
-/// distance to the leader has not decreased.
+/// Returns a warning if a member does not catch up. Brief lag is normal, so the warning requires two conditions: within
+/// [`CATCH_UP_TIMEOUT`], the member has not applied the entries that were committed at the first status query, and its
+/// lag has not decreased.
 async fn lag_warning(
     operator: &ClusterAdminClient,
     leader: &StatusReport,
@@ -226,7 +226,8 @@ async fn query_all_members(operator: &ClusterAdminClient, base: &StatusReport) -
     reports
 }
 
-/// Combines the responses. `first` is the node queried first, `base` the one whose membership is used.
+/// Builds the cluster view from the members' status reports. `first` is the report of the node queried first; `base` is
+/// the report that provides the member list.
 pub(super) fn build_cluster_view(
     first: &StatusReport,
     base: &StatusReport,
@@ -306,9 +307,9 @@ fn cluster_notices(reports: &MemberReports, members: &[MemberView]) -> Vec<Strin
         .collect()
 }
 
-/// Returns the data divergences reported by the members, one per diverged member. A divergence from the
-/// majority supersedes others that involve the same member. Among duplicates, the report that covers the most
-/// nodes wins, since a member that has just started has less information.
+/// Returns the data divergences reported by the members, one per diverged member. A divergence from the majority
+/// supersedes other divergences of the same member. Among duplicate reports, the one that covers the most nodes is
+/// kept, because a member that has just started has less information.
 fn collect_divergences(reports: &MemberReports) -> BTreeMap<(NodeId, bool), Divergence> {
     let heard = reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     let mut all = BTreeMap::new();

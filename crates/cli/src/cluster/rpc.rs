@@ -99,7 +99,7 @@ impl ClusterAdminClient {
                 Err(obstacle) => obstacles.push((address, obstacle)),
             }
         }
-        // A rejection is more informative than no response.
+        // Prefer to report a rejection, which is more informative than a missing response.
         let rejection = obstacles.iter().find(|(_, reason)| reason.kind.is_rejection());
         Err(Failure::Failed(match rejection {
             Some((address, reason)) if reason.kind == StatusErrorKind::Token => format!(

@@ -1,5 +1,5 @@
-//! Reasons why a node does not report its status. A rejection shows that the node is running and that something must be
-//! fixed before it can participate. The advice for lost nodes would be harmful in that case.
+//! Reasons why a node does not report its status. A node that rejects the request is running and must be fixed before
+//! it can participate in the cluster. Advising the operator to treat it as lost would be harmful.
 
 use std::fmt;
 

@@ -64,8 +64,8 @@ pub(super) async fn push(
         let attributes = listed
             .as_ref()
             .map(|listed| attributes_from_metadata(&listed.attributes));
-        // An export renames the files of configs whose names are not valid in a path, so prefer the names in
-        // the metadata.
+        // An export renames a file if the config's group or Data ID is not valid in a path, so prefer the names in the
+        // metadata file.
         let (group, data_id) = listed.map_or((group, data_id), |listed| (listed.group, listed.data_id));
         wanted.push(DesiredConfig {
             attributes: attributes.unwrap_or_default(),
@@ -129,8 +129,8 @@ fn attributes_from_metadata(listed: &model::Attributes) -> Attributes {
     attributes
 }
 
-/// Checks that the directory is a safe basis for pruning. A directory with a different layout, or one left empty by a
-/// failed checkout, would delete configs unintentionally.
+/// Checks that pruning against this directory is safe. If the directory has a different layout, or a failed checkout
+/// left it empty, pruning would delete configs unintentionally.
 fn check_safe_to_prune(dir: &Path, tree: &ConfigDirListing) -> Result<(), Failure> {
     let nothing = "nothing was changed";
     if !tree.misplaced.is_empty() {
@@ -202,7 +202,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
         BTreeMap::new()
     };
     if !options.dry_run {
-        // Created even for an empty namespace, because `push` reads this directory.
+        // Create the directory even for an empty namespace, because `push` reads it.
         fs::create_dir_all(dir).map_err(Failure::file(dir))?;
     }
     let mut pulled = PullProgress {
@@ -226,7 +226,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
         progress.step();
     }
     drop(progress);
-    // Written even after a failure: the files that were already written need their encrypted data keys.
+    // Write the metadata file even after a failure: the configs already pulled need their encrypted data keys.
     if !options.dry_run {
         pulled.metadata.write(dir)?;
     }

@@ -72,7 +72,8 @@ impl DesiredConfig {
 #[derive(Clone, Copy)]
 pub(crate) struct PlanOptions<'a> {
     pub(crate) message: &'a str,
-    /// If set, all other configs that can be stored in a directory are deleted, except the excluded ones.
+    /// If set, server configs that are not being published are deleted, except those that match these patterns or
+    /// cannot be stored in a directory.
     pub(crate) prune: Option<&'a ExcludePatterns>,
     pub(crate) release_options: &'a ReleaseOptions,
     pub(crate) yes: bool,
@@ -286,8 +287,8 @@ impl PublishPlan {
         Ok(rejected)
     }
 
-    /// For servers without the atomic release API: applies the changes one by one, and returns the errors. Deletes
-    /// nothing if a config could not be published, because that config may replace a deleted one.
+    /// Applies the changes one by one, for servers without the atomic release API, and returns the errors. Skips all
+    /// deletions if a publish fails, because the failed config may be the replacement for one to be deleted.
     async fn apply_one_by_one(self, context: &mut Context, namespace: &str, message: &str) -> Vec<String> {
         let progress = Progress::new(Some(self.write_count() as u64), Unit::Configs);
         let mut failed = Vec::new();
@@ -378,8 +379,7 @@ async fn execute_plan(
 ) -> CommandResult {
     let (all, mut counts) = (plan.write_count(), plan.format_counts(namespace));
     let shown = format!("{notes}{}", plan.describe());
-    // Servers accept configs in a nonexistent namespace, but then the configs appear under no listed
-    // namespace.
+    // Servers accept configs in a nonexistent namespace, but do not show that namespace in the namespace list.
     let is_new = all > 0 && !namespace_exists(&mut context, namespace).await?;
     if is_new {
         let allowed = validate::namespace_id(namespace);
@@ -400,7 +400,8 @@ async fn execute_plan(
         release_summary(context, format!("{shown}{counts}"), released, route)
             .with_failure_exit_code(is_partial)
     };
-    // Validate with a server-side dry run first, unless the actual publish would also fail before any prompt or write.
+    // Validate with a server-side dry run first. This is unnecessary if the real publish is a single request with no
+    // confirmation prompt or other write before it.
     if route.is_dry_run || is_new || !how.yes || plan.batch_count() > 1 {
         let foreseen = plan
             .publish_in_batches(&mut context, namespace, how.message, &route.dry_run())
@@ -444,7 +445,8 @@ fn ensure_none_rejected(rejected: &[String]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the error for a plan of `all` writes. `failed` has one line for each write that failed.
+/// Returns the error for a partly or fully failed plan. `all` is the total number of writes; `failed` has one line for
+/// each failed write.
 fn failed_writes_error(failed: &[String], all: usize) -> Failure {
     Failure::Failed(format!(
         "failed to write {} of {}; it is safe to run the command again:\n{}",
@@ -464,7 +466,7 @@ pub(crate) async fn namespace_exists(context: &mut Context, namespace: &str) -> 
     Ok(all.contains(namespace))
 }
 
-/// Returns the version that a config replaces and the attributes to publish. Fails if the config has changed on the
+/// Returns the current server version of a config and the attributes to publish. Fails if the config has changed on the
 /// server since planning.
 async fn prepare_publish(
     context: &mut Context,

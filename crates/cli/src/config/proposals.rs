@@ -53,7 +53,7 @@ async fn fetch_proposal(context: &mut Context, id: u64) -> Result<Value, Failure
         .client
         .request_extension(Method::GET, PROPOSALS_API_PATH, &[("id", &number)])
         .await?;
-    // Version 0.3 servers return all proposals.
+    // rnacos 0.3 ignores the `id` parameter and returns all proposals.
     let one = found.as_array().into_iter().flatten().find(|one| one["id"] == id);
     one.cloned()
         .ok_or_else(|| Failure::Failed(format!("proposal {id} not found")))
@@ -134,8 +134,8 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
     Ok(Output::success(context.json, format!("published proposal {id}")))
 }
 
-/// Returns the current revision for non-interactive use. Fails if another user may have replaced the content since the
-/// caller saw it.
+/// Returns the proposal's current revision for non-interactive use. Fails if another user may have replaced the content
+/// since the current user saw it.
 fn non_interactive_revision(proposal: &Value) -> Result<u64, Failure> {
     let (id, revision) = (&proposal["id"], &proposal["revision"]);
     let is_unchanged = revision == id || proposal["isChangedByOthers"] == false;

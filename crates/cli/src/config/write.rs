@@ -56,7 +56,7 @@ impl<'a> ChangeOptions<'a> {
     }
 
     /// Sends the change through the release API. Returns `None` if the server does not have that API; a dry run then
-    /// reports this.
+    /// reports the missing support.
     async fn send_as_release(
         self,
         context: &mut Context,
@@ -207,10 +207,11 @@ pub(super) async fn rollback(
     put(&mut context, name, &new, how).await
 }
 
-/// The stable version before the latest change. For a deleted config, that is its last content.
+/// Returns the content and attributes that the stable version had before the latest change. For a deleted config, this
+/// is its last content.
 async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(String, Attributes), Failure> {
     let history = context.client.fetch_config_history(config_key(name)).await?;
-    // A change that created the config has no previous content; the preceding deletion has it.
+    // If the latest change recreated the config, the previous content is stored with the preceding deletion.
     for change in history.iter().filter(|change| !change.is_variant).take(2) {
         if let Some(version) = context
             .client
@@ -297,7 +298,7 @@ async fn try_put(
     } else {
         &there.attributes
     });
-    // By the time a proposal is published, the config may have different content.
+    // A proposal is created even for unchanged content, because the config may change before the proposal is published.
     if known.is_some()
         && there.content == new.content
         && attributes == there.attributes

@@ -55,8 +55,7 @@ impl Accounts {
         if self.roles.iter().any(is_it) {
             return Ok(Outcome::Equal.into());
         }
-        // An empty list means that Nacos did not return its users, because the list always includes the
-        // caller.
+        // The user list always includes the logged-in user, so an empty list means that Nacos did not return its users.
         if !self.users.is_empty() && !self.has_user(&it.user) {
             let reason = "the user does not exist in the target; create the user, then export again";
             return Ok(ItemImportResult::new(Outcome::Refused, reason));

@@ -34,8 +34,8 @@ const INSTANCE_DIFFERS_MESSAGE: &str =
 pub(super) struct RegisteredInstances(Vec<(Instance, ItemImportResult)>);
 
 impl RegisteredInstances {
-    /// Registers an instance if it is missing or may be replaced. Its result is then reported by
-    /// [`RegisteredInstances::report_results`].
+    /// Registers an instance if it is missing in the target or may be overwritten.
+    /// [`RegisteredInstances::report_results`] reports the result later.
     pub(super) async fn register(
         &mut self,
         client: &mut Client,
@@ -108,8 +108,8 @@ impl RegisteredInstances {
         Ok(())
     }
 
-    /// Polls the target registry. Each instance that it lists with the exported values is reported and
-    /// removed from the pending list.
+    /// Polls the target registry until it lists the pending instances with the exported values. Each such instance is
+    /// added to the report and removed from the pending list.
     async fn wait_until_listed(
         &mut self,
         client: &mut Client,

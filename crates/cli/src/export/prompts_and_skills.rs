@@ -44,7 +44,8 @@ pub(super) async fn export_version(
         if !has_content {
             client.save_resource_draft(it, there.is_some()).await?;
         }
-        // The settings must be written before the version is published, so that clients never get a disabled skill.
+        // The settings must be written before the version is published, so that a disabled skill is never served to
+        // clients.
         if overwrites || all.is_empty() {
             let before = all.first().map(|there| there.settings.clone());
             set_settings(client, it, &before.unwrap_or_default()).await?;
@@ -76,7 +77,7 @@ fn unsupported_reason(
             "version {} is still a draft in the target",
             other.version
         )),
-        // The upload would be assigned the next version number.
+        // The target would assign the next version number to the uploaded skill instead of keeping its number.
         _ if it.kind == Kind::Skill && version::compare(&other.version, &it.version).is_gt() => {
             Some(format!(
                 "the newer version {} is already published in the target",

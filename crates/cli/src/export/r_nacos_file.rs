@@ -49,7 +49,7 @@ pub(super) async fn export_to_file(
     let place = PathBuf::from(place);
     let with_users = if how.without_users { "false" } else { "true" };
     let params = [("users", with_users), ("secrets", with_users)];
-    // The backup file is deleted when this value is dropped.
+    // The downloaded backup file is deleted when `unfinished` is dropped.
     let unfinished = download(&mut context.client, &params, place.clone()).await?;
     let backup = Backup::open(&place)?;
 

@@ -137,8 +137,8 @@ impl RemoteOnlyScan<'_> {
         Ok(())
     }
 
-    /// Uses the last-synced state to determine whether this cluster has deleted an item. The history is used instead
-    /// for betas, which have no last-synced state, and for all configs if there is no last-synced state.
+    /// Determines from the last-synced state whether this cluster has deleted an item. Falls back to the config history
+    /// for beta versions, which have no last-synced state, and for all configs if no such state was recorded.
     async fn deletion_status(&mut self, item: &Item) -> Result<DeletionStatus, ClientError> {
         let base = sync_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
         let is_unchanged = match (item, base) {

@@ -183,8 +183,8 @@ impl TargetRegistry {
                 Err(Failure::Failed(format!("{}: {error}", item.label())))
             }
             Err(error) => Ok(Some(ItemImportResult::new(Outcome::Refused, error.to_string()))),
-            // If the target has lost all its data, its missing items must not count as intentional deletions, or the
-            // export would report success.
+            // If the target has lost all its data, its missing items must not count as intentional deletions. Otherwise
+            // the export would skip them and report success.
             Ok(outcome) => Ok(Some(ItemImportResult {
                 is_newer: outcome.is_newer && !self.base.is_remote_emptied,
                 ..outcome

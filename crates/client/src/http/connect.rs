@@ -227,8 +227,8 @@ mod tests {
         "64:ff9b::a9fe:a9fe",
     ];
 
-    /// The addresses that would be contacted if the URL's host resolved to `has`. The test stubs name resolution and
-    /// records each address instead of connecting.
+    /// Returns the addresses that would be contacted if the URL's host resolved to the addresses in `has`. The test
+    /// stubs name resolution and records each address instead of connecting.
     async fn contacted_addresses(has: &[&str]) -> (Vec<String>, HttpError) {
         let forbidden = FORBIDDEN_ADDRESSES.map(|text| text.parse::<std::net::IpAddr>().expect("an address"));
         let route = Route {

@@ -20,7 +20,7 @@ use x509_cert::ext::pkix::SubjectAltName;
 pub(super) struct TrustVerifier {
     ca_verifier: Arc<WebPkiServerVerifier>,
     certificates: Arc<[CertificateDer<'static>]>,
-    /// The required server name, which overrides that of the connection.
+    /// The name that the certificate must match. If set, it overrides the server name passed for the TLS connection.
     name: Option<ServerName<'static>>,
 }
 

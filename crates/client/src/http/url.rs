@@ -52,7 +52,8 @@ impl std::fmt::Debug for Url {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let scheme = if self.is_tls { "https" } else { "http" };
         match self.prefix.rsplit_once('@') {
-            // A password that contains a slash has been parsed as part of the host and the path.
+            // A password that contains a slash is parsed as part of the host and path. Omit everything before the `@`,
+            // so that the password is not printed.
             Some((_, public)) => write!(f, "{scheme}://{public}"),
             None => write!(f, "{scheme}://{}{}", self.authority(), self.prefix),
         }

@@ -111,8 +111,7 @@ pub enum DirectoryEdit {
         resource: Box<str>,
         /// The allowed actions.
         actions: Actions,
-        /// Whether the node settings map external groups to this role, so it exists even if no user has it
-        /// yet.
+        /// Whether the node settings map external groups to this role. Such a role exists even if no user has it yet.
         is_mapped: bool,
     },
     /// Revokes a permission. Does nothing if the role does not have it.
@@ -388,8 +387,8 @@ impl Directory {
         if self.secret.is_some() && self.secrets.is_up_to_date(&change.cluster, &change.configured) {
             return Vec::new();
         }
-        // Without an administrator there are no tokens, and the logged setup code is derived from the signing
-        // secret.
+        // Keep the secret until an administrator exists: no tokens have been issued yet, and the setup code in the
+        // server log is derived from the secret.
         let is_replaced = self.initialized || self.secret.is_none();
         let before = self.secret.as_ref().filter(|_| is_replaced);
         let after = self.secrets.with_change_applied(change, before, index);
@@ -463,8 +462,8 @@ impl Directory {
         self.ensure_administrator_remains(ADMINISTRATOR_ROLE, |one| one != user)
     }
 
-    /// Rejects a change that would leave no administrator. `stays` returns whether a user keeps the role. Only users
-    /// who can log in without the LDAP directory or identity provider count.
+    /// Rejects a change that would leave no administrator. `stays` returns whether a user keeps the role. Only unlocked
+    /// users with a local password are counted.
     fn ensure_administrator_remains(
         &self,
         role: &str,
@@ -622,7 +621,8 @@ impl Directory {
         })
     }
 
-    /// The resources of a kind that these roles may read, in one namespace or in all. `None` if there are none.
+    /// Builds a filter for the resources of one kind that these roles may read, in one namespace or in all. Returns
+    /// `None` if they may read none.
     pub fn visibility_filter<'r>(
         &self,
         roles: impl Iterator<Item = &'r str>,

@@ -55,7 +55,7 @@ pub struct ExternalLogin {
 }
 
 impl ExternalUser {
-    /// Returns whether `other` has the same account data and roles, so that the login need not be stored.
+    /// Returns whether `other` has the same account data and roles. If so, the login does not need to be stored.
     pub fn has_same_login_data(&self, other: &ExternalUser) -> bool {
         (&self.account, &self.roles, self.groups_missing)
             == (&other.account, &other.roles, other.groups_missing)

@@ -22,8 +22,8 @@ pub struct ConsoleSessionClaims {
     /// Start of the session, as Unix time in seconds.
     #[serde(rename = "since")]
     pub since_s: u64,
-    /// [`PasswordHash::fingerprint`](super::PasswordHash::fingerprint) at the time of the login. A password can be
-    /// changed without revoking the user's tokens, but then they are not renewed.
+    /// [`PasswordHash::fingerprint`](super::PasswordHash::fingerprint) at the time of the login. If the password is
+    /// changed without revoking the user's tokens, the fingerprint no longer matches and the tokens are not renewed.
     #[serde(rename = "pw")]
     pub password: u64,
 }

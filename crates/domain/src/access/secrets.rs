@@ -75,8 +75,8 @@ impl TokenSecrets {
         self.former.iter().any(|former| former.until_s <= now_s)
     }
 
-    /// Returns the signing secrets after applying a change from the log entry with this index. `created` is
-    /// the current cluster secret, if the change replaces it.
+    /// Returns the signing secrets after applying a change from the log entry with this index. `created` is the current
+    /// cluster-generated secret; it is set only if the change replaces that secret.
     pub(super) fn with_change_applied(
         &self,
         change: &SecretsChange,

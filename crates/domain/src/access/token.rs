@@ -250,7 +250,8 @@ mod tests {
             let mut changed = token.clone().into_bytes();
             changed[at] = if changed[at] == b'A' { b'B' } else { b'A' };
             let changed = String::from_utf8(changed).unwrap();
-            // The last character of a part contains bits that are ignored, so changing it may leave the token valid.
+            // The last base64 character of a JWT segment contains unused bits, so changing it may leave the token
+            // valid.
             let is_the_same = keys.verify_token(&changed, 0) == Ok(claims());
             assert!(!is_the_same || at + 1 == token.len(), "letter {at}");
         }

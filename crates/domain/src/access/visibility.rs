@@ -31,14 +31,14 @@ impl VisibilityFilter {
             let mut parts = pattern.splitn(3, ':').skip(1);
             match (parts.next(), parts.next()) {
                 (Some(of_group), Some(_)) => matches(of_group, group),
-                // If the pattern has no separate group part, its `*` can match the group.
+                // A pattern without a separate group segment may still match the group through a `*` wildcard.
                 _ => true,
             }
         })
     }
 
-    /// The resources of a kind that may be read with these permissions, in one namespace or in all. `None` if there are
-    /// none.
+    /// Builds a filter for the resources of one kind that these permissions allow reading, in one namespace or in all.
+    /// Returns `None` if they allow none.
     pub(super) fn from_permissions<'a>(
         permissions: impl Iterator<Item = (&'a Arc<str>, Actions)>,
         kind: Kind,
@@ -85,7 +85,7 @@ fn pattern_may_match_namespace(pattern: &str, kind: Kind, namespace: Option<&str
     let mut parts = pattern.splitn(3, ':');
     let first = parts.next().unwrap_or_default();
     let (_group, last) = (parts.next(), parts.next());
-    // If the pattern has fewer than three parts, its `*` can match the missing parts.
+    // A pattern with fewer than three colon-separated segments can match only through a `*` wildcard.
     let Some(last) = last else {
         return pattern.contains('*');
     };

@@ -159,7 +159,7 @@ fn card_interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
         return Err(InvalidAgentCard::Missing("supportedInterfaces"));
     }
     let url = url.ok_or(InvalidAgentCard::Missing("url"))?;
-    // The defaults of A2A 0.3. Python clients may also send their own field names.
+    // Fall back to the snake_case field names that Python clients may send, then to the A2A 0.3 defaults.
     let transport = transport
         .or(string_field(card, "preferred_transport"))
         .unwrap_or("JSONRPC");

@@ -17,8 +17,8 @@ pub struct VersionChange {
 }
 
 impl VersionChange {
-    /// Finds the one version of a prompt or skill that was added, changed state or, failing that, was
-    /// deleted. Returns `None` unless there is exactly one.
+    /// Finds the version of a prompt or skill that was added or changed state; if there is none, the version that was
+    /// deleted. Returns `None` unless exactly one version qualifies.
     pub fn from_resource_diff(before: &Resource, after: &Resource) -> Option<VersionChange> {
         let state_before = |version: &str| before.version(version).map(|stored| stored.state);
         let mut changed: Vec<_> = after

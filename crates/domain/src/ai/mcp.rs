@@ -142,7 +142,7 @@ pub fn is_uuid(text: &str) -> bool {
             })
 }
 
-/// The version of a specification, which may be in either of two fields.
+/// Returns the version of an MCP server specification: `versionDetail.version`, or else `version`.
 pub fn specification_version(server: &Object) -> Option<&str> {
     let detail = server.get("versionDetail").and_then(Value::as_object);
     detail

@@ -3,8 +3,8 @@
 use super::{agent, mcp};
 use crate::model::Attributes;
 
-/// The MCP server or agent that a config belongs to. The registry tags its configs, and stores the owner as the
-/// application name.
+/// Returns the name of the MCP server or agent that a config belongs to. The AI registry tags its configs and stores
+/// this name in their application name attribute.
 pub fn owner<'a>(group: &str, attributes: &'a Attributes) -> Option<&'a str> {
     let tag = match group {
         agent::AGENT_SUMMARY_GROUP => agent::AGENT_TAG,

@@ -85,7 +85,7 @@ pub struct Key {
 )]
 #[serde(rename_all = "lowercase")]
 pub enum State {
-    /// Still editable, and visible only to editors.
+    /// The version is still editable, and visible only to editors.
     Draft,
     /// Served to clients.
     Online,
@@ -205,7 +205,7 @@ pub enum AiResourceError {
     /// The version is not a valid semantic version.
     #[error("version {0} is not a semantic version such as 1.0.0")]
     Version(Box<str>),
-    /// A label points to the version.
+    /// The version is still referenced by a label.
     #[error("version {0} has the label {1}: move or remove the label first")]
     Labelled(Box<str>, Box<str>),
     /// A limit on the versions, labels or tags of a prompt or skill is exceeded.

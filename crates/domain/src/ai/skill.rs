@@ -28,8 +28,8 @@ pub const FILES_MAX: usize = 500;
 pub const NAME_MAX: usize = 64;
 /// Maximum length of a file's path, in bytes.
 const PATH_MAX: usize = 512;
-/// Maximum number of entry signatures in a zip file. Nested zip files can add signatures beyond the number of entries.
-/// An index of this size takes a few MiB.
+/// Maximum number of central directory header signatures in a zip file. The count can exceed the number of entries,
+/// because nested zip files contain signatures too. A zip index of this size takes a few MiB.
 const ZIP_ENTRY_SIGNATURES_MAX: usize = 5_000;
 /// The file that marks a directory as a skill.
 pub const SKILL_MD_FILE_NAME: &str = "SKILL.md";
@@ -38,7 +38,7 @@ const META_FILE_NAME: &str = "_meta.json";
 /// Maximum number of paths listed in a message.
 const LISTED_PATHS_MAX: usize = 20;
 
-/// Files by path, with `/` between the parts.
+/// The files of a skill, keyed by `/`-separated path.
 pub type Files = BTreeMap<String, File>;
 
 /// A file of a skill.
@@ -229,7 +229,8 @@ fn skill_directories(files: &Files) -> Vec<String> {
     outermost.map(|dir| (*dir).to_owned()).collect()
 }
 
-/// The files and directories of an upload that belong to no skill. A directory represents all its contents.
+/// Returns the files and directories of an upload that belong to no skill. A directory is listed instead of the
+/// individual files in it.
 pub fn paths_outside_skills(files: &Files) -> BTreeSet<String> {
     let dirs = skill_directories(files);
     let mut found = BTreeSet::new();

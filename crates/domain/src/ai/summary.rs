@@ -27,7 +27,8 @@ pub(super) fn latest_version(summary: &Object) -> Option<&str> {
     published.or_else(|| versions(summary).max_by(|one, other| version::compare(one, other)))
 }
 
-/// The details of all versions, with the field `mark` set to whether the version is the latest.
+/// Returns the details of all versions. Each gets a boolean field, named by `mark`, that is true for the latest
+/// version.
 pub(super) fn version_details_with_latest_flag(summary: &Object, mark: &str) -> Value {
     let latest = latest_version(summary);
     let mut all = array_field(summary, VERSION_DETAILS_FIELD).to_vec();

@@ -199,8 +199,8 @@ fn v1_key(group: &str, data_id: &str) -> String {
 }
 
 impl Manifest {
-    /// Removes and returns the config of an entry. `None` if the entry is not in the manifest, was already taken, or is
-    /// not a config.
+    /// Removes and returns the config descriptor for a zip entry. Returns `None` if the entry is not in the manifest,
+    /// was already removed, or is not a config.
     pub(super) fn take_descriptor(&mut self, path: &str) -> Option<ConfigDescriptor> {
         if let Manifest::V2(rows) = self {
             return rows.remove(path);

@@ -10,7 +10,7 @@ const BYTE_ORDER_MARK: char = '\u{feff}';
 /// parsed unchanged.
 #[derive(Debug, Default)]
 pub(super) struct ReplacedCharacters {
-    /// The character that ended each line.
+    /// The original line break character of each line.
     breaks: Vec<char>,
     /// The placeholder for [`BYTE_ORDER_MARK`]: a character that does not occur in the file.
     bom_placeholder: Option<char>,
@@ -38,8 +38,8 @@ pub(super) fn to_yaml_1_2(text: &str) -> Option<(String, ReplacedCharacters)> {
 }
 
 impl ReplacedCharacters {
-    /// Restores the original characters in a value. `block_after` is the line, starting at 1, after which the value
-    /// begins as a literal block.
+    /// Restores the original characters in a parsed value. If the value is a literal block scalar, `block_after` is the
+    /// 1-based number of the line before it.
     pub(super) fn restore_value(&self, value: &str, block_after: Option<usize>) -> String {
         let breaks = block_after.and_then(|line| self.breaks.get(line..));
         let mut breaks = breaks.unwrap_or_default().iter().copied();

@@ -166,9 +166,9 @@ impl Step {
     }
 }
 
-/// Computes the results of all steps of a config batch in order. Each step sees the results of the previous
-/// ones. `stored` returns the current versions of a config, and `numbers` returns the IDs to assign to the
-/// step at a position.
+/// Computes the results of all steps of a config batch in order. Each step sees the results of the previous ones.
+/// `stored` returns the current versions of a config, and `numbers` returns the config and history IDs for the step at
+/// a given position.
 ///
 /// # Errors
 /// The position of the rejected step, and the reason. No change may be applied in that case.

@@ -1,8 +1,8 @@
-//! The version of a config that a client has.
+//! The config version that a client currently has.
 
 use crate::model::Md5;
 
-/// The version of a config that a client reports to have.
+/// The config version that a client reports as its current one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientConfigVersion {
     /// The client has no content for the config.

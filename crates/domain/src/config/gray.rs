@@ -28,7 +28,7 @@ pub const EXPRESSION_MAX: usize = 32 << 10;
 
 const BETA_PRIORITY: i32 = i32::MAX;
 const TAG_PRIORITY: i32 = i32::MAX - 1;
-/// Default priority of a gray version.
+/// Default priority of a label-based gray version.
 pub const LABEL_PRIORITY: i32 = i32::MAX - 2;
 /// Prefix of application-defined labels.
 const APP_LABEL_PREFIX: &str = "app_";

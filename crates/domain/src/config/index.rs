@@ -13,8 +13,8 @@ use super::{ConfigId, Pattern, Query};
 use crate::access::{Resource, VisibilityFilter};
 use crate::model::ConfigKey;
 
-/// Maximum number of names in a chunk. A removal moves half of them on average (10 KiB). Finding a page skips the
-/// earlier chunks by their lengths.
+/// Maximum number of config names in an index chunk. A removal shifts half of them on average (10 KiB). Pagination
+/// skips earlier chunks using only their lengths.
 const CHUNK_LEN_MAX: usize = 512;
 
 /// The config names of a namespace.
@@ -35,7 +35,8 @@ pub(super) struct IndexedConfigName {
     hashes: NameHashes,
 }
 
-/// Hashes of the group and the Data ID. A search for one name among a million compares only these hashes.
+/// Hashes of the group and the Data ID. An exact-name search compares these hashes instead of strings, which is fast
+/// even with a million configs.
 #[derive(Clone, Copy, Debug)]
 struct NameHashes {
     group: u32,
@@ -155,7 +156,7 @@ impl Index {
         let (number, place) = self.locate_id(id);
         match self.chunks.get(number) {
             Some(piece) if place < piece.len() => &piece[place..],
-            // The ID is past the end of its chunk, so the result starts at the next chunk.
+            // The ID is higher than all IDs in its chunk, so the result starts at the next chunk.
             _ => self.chunks.get(number + 1).map_or(&[], |next| next),
         }
     }
@@ -170,7 +171,8 @@ impl Index {
         (number, place)
     }
 
-    /// Adds or splits a chunk if the target is missing or full, and returns the insert position.
+    /// Returns the insert position for a config name. Adds a chunk if the target chunk is missing, and adds or splits
+    /// one if it is full.
     fn reserve_slot(&mut self, number: usize, place: usize) -> (usize, usize) {
         if self.chunks.is_empty() {
             self.chunks.push(Vec::new());

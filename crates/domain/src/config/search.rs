@@ -131,8 +131,8 @@ impl Query {
 /// Group of configs that describe the tools of MCP servers, with their credentials.
 const MCP_TOOLS_GROUP: &str = "mcp-tools";
 
-/// Returns whether searches may inspect the content of a config. Otherwise a user could discover a credential character
-/// by character, and searches for a word would show lines with credentials.
+/// Returns whether searches may inspect the content of a config. Configs with MCP tool credentials are excluded: a user
+/// could otherwise discover a credential character by character, and search results would show lines with credentials.
 pub fn has_searchable_content(key: &ConfigKey) -> bool {
     key.group() != MCP_TOOLS_GROUP
 }

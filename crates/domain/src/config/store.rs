@@ -15,8 +15,8 @@ use super::{Client, ConfigId, Entry, Gray, GrayVersions, Pattern, Query};
 use crate::access::{Resource, VisibilityFilter};
 use crate::model::{ConfigKey, NamespaceId, Page, PageRequest};
 
-/// Number of shards of the map, a power of two. With one writer (the Raft apply thread) and many readers,
-/// this many shards hardly ever cause contention, and a growing shard blocks only a small part of the keys.
+/// Number of shards of the config map, a power of two. With one writer (the Raft apply thread) and many readers,
+/// contention is rare at this count, and resizing a shard blocks only a small fraction of the keys.
 const SHARDS: usize = 64;
 
 /// Maximum number of groups that are probed individually to find a Data ID. In a namespace with more groups, all names
@@ -46,8 +46,8 @@ pub struct Store {
     bytes: AtomicUsize,
 }
 
-/// Allows a set of entries to be searched by name. A map from names to entries would store each name twice, which
-/// together with the spare capacity of the hash table costs 3 MiB for 100,000 configs.
+/// Wrapper that lets a hash set look up a config entry by its key. A map would store each key twice, which together
+/// with the spare capacity of the hash table costs 3 MiB for 100,000 configs.
 #[derive(Debug)]
 struct KeyedEntry(Arc<Entry>);
 

@@ -17,8 +17,8 @@ pub struct OriginDigest {
     pub newest: Revision,
     /// Digest of the instance records.
     pub checksums: Box<[u64; BUCKET_COUNT]>,
-    /// Time since the sender last received a message from the origin while they are connected, in milliseconds. 0 from
-    /// a node of an earlier version.
+    /// Time since the sender last received a message from the origin node, in milliseconds; applies while the two are
+    /// connected. Nodes of earlier versions send 0.
     pub since_contact_ms: u64,
     /// `None` while the sender is connected to the origin. Otherwise the time for which no node has been connected to
     /// the origin, in milliseconds. The value is forwarded so that a node that receives the replicated records does not
@@ -42,8 +42,8 @@ pub enum Message {
     Hello {
         /// Node ID and boot number of the sender.
         origin: Origin,
-        /// The receiver's origin as last seen by the sender, and the revision up to which the sender has its
-        /// instance records.
+        /// The receiver's node ID and boot number as last seen by the sender, and the revision up to which the sender
+        /// has the receiver's instance records.
         known_revision: Option<(Origin, Revision)>,
         /// Set if the sender's instance data is incomplete.
         incomplete: Option<IncompleteRegistryStatus>,
@@ -68,9 +68,8 @@ pub enum Message {
         times: LogicalTimes,
         /// Set if the sender's instance data is incomplete.
         incomplete: Option<IncompleteRegistryStatus>,
-        /// True if the sender has discarded removals that the receiver has not seen. The receiver must then
-        /// fetch the differing buckets of the sender's own instance records, and acknowledge the revision
-        /// that it has reached.
+        /// True if the sender has discarded removals that the receiver has not seen. The receiver must then fetch the
+        /// differing buckets of the sender's own instance records, and acknowledge the resulting revision.
         resync: bool,
     },
     /// Keeps an idle peer stream alive.

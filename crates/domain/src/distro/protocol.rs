@@ -19,8 +19,8 @@ use timestamps::ServiceTimestampOutbox;
 const BATCH_CHANGES_MAX: usize = 256;
 /// Maximum number of unacknowledged batches per peer.
 const BATCHES_IN_FLIGHT_MAX: usize = 4;
-/// Maximum number of instance records sent in response to [`Message::RequestBuckets`] in one call. The
-/// service bucket that reaches the limit is still completed. Each record takes about 1 µs.
+/// Maximum number of instance records sent per poll in response to [`Message::RequestBuckets`]. The service bucket that
+/// reaches the limit is still completed. Each record takes about 1 µs.
 const RECORDS_PER_POLL: usize = 4_000;
 /// Maximum number of pending bucket requests per peer. Above this limit, all requested buckets are sent
 /// immediately.
@@ -44,8 +44,8 @@ pub const GRACE_PERIOD_MS: u64 = 45_000;
 /// Delay until a node takes over a failed node's instances whose clients are reconnecting, in milliseconds.
 /// This is shortly before the grace period ends.
 const ADOPT_AFTER_MS: u64 = GRACE_PERIOD_MS - 15_000;
-/// The monotonic time at which a node starts, in milliseconds. It is not 0, because other nodes report how long an
-/// origin has been unreachable, and that may have begun before this node started.
+/// Initial value of a node's monotonic clock, in milliseconds. It is not 0, because peers may report that a node became
+/// unreachable before this node started.
 pub const CLOCK_START_MS: u64 = 24 * 3_600 * 1_000;
 /// Time after which a starting node stops waiting for a peer with data, in milliseconds.
 const LOAD_TIMEOUT_MS: u64 = 5_000;
@@ -86,8 +86,8 @@ struct Peer {
     in_flight: usize,
     /// True while the peer is fetching buckets. Afterwards it reports the revision to resume from.
     is_fetching: bool,
-    /// The peer's latest revision at the time when it first sent its digest. This node is loading until it
-    /// has received all changes up to it.
+    /// The peer's latest revision when it first sent its digest. This node's initial load continues until it has
+    /// received all changes up to this revision.
     load_to: Option<Revision>,
     last_received_ms: u64,
     last_sent_ms: u64,
@@ -137,9 +137,9 @@ pub struct Distro {
     /// False until the member list has been set. The node may be about to join a cluster.
     members_known: bool,
     peers: BTreeMap<u64, Peer>,
-    /// Origins that no node can reach, and since when.
+    /// Origin nodes that no node can reach, with the time at which each became unreachable.
     absent: BTreeMap<Origin, u64>,
-    /// When any node last received a message from each other origin, in monotonic milliseconds.
+    /// For each remote origin node, the last time that any node received a message from it, in monotonic milliseconds.
     last_contact_ms: BTreeMap<Origin, u64>,
     /// For each node, the highest boot number whose instance records were dropped locally. These records are
     /// not accepted again from other nodes, which may drop them slightly later.
@@ -214,8 +214,8 @@ impl Distro {
         self.client_wait_deadline_ms = until_ms;
     }
 
-    /// Sets the revision up to which this node's changes are persisted. Later removals are retained, as they are for a
-    /// peer that has not acknowledged them.
+    /// Sets the revision up to which this node's changes are persisted. Instance removals after this revision are
+    /// retained, like removals that a peer has not acknowledged.
     pub fn set_persisted_revision(&mut self, kept: Option<Revision>) {
         self.persisted_revision = kept;
     }
@@ -356,7 +356,7 @@ impl Distro {
                 resync,
             } => {
                 if peer.incomplete.is_some() && incomplete.is_none() {
-                    // The peer now has complete data, so this node must load up to the peer's current
+                    // The peer now has complete data, so this node must load all changes up to the peer's current
                     // revision.
                     peer.load_to = None;
                 }
@@ -491,7 +491,7 @@ impl Distro {
 
     fn on_change_batch(&mut self, now_ms: u64, registry: &mut Registry, from: u64, batch: Arc<Batch>) {
         let origin = batch.origin;
-        // A received batch has no other owner, so this does not copy it.
+        // The `Arc` of a received batch is not shared, so `unwrap_or_clone` does not copy the batch.
         let (known, resume) = match registry.apply_batch(now_ms, Arc::unwrap_or_clone(batch)) {
             Ok(known) => (known, false),
             Err(BatchRejected::Gap { floor }) => (floor, true),
@@ -646,13 +646,13 @@ impl Distro {
         }
     }
 
-    /// Ends the initial load of instances when all members have sent their data. After [`LOAD_TIMEOUT_MS`] it
+    /// Ends the initial load of instances when all members have sent their data. After [`LOAD_TIMEOUT_MS`], the load
     /// ends even if members are missing, unless a peer with data is still sending.
     ///
-    /// If no peer had complete data, this node waits for clients. If it had instances before, the length of the wait is
-    /// already set. Otherwise it waits as long as its peers do, since they only have what a few clients have registered
-    /// so far. It also waits if it could not reach all members, because a missing one may have more data. After the
-    /// wait its data counts as complete.
+    /// If no peer had complete data, this node waits for clients to re-register. If the node had instances before, the
+    /// deadline is already set. Otherwise it waits as long as its peers do, because they only have the instances
+    /// re-registered so far. It also waits if it could not reach all members, because a missing member may have more
+    /// data. After the wait, the node's data counts as complete.
     fn finish_loading_if_ready(&mut self, now_ms: u64, registry: &Registry) {
         let has_sent_all = |peer: &Peer| match (peer.origin, peer.load_to) {
             (Some(origin), Some(to)) => registry.contiguous_revision(origin) >= to && peer.pulls.is_empty(),

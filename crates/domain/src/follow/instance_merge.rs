@@ -23,7 +23,7 @@ const STALE_WRITE_WINDOW_MS: u64 = 3_000;
 /// Maximum number of recent writes to the remote registry that are tracked per instance.
 const TRACKED_WRITES_MAX: usize = 16;
 
-/// A part of an instance that can change independently.
+/// An instance field that is merged independently of the others.
 #[derive(Clone, Copy)]
 enum Field<'a> {
     Weight,
@@ -41,7 +41,7 @@ impl Field<'_> {
     }
 }
 
-/// Returns `kept` with the selected fields taken from `other`.
+/// Returns a copy of `kept` in which the fields selected by `is_chosen` are taken from `other`.
 fn merge_selected_fields(
     kept: &Arc<Instance>,
     other: &Instance,
@@ -79,8 +79,8 @@ pub(super) struct InstanceMergeState {
     pub(super) base: Option<Arc<Instance>>,
     /// Remote writes that may still appear in the remote instance list, oldest first.
     sent: Vec<Arc<Instance>>,
-    /// Values that this cluster previously wrote for the address. The remote registry may list them until
-    /// both registries are in sync.
+    /// Instance values that this cluster previously wrote to the remote registry for this address. The remote registry
+    /// may list them until both registries are in sync.
     earlier: Vec<Arc<Instance>>,
     /// Time of the last write, in milliseconds.
     sent_ms: u64,
@@ -131,9 +131,9 @@ impl InstanceMergeState {
                 .chain(&self.earlier)
                 .any(|sent| field.has_equal_value(sent, there))
         };
-        // If an unknown remote value appears after the local value was written, it is assumed to be newer. If
-        // the assumption is wrong, the next list contains the local value, which then counts as a remote
-        // change.
+        // If the remote registry lists an unknown value after the local value was written to it, the remote value is
+        // assumed to be newer. If this is wrong, the next remote list contains the local value, which then counts as a
+        // remote change.
         let is_written = |field: Field<'_>| {
             self.sent
                 .last()
@@ -260,7 +260,7 @@ mod tests {
         })
     }
 
-    /// Runs one comparison. Returns the merged instance and whether it is written.
+    /// Runs one sync comparison. Returns the merged instance and whether it must be written to the remote registry.
     fn run_comparison(
         link: &mut InstanceMergeState,
         now_ms: u64,

@@ -20,9 +20,9 @@ const DISABLED_RETENTION_MS: u64 = 60_000;
 pub(super) struct LocalInstanceMirrors {
     /// Instances with a local change that is in flight to the remote registry.
     edited: BTreeMap<Endpoint, InstanceMergeState>,
-    /// Mirrors of disabled instances that disappeared remotely, with the time of disappearance in
-    /// milliseconds. If the application starts locally, the mirror keeps its instance disabled
-    /// (`naming::service`) until the remote registry shows whether an operator intended that.
+    /// Local mirrors of disabled instances that disappeared from the remote registry, with the time of disappearance in
+    /// milliseconds. If the application starts in this cluster, the mirror keeps the new instance disabled
+    /// (`naming::service`) until the remote registry shows whether an operator disabled it.
     held: BTreeMap<Endpoint, u64>,
 }
 
@@ -99,9 +99,9 @@ impl LocalInstanceMirrors {
     }
 }
 
-/// Merges local operator overrides with the remotely listed instance. The merge base is the stored local
-/// mirror of the instance, which reflects the previous list. While the remote edit may expire by itself
-/// (`may_end`), the local value wins unless the instance goes offline. The edit is reapplied afterwards.
+/// Merges local operator overrides with the instance that the remote registry lists. The merge base is the stored local
+/// mirror, which reflects the previous remote list. While the remote operator override may be expiring (`may_end`), the
+/// local value wins unless the instance goes offline. The remote override is reapplied afterwards.
 fn propagate_operator_overrides(
     sides: ServiceSyncSnapshot<'_>,
     endpoint: &Endpoint,

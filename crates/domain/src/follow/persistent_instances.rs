@@ -103,7 +103,7 @@ impl PersistentSyncStates {
 }
 
 impl PersistentInstanceSync {
-    /// Decides what to do if the instance is missing in one registry.
+    /// Decides the sync action for a persistent instance that is missing in one registry.
     fn next_sync_step(
         &self,
         sides: ServiceSyncSnapshot<'_>,

@@ -95,7 +95,8 @@ pub enum WriteOperation {
     Register,
     /// Edits the instance, as an operator does. Replaces the previous edit.
     Edit,
-    /// Removes the sync marker and the heartbeat settings from the metadata of an operator's edit, and keeps the rest.
+    /// Removes the sync marker and the heartbeat settings from the metadata of the remote operator override, and keeps
+    /// its other values.
     Unmark,
     /// Deregisters the instance, as an application does.
     Deregister,
@@ -169,8 +170,8 @@ impl SyncPlan {
         });
     }
 
-    /// Edits an instance that was just registered. If the registry stores edits separately, the edit omits the
-    /// metadata, which would override that of later registrations.
+    /// Plans an operator override for an instance that was just registered in the remote registry. If that registry
+    /// stores overrides separately, the metadata is omitted, because it would mask the metadata of later registrations.
     pub(super) fn add_remote_override(
         &mut self,
         rules: SyncRules,
@@ -185,7 +186,7 @@ impl SyncPlan {
         self.add_remote_write(WriteOperation::Edit, target, endpoint, &what);
     }
 
-    /// Plans patches that change a local instance from `shown`, as consumers would see it, to `wanted`.
+    /// Plans the local override patches that change an instance from its currently visible state (`shown`) to `wanted`.
     pub(super) fn add_local_overrides(&mut self, endpoint: &Endpoint, shown: &Instance, wanted: &Instance) {
         if shown != wanted {
             let patches = diff_as_patches(shown, wanted).into_iter();

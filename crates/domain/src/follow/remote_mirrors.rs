@@ -112,8 +112,8 @@ impl RemoteInstanceMirrors {
                     known.is_some_and(|copy| copy.was_metadata_overwritten(sides, listed))
                 }
             };
-            // An application that was killed remotely stays listed as unhealthy for a while, even if it now runs
-            // locally.
+            // An application that was killed while registered in the remote registry stays listed there as unhealthy
+            // for a while, even if it is now registered in this cluster.
             let is_left =
                 !registered.healthy && sides.local.clients.get(endpoint).is_some_and(|it| it.healthy);
             if is_copy {
@@ -133,7 +133,8 @@ impl RemoteInstanceMirrors {
         plan: &mut SyncPlan,
     ) {
         let is_wanted = |endpoint: &Endpoint| !sorted.addresses.contains(&address(endpoint));
-        // Deregister first, because a deregistration ignores the cluster name.
+        // Deregister stale mirrors before registering new ones: a deregistration ignores the cluster name, so it could
+        // remove a new mirror at the same address.
         self.0.retain(|endpoint, copy| {
             (sides.local.clients.contains_key(endpoint) && is_wanted(endpoint))
                 || copy.remove_from_remote(sides, sorted, endpoint, plan)
@@ -168,7 +169,7 @@ impl RemoteInstanceMirrors {
         copy.is_some_and(|copy| copy.is_active() && copy.listed.is_some())
     }
 
-    /// Whether the operator edit of an application's remote instance may expire now, because a mirrored
+    /// Whether the remote operator override of an application's instance may be about to expire, because a mirrored
     /// instance at the same address was deregistered.
     pub(super) fn remote_override_may_expire(&self, now_ms: u64, endpoint: &Endpoint) -> bool {
         let ended_ms = self
@@ -201,8 +202,9 @@ impl MirroredInstance {
         self.record.is_some() && self.deregistered_ms.is_none()
     }
 
-    /// Whether the metadata of the mirrored instance was replaced, which Nacos 1 and r-nacos allow. An
-    /// application that registered in its place would have the same metadata as it has locally.
+    /// Whether the metadata of the mirrored instance was overwritten in the remote registry, which Nacos 1 and r-nacos
+    /// allow. If the application itself had registered at that address, the metadata would match its local
+    /// registration.
     fn was_metadata_overwritten(&self, sides: ServiceSyncSnapshot<'_>, listed: &RemoteInstance) -> bool {
         let theirs = without_heartbeat_settings(&listed.registered.instance);
         let differs =
@@ -215,8 +217,8 @@ impl MirroredInstance {
             && here.is_some_and(differs)
     }
 
-    /// Starts syncing a new instance. A remote list may still show the previous mirrored instance, and an
-    /// edit by this cluster may outlive that instance.
+    /// Starts mirroring a new instance to the remote registry. The remote list may still show the previous mirror at
+    /// this address, and an override that this cluster wrote may outlive that mirror.
     fn start_sync(&mut self, now_ms: u64, registered: &Registered) {
         let has_just_ended = self
             .deregistered_ms
@@ -298,7 +300,8 @@ impl MirroredInstance {
         self.listed = there.or(self.listed.take());
     }
 
-    /// Whether the remote instance must also be edited. `is_listed_remotely` says whether the remote registry lists it.
+    /// Whether the remote instance also needs an operator override. `is_listed` is true if the remote registry lists
+    /// the instance.
     fn needs_remote_override(
         &self,
         sides: ServiceSyncSnapshot<'_>,

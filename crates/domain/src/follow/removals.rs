@@ -21,8 +21,8 @@ use std::collections::{BTreeMap, VecDeque};
 const REMOVAL_DELAY_MS: u64 = 30_000;
 /// Window in which removals are counted together, in milliseconds.
 const REMOVAL_WINDOW_MS: u64 = 60_000;
-/// Up to this many removals per comparison need no operator confirmation, if the remote registry made them
-/// while it was running.
+/// Maximum number of removals per comparison that need no operator confirmation, provided that the remote registry did
+/// not restart in between.
 const OBSERVED_REMOVALS_MAX: usize = 10;
 
 /// How deleting a synced config or instance would affect the clients that use it.
@@ -35,7 +35,8 @@ pub enum RemovalEffect {
     /// The service has at least as many local instances as have disappeared remotely. The applications have
     /// probably migrated and have different addresses now.
     Replaced,
-    /// The remote registry dropped the instance while running, so its clients do not get the instance either.
+    /// The remote registry removed the instance without a restart, so its own clients no longer receive the instance
+    /// either.
     Observed,
 }
 
@@ -83,8 +84,8 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         self.waiting.keys()
     }
 
-    /// Decides which missing entries to remove. `kept` is the number of entries that still exist. If an operator has
-    /// confirmed removals, `confirmed` is the maximum number that bypasses the limits.
+    /// Decides which missing configs or instances to remove. `kept` is the number that still exist. `confirmed` is the
+    /// maximum number of operator-confirmed removals, which bypass the limits.
     ///
     /// `confirmed` is `None` if no complete list was read since the last call. In that case deferred removals stay
     /// pending, and `missing` must still contain them.

@@ -80,9 +80,9 @@ impl ServiceSyncState {
         }
     }
 
-    /// Records when the planned write of a persistent instance was sent. A slow sync cycle sends it long
-    /// after planning. If the write were forgotten before it is listed, it would count as a new remote
-    /// instance and undo a local deletion.
+    /// Records when the planned remote write of a persistent instance was actually sent, which can be long after
+    /// planning in a slow sync cycle. If the write's tracking expired before the remote registry listed the instance,
+    /// the instance would count as new and undo a local deletion.
     pub fn record_write_sent(&mut self, now_ms: u64, endpoint: &Endpoint) {
         self.persistent.record_write_sent(now_ms, endpoint);
     }

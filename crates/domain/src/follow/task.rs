@@ -41,8 +41,7 @@ impl SyncTask {
         self.namespaces.is_empty() || self.namespaces.contains(namespace)
     }
 
-    /// Whether this last-synced state belongs to the remote registry and the namespaces that are being
-    /// synced.
+    /// Whether a sync state record belongs to this sync task's remote registry and namespaces.
     pub fn owns_sync_record(&self, about: &SyncKey, note: SyncRecord) -> bool {
         let registry = note.registry();
         registry == RegistryId::CURRENT_SYNC_TASK
@@ -97,11 +96,12 @@ impl SyncTask {
         }
     }
 
-    /// Checks that `next` may replace this registry sync task. With `can_move`, the address may differ: the
-    /// proposer has verified that it points to the same registry.
+    /// Checks that `next` may replace this registry sync task. With `can_move`, the address may differ, because the
+    /// proposing node has verified that it points to the same registry.
     ///
     /// # Errors
-    /// `next` targets another registry, which does not have the instances synced so far, or uses a different sync mode.
+    /// `next` uses a different sync mode, or targets another registry, which would not have the instances synced so
+    /// far.
     pub fn check_replacement(&self, next: &SyncTask, can_move: bool) -> Result<(), SyncEditRejection> {
         match (can_move || self.url == next.url) && self.is_read_only == next.is_read_only {
             true => Ok(()),
@@ -111,7 +111,7 @@ impl SyncTask {
 }
 
 impl std::fmt::Debug for SyncTask {
-    /// Omits the password.
+    /// Omits the password from the debug output.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Task")
             .field("url", &self.redacted_url())

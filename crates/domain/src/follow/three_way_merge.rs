@@ -44,13 +44,13 @@ pub enum SyncStep {
     /// The entry exists only locally and was never copied from the remote registry. It is kept and reported to
     /// operators.
     LocalOnly,
-    /// Both registries have changed the entry. The content of the given registry overwrites the other, which
-    /// is kept in the history of this cluster.
+    /// Both registries have changed the entry. The given registry's content overwrites the other's. The overwritten
+    /// content is kept in this cluster's history.
     ResolveConflict(Side),
 }
 
-/// Compares both registries. An MD5 of `None` means that the entry does not exist on that side. `decides`
-/// wins if both have changed.
+/// Three-way comparison of one entry in both registries. An MD5 of `None` means that the entry does not exist on that
+/// side. The side `decides` wins if both have changed.
 pub fn compare(
     remote: Option<Md5>,
     local: Option<Md5>,

@@ -1,8 +1,8 @@
-//! Documents: small JSON values that are read and replaced as a unit, such as webhooks, syntax rules, quotas, client
-//! limits and namespace settings.
+//! Settings documents: small JSON values that are read and replaced as a unit, such as webhooks, syntax rules, quotas,
+//! client limits and namespace settings.
 //!
-//! Documents are stored in the switches table, each object kind under its own prefix. Every node keeps all of
-//! them in memory. An empty value means that the document does not exist.
+//! Documents are stored in the switches table, each object kind under its own prefix. Every node keeps all of them in
+//! memory. An empty value means that the document does not exist.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -35,8 +35,8 @@ impl ConfigType {
         ConfigType::Unset,
     ];
 
-    /// The type with this name. Missing and unknown names, including those in upper case, become `text`, as recorded
-    /// from Nacos 2.5.1.
+    /// Parses a config type name. Missing and unknown names, including upper-case ones, become `text`, to match the
+    /// behavior of Nacos 2.5.1.
     pub fn from_name(name: &str) -> ConfigType {
         ConfigType::ALL
             .into_iter()

@@ -10,7 +10,7 @@ use super::NamespaceId;
 pub const NAME_MAX: usize = 253;
 /// Maximum length of a label, the text between two dots.
 const LABEL_MAX: usize = 63;
-/// The parent label of address names, as in `10-0-0-7.addr`.
+/// The parent label of DNS names that encode an IP address, as in `10-0-0-7.addr`.
 pub const ADDRESS_PARENT_LABEL: &str = "addr";
 
 /// Whether a byte is allowed in a label. DNS itself allows any byte, but client resolvers reject special
@@ -25,12 +25,12 @@ pub fn has_valid_labels(text: &str) -> bool {
     text.split('.').all(is_label)
 }
 
-/// The part before `.addr`; `None` if the name has another suffix.
+/// Returns the part of a DNS name before `.addr`; `None` if the name has another suffix.
 pub fn strip_address_suffix(name: &str) -> Option<&str> {
     name.strip_suffix(ADDRESS_PARENT_LABEL)?.strip_suffix('.')
 }
 
-/// The label of an address: `10-0-0-7`, or 32 hexadecimal digits for IPv6.
+/// The DNS label that encodes an IP address: `10-0-0-7`, or 32 hexadecimal digits for IPv6.
 #[derive(Clone, Copy, Debug)]
 pub struct AddressLabel {
     bytes: [u8; 32],
@@ -67,7 +67,8 @@ impl AddressLabel {
                 IpAddr::V4(Ipv4Addr::new(next()?, next()?, next()?, next()?))
             }
         };
-        // Each address has exactly one label: this rejects signs, leading zeros and extra numbers.
+        // Each IP address has exactly one valid label. The round trip rejects `+` signs, leading zeros and extra
+        // octets.
         (AddressLabel::from_ip(address).as_bytes() == label.as_bytes()).then_some(address)
     }
 

@@ -47,8 +47,8 @@ impl Md5 {
     }
 }
 
-/// Value of each hexadecimal digit, and 255 for other bytes. Lists of listeners have thousands of MD5s, and a table is
-/// several times faster than comparisons.
+/// Lookup table with the value of each hexadecimal digit, and 255 for other bytes. Listener lists contain thousands of
+/// MD5s, and a table lookup is several times faster than range comparisons.
 const HEX_DIGITS: [u8; 256] = {
     let mut values = [255; 256];
     let mut value = 0;

@@ -299,7 +299,7 @@ pub fn content(text: &str) -> Result<(), ValidationError> {
     if text.trim().is_empty() {
         return Err(ValidationError::BlankContent { content: text.into() });
     }
-    // A string has at least as many bytes as characters, so most contents need no counting.
+    // The byte length is an upper bound on the character count, so characters rarely need to be counted.
     if text.len() > CONTENT_MAX && text.chars().count() > CONTENT_MAX {
         return Err(ValidationError::ContentTooLong { max: CONTENT_MAX });
     }
@@ -363,8 +363,8 @@ fn is_name_character(character: char) -> bool {
     character.is_ascii_alphanumeric() || matches!(character, '_' | '-' | '.' | ':')
 }
 
-/// Returns whether the character is allowed in names: not whitespace, a control character, or one of the basic Chinese
-/// characters, which Nacos rejects.
+/// Returns whether the character is allowed in names. Whitespace, control characters and the basic Chinese characters
+/// (U+4E00 to U+9FA5) are not allowed, as in Nacos.
 fn is_visible_character(character: char) -> bool {
     !character.is_whitespace() && !character.is_control() && !('\u{4e00}'..='\u{9fa5}').contains(&character)
 }

@@ -100,9 +100,9 @@ impl Registry {
             }
             self.write_replica(now_ms, origin, delta, |known, change| match known {
                 Some(known) => known <= change,
-                // Assume that an instance record that is missing locally was removed after the page was read,
-                // unless its change is newer than the latest known revision of the origin node, or the page
-                // is at least that recent.
+                // If the instance record is missing locally, it may have been removed after the page was read. Add it
+                // only if the page is at least as recent as the local replica, or the record's change is newer than the
+                // replica's revision (`floor`).
                 None => bucket.through >= floor || change > floor,
             });
         }

@@ -44,7 +44,7 @@ impl RecordChangelog {
         self.newest
     }
 
-    /// Adds the change that wrote an instance record and drops the previous one, `before`.
+    /// Logs a write of an instance record, and drops the record's previous change at revision `before`.
     pub(super) fn record_write(&mut self, record: RecordId, before: Option<Revision>) -> Revision {
         if let Some(before) = before {
             self.by_revision.remove(&before);
@@ -55,7 +55,7 @@ impl RecordChangelog {
         self.newest
     }
 
-    /// Adds the removal of an instance record and drops its previous change, `before`.
+    /// Logs the removal of an instance record, and drops the record's previous change at revision `before`.
     pub(super) fn record_removal(&mut self, key: RecordKey, before: Revision) {
         self.by_revision.remove(&before);
         self.newest.0 += 1;

@@ -12,9 +12,10 @@ use super::registry::{HEARTBEAT_HOLDOFF_MS, Kind, Registry, RegistryEvent};
 use super::service::Entry;
 
 impl Registry {
-    /// Finds the instances at an address when the client did not specify a cluster: the one at `there` if it exists,
-    /// otherwise those in the other clusters of the service. Only instances of the given kind match, and ephemeral ones
-    /// only if they are kept alive by heartbeats. Returns `there` if nothing matches, so the result is never empty.
+    /// Finds the instances at an address when the client did not specify a cluster: the instance at the endpoint
+    /// `there` if it exists, otherwise those in the other clusters of the service. Only instances of the given kind
+    /// match, and ephemeral ones only if they are kept alive by heartbeats. Returns `there` if nothing matches, so the
+    /// result is never empty.
     pub fn find_in_any_cluster(&self, service: &ServiceKey, there: &Endpoint, kind: Kind) -> Vec<Endpoint> {
         let is_of_kind = |entry: &Entry| match kind {
             Kind::Ephemeral => {
@@ -36,8 +37,8 @@ impl Registry {
         }
     }
 
-    /// Finds the instance at an address, regardless of how it is kept alive: at `there`, or else in another cluster of
-    /// the service. Returns `there` if nothing matches.
+    /// Finds the instance at the endpoint `there` or, failing that, at the same address in another cluster of the
+    /// service, regardless of how it is kept alive. Returns `there` if nothing matches.
     pub fn find_endpoint(&self, service: &ServiceKey, there: &Endpoint) -> Endpoint {
         if self.instance(service, there).is_some() {
             return there.clone();
@@ -115,8 +116,8 @@ impl Registry {
         }
     }
 
-    /// After an HTTP client has registered at `here`, removes its instances in other clusters of the service. Instances
-    /// that a gRPC connection keeps alive stay.
+    /// After an HTTP client has registered at the endpoint `here`, removes its instances in other clusters of the
+    /// service. Instances that a gRPC connection keeps alive are not removed.
     pub fn remove_from_other_clusters(&mut self, now_ms: u64, service: &ServiceKey, here: &Endpoint) {
         let beats_alone = |entry: &Entry| {
             let mut live = entry.records.iter().filter(|record| record.is_live());

@@ -25,7 +25,7 @@ use super::registry::Registry;
 const SRV_SERVICE_PREFIX: &str = "_http._tcp.";
 const SRV_PROTOCOL_PREFIX: &str = "_tcp.";
 
-/// The default group in a name, and its spelling for host names (RFC 1123).
+/// The default group as written in a DNS name, followed by its alias that is valid in host names (RFC 1123).
 const DEFAULT_GROUP: &str = "default_group";
 const DEFAULT_GROUP_ALIAS: &str = "default-group";
 
@@ -54,9 +54,10 @@ pub enum DnsNameError {
     Length,
     /// The group, or the last label of all DNS names of the service, is the reserved word `addr`.
     Reserved,
-    /// Other service names differ from this one only in case, and the lower-case name takes precedence over this one.
+    /// Another service has the same name except for case, and this service's name does not take precedence (lower case
+    /// wins).
     Case,
-    /// Every name of the service resolves to another service; the key is one of those services.
+    /// Every DNS name of the service resolves to another service. Contains the key of one of those services.
     Taken(ServiceKey),
     /// The service does not exist.
     Unknown,

@@ -6,15 +6,14 @@ use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer};
 use super::service::Entry;
 
-/// Maximum timer duration, in milliseconds. With a later deadline, a timer could outlive its instance record
-/// by a long time.
+/// Maximum duration of an expiry timer, in milliseconds. A longer timer could stay scheduled long after its instance
+/// record was removed.
 pub(super) const TIMER_MAX_MS: u64 = 60_000;
 /// How long an implicitly created service may have no instances before it is removed, in milliseconds.
 const EMPTY_SERVICE_TTL_MS: u64 = 60_000;
 /// Interval for rechecking a tombstone that not every member has acknowledged, in milliseconds.
 const TOMBSTONE_RECHECK_MS: u64 = 5_000;
-/// Maximum number of deadlines that are handled in one call. Each takes about 3 µs if its instance record
-/// changes.
+/// Maximum number of expired timers processed per tick. Each takes about 3 µs if it changes its instance record.
 const DEADLINES_PER_TICK: usize = 1_000;
 /// Maximum lifetime of a tombstone, even if a member has not acknowledged it, in milliseconds.
 pub(super) const TOMBSTONE_MAX_MS: u64 = 3_600_000;

@@ -79,7 +79,7 @@ impl Registry {
         let before = known.and_then(|(_, entry)| entry.record(me, owner));
         let id = match before {
             Some(before) => before.id,
-            // Reuses the strings that the registry already holds.
+            // Reuse the registry's existing key strings to avoid new allocations.
             None => self.own.add(RecordKey {
                 service: service.key.clone(),
                 endpoint: known.map_or(endpoint, |(known, _)| known).clone(),

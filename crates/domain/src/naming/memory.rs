@@ -26,8 +26,8 @@ impl Registry {
         self.bytes_max = bytes_max;
     }
 
-    /// Returns how many more records without metadata this node may write: the memory limit applies, but the
-    /// node may always own at least `own_min` records.
+    /// Returns how many more instance records without metadata this node may write within the memory limit. The node
+    /// may always own `own_min` records, even above the limit.
     pub fn remaining_capacity(&self, own_min: usize) -> usize {
         let by_memory = self.bytes_max.saturating_sub(self.memory_bytes()) / RECORD_BYTES;
         by_memory.max(own_min.saturating_sub(self.local_record_count()))

@@ -16,7 +16,8 @@ pub struct ServiceMetadata {
     /// Protection threshold: if the share of healthy instances (0 to 1) is at or below this value, all
     /// instances are shown as healthy. 0 disables it.
     pub protect_threshold: f64,
-    /// The selector as JSON. Only `none` has an effect, because the server does not know the labels of clients.
+    /// The service selector as JSON. Only the type `none` is effective, because the server does not know the labels of
+    /// clients.
     pub selector: Box<str>,
     /// Metadata set by the operator.
     pub metadata: Metadata,

@@ -50,7 +50,7 @@ const EARLY_RECONNECT_MS: u64 = 10_000;
 const SUPERSEDED_GRACE_MS: u64 = 2_000;
 /// Interval between scans for expired records, in milliseconds.
 const SWEEP_INTERVAL_MS: u64 = 1_000;
-/// Maximum number of entries that are visited under one lock. Each takes about 0.1 µs.
+/// Maximum number of instance entries scanned per acquisition of the registry lock. Each takes about 0.1 µs.
 const SCAN_BATCH_SIZE: usize = 20_000;
 /// Maximum number of instance records that are adopted or dropped in one call. Each takes about 3 µs.
 const ADOPTION_BATCH_SIZE: usize = 1_000;
@@ -317,7 +317,8 @@ impl Registry {
         }
         let (old, is_ours) = self.superseded_record_owners(service, endpoint);
         if is_ours {
-            // Peers receive the newer record first, since it is in the same stream.
+            // The old records can be removed immediately: peers receive the newer record first, because both changes
+            // use the same stream.
             for owner in old {
                 self.remove_local_record(now_ms, service, endpoint, &owner);
             }

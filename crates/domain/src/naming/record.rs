@@ -11,9 +11,9 @@ use super::timestamp::Timestamp;
 /// Initial capacity of the buffer for the digest of an instance record. Nearly all records fit.
 const DIGEST_BUFFER_BYTES: usize = 320;
 
-/// One run of a node, from one start of its registry to the next. Only that run changes records with this origin, so
-/// each record has a single writer and cannot conflict. A restarted node does not take ownership of the records of its
-/// previous run.
+/// Identifies one run of a node by its node ID and boot number. Only that run changes the instance records with this
+/// origin, so each record has a single writer and cannot conflict. A restarted node does not take ownership of the
+/// records of its previous run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Origin {
     /// ID of the node.

@@ -153,7 +153,7 @@ pub struct Registration {
     pub instance: Instance,
     /// Whether the client reports the instance as healthy.
     pub healthy: bool,
-    /// The highest timestamp of the instance known to the forwarding node. The new record must rank above it,
+    /// The highest timestamp of the instance known to the forwarding node. The new record must get a higher timestamp,
     /// because that node may know of a deregistration that has not reached this node.
     pub highest_known_timestamp: Timestamp,
 }
@@ -325,7 +325,8 @@ impl Registry {
         known
     }
 
-    /// Writes a tombstone that ranks above all records of an instance. Returns the same as [`Registry::deregister`].
+    /// Writes a tombstone with a higher timestamp than all records of an instance. The return value is the same as for
+    /// [`Registry::deregister`].
     pub(super) fn write_tombstone(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         let records = self
             .instance_entry(service, endpoint)

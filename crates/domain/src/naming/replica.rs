@@ -27,9 +27,9 @@ pub(super) struct ReplicaState {
     newest: Revision,
     pub(super) digest: Digest,
     pub(super) records: usize,
-    /// Set while the instance records are being removed incrementally: the next bucket, and the previous
-    /// floor (the revision up to which all changes were known). The floor itself is 0 meanwhile, so that a
-    /// missing record is not mistaken for a removed one.
+    /// Set while the replicated instance records are being removed incrementally. Contains the next bucket to process
+    /// and the previous floor (the revision up to which all changes were known). The floor is reset to 0 during the
+    /// removal, so that a locally missing record is not mistaken for one that its origin node removed.
     pub(super) dropping: Option<(usize, Revision)>,
 }
 
@@ -237,9 +237,10 @@ impl Registry {
         Some(self.record_delta(key, record.revision, Some(record)))
     }
 
-    /// Applies a [`Registry::heartbeat_record_delta`] from another node ahead of its other changes, if that node is known. The same
-    /// change arrives again in a batch. Until then, it is offered to other nodes as a change above the floor
-    /// ([`Registry::newest_origin_revision`]), so that replicas do not diverge if the origin fails before sending it.
+    /// Applies a [`Registry::heartbeat_record_delta`] from another node ahead of regular replication, if that node is
+    /// known. The same change arrives again in a batch. Until then, it is offered to other nodes as an out-of-order
+    /// change ([`Registry::newest_origin_revision`]), so that replicas do not diverge if the origin node fails before
+    /// sending the batch.
     pub fn apply_record(&mut self, now_ms: u64, origin: Origin, record: Delta) {
         let Some(copies) = self
             .replicas
@@ -260,7 +261,7 @@ impl Registry {
         if self.check_remote_origin(origin).is_err() {
             return;
         }
-        // The peer has no replica state yet if it had no instance records.
+        // No replica state exists yet if the origin node had no instance records.
         let copies = self.replicas.entry(origin).or_default();
         copies.dropping = None;
         copies.floor = copies.floor.max(through);

@@ -76,7 +76,8 @@ pub enum ServiceRejection {
     /// The instance type (ephemeral or persistent) does not match the service.
     #[error("the instance type (ephemeral or persistent) does not match the service")]
     WrongKind,
-    /// The settings of an instance have become too large. A single request is limited as well, but several can add up.
+    /// The overrides of an instance exceed the size limit. Each request is limited too, but several requests can add
+    /// up.
     #[error("the instance metadata is too large")]
     TooLarge,
 }
@@ -102,7 +103,8 @@ impl Registry {
         if set.is_none()
             && let Some(service) = self.services.get_mut(service)
         {
-            // Unlist a deleted service immediately, instead of after one minute like an empty service.
+            // Remove a deleted service from the service list immediately, instead of after one minute like an empty
+            // service.
             service.last_kind = None;
         }
         self.update_operator_settings(now_ms, service, |overlay| {

@@ -110,7 +110,8 @@ pub(super) struct Service {
     /// The timestamp of the last visible change. `stamp` may have been raised since then without a visible
     /// change.
     pub(super) content_timestamp: Timestamp,
-    /// True if the service is in the list for [`Registry::take_changed_timestamps`](super::registry::Registry::take_changed_timestamps).
+    /// True if the service is queued for
+    /// [`Registry::take_changed_timestamps`](super::registry::Registry::take_changed_timestamps).
     pub(super) is_restamped: bool,
     pub(super) entries: BTreeMap<Endpoint, Entry>,
     /// Number of entries with an instance that readers may see, as opposed to only a tombstone.
@@ -158,7 +159,7 @@ impl Service {
                 stood = entry.persistent.is_some();
                 edit(entry);
                 stands = entry.persistent.is_some();
-                // The tombstone of a deregistration ranks above the instance record that it hides. An expired
+                // A deregistration leaves a tombstone that is newer than the instance record it hides. An expired
                 // record is simply removed, which may expose an older tombstone.
                 is_deregistered = stood || entry.winning_record().map(|record| record.stamp) > output;
                 let after = build_instance_view(overlay, endpoint, entry);
@@ -190,7 +191,8 @@ impl Service {
         };
         let is_copy = |seen: &Option<InstanceView>| seen.as_ref().map(|seen| seen.is_copy);
         let is_replaced = is_copy(&before) != is_copy(&after);
-        // Only operators see the source of an instance, so subscribers need no notification.
+        // Ignore `is_copy` in the comparison: only operators see whether an instance is mirrored, so subscribers need
+        // no notification.
         let shown = |seen: Option<InstanceView>| {
             seen.map(|seen| InstanceView {
                 is_copy: false,

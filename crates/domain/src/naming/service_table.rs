@@ -47,7 +47,7 @@ impl ServiceTable {
         self.get(key).is_some()
     }
 
-    /// The service; created by `make` if it does not exist.
+    /// Returns the service, creating it with `make` if it does not exist.
     pub(super) fn get_or_insert(&mut self, key: &ServiceKey, make: impl FnOnce() -> Service) -> &mut Service {
         // Cannot panic: the index is a hash modulo the number of service buckets.
         let bucket = &mut self.buckets[bucket_index(key)];
@@ -120,7 +120,8 @@ impl Hasher for ChainedHasher {
         self.0 = xxhash_rust::xxh3::xxh3_64_with_seed(bytes, self.0);
     }
 
-    /// Called at the end of a string. The terminator is not needed for a key that is a single string.
+    /// Mixes in the terminator byte that `Hash` writes after a string. A key that is a single string does not need the
+    /// terminator.
     fn write_u8(&mut self, end: u8) {
         self.0 = self.0.rotate_left(8) ^ u64::from(end);
     }

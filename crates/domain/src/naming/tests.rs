@@ -58,7 +58,7 @@ fn register(registry: &mut Registry, now_ms: u64, owner: &Owner, name: &str, por
         .expect("ephemeral");
 }
 
-/// Sends `to` the changes of `from` that it is missing. Returns true if there were any.
+/// Replicates the missing changes from the registry `from` to the registry `to`. Returns true if there were any.
 fn replicate_changes(now_ms: u64, from: &Registry, to: &mut Registry) -> bool {
     let mut known = to.contiguous_revision(from.local_origin());
     let mut sent = false;

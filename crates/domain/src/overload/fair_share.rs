@@ -1,15 +1,15 @@
 //! Fair-share throttling for a node that is overloaded.
 //!
-//! All clients have the same maximum rate, the *quota*. It is below the rate of the busiest client while work is
-//! queuing on the node, and rises otherwise. So the busiest clients get the capacity that the others leave. The
-//! pressure ends when the node keeps up although no request is delayed.
+//! All clients have the same maximum rate, the *quota*. It is set below the rate of the busiest client while work is
+//! queuing on the node, and rises otherwise. So the busiest clients get the capacity that the others do not use.
+//! Throttling ends when the node keeps up without delaying any request.
 //!
 //! A new quota takes effect late, because the delayed requests are already scheduled. So it is tied to the actual rate
 //! of the busiest client. A quota that only rose and fell by fixed factors would oscillate far beyond the node's
 //! capacity.
 //!
 //! A slow machine looks like an overloaded one. So the quota never falls below the mean rate of all clients, below
-//! twice the rate of the quietest one, or below [`QUOTA_MIN`]. A single client, or clients with equal rates, are
+//! twice the rate of the least active client, or below [`QUOTA_MIN`]. A single client, or clients with equal rates, are
 //! therefore never delayed.
 
 use std::collections::HashMap;
@@ -20,14 +20,14 @@ use super::{CLIENTS_MAX, Client, Request, WAIT_MAX, request_cost};
 
 /// Minimum per-client quota, in cost units per second. A read costs one unit.
 pub(super) const QUOTA_MIN: f64 = 500.0;
-/// Burst allowance of a quota: the requests allowed for this duration may pass without delay.
+/// Burst allowance of a fair-share quota: a client may send this duration's worth of requests without delay.
 const BURST: Duration = Duration::from_millis(250);
 /// How long a node must be overloaded before throttling starts.
 const PRESSURE_START_DELAY: Duration = Duration::from_millis(100);
 /// How long a node must run without overload or delayed requests before throttling ends.
 const PRESSURE_END_DELAY: Duration = Duration::from_secs(1);
-/// Administrator requests per second and address that bypass the quota. Additional ones are treated as ordinary
-/// requests, because entire fleets log in as an administrator.
+/// Maximum number of administrator requests per second and address that bypass the quota. Additional requests are
+/// throttled normally, because some deployments use an administrator account for all their applications.
 const ADMIN_REQUESTS_PER_SECOND_MAX: u32 = 64;
 /// A client is evicted when its decayed cost falls below this value. That takes 5 s after one read, the request
 /// interval of an idle SDK.
@@ -57,14 +57,15 @@ pub(super) struct FairShareThrottle {
     quota: Option<f64>,
     /// Usage of each client. Empty while throttling is inactive.
     usage: HashMap<Client, ClientUsage>,
-    /// Length of the accounting period in seconds, decayed like the costs.
+    /// Length of the usage accounting period in seconds. It decays exponentially at the same rate as the clients'
+    /// accumulated costs.
     seconds: f64,
     ticked: Duration,
 }
 
 #[derive(Debug, Default)]
 struct ClientUsage {
-    /// Cost of the client's requests. It decays to 1/e in one second.
+    /// Accumulated cost of the client's requests. It decays exponentially with a time constant of one second.
     used: f64,
     rate_limiter: GcraLimiter,
     /// The current one-second window, and the number of administrator requests in it.
@@ -131,7 +132,8 @@ impl FairShareThrottle {
     }
 
     fn decay_usage(&mut self, now: Duration, factor: f64) {
-        // A full table evicts more clients, to free space for a busy client that is not tracked yet.
+        // If the usage table is full, raise the eviction threshold to free space for a busy client that is not tracked
+        // yet.
         let forgotten_below = match self.usage.len() >= CLIENTS_MAX {
             true => QUOTA_MIN / 10.0 * self.seconds * factor,
             false => EVICTION_THRESHOLD,

@@ -45,7 +45,8 @@ impl ProxyFailureDetector {
         self.proxies.entry(proxy).or_default().open += 1;
     }
 
-    /// Records a closed connection from a proxy. `lost` is its ID, unless its client deregistered first.
+    /// Records a closed connection from a proxy. `lost` is the connection ID, or `None` if the client deregistered
+    /// first.
     pub fn on_connection_closed(&mut self, proxy: IpAddr, lost: Option<Arc<str>>) {
         let proxy = self.proxies.entry(proxy).or_default();
         proxy.open = proxy.open.saturating_sub(1);

@@ -358,7 +358,8 @@ fn no_client_starves() {
     }
 }
 
-/// A proxy with `open` connections, of which `lost` close without a deregistration and `left` with one.
+/// Creates a detector for a proxy with `open` connections, of which `lost` close without deregistering and `left` close
+/// after deregistering.
 fn detector_after_disconnects(open: usize, lost: usize, left: usize) -> ProxyFailureDetector {
     let (mut proxies, address) = (ProxyFailureDetector::default(), read_request(1).client.address);
     (0..open).for_each(|_| proxies.on_connection_opened(address));

@@ -21,7 +21,7 @@ pub struct Approvals {
 }
 
 impl Approvals {
-    /// The approvals of a finished proposal. The current rules do not apply to it.
+    /// Returns the approval counts of a finished proposal, without applying the current approval rules.
     pub fn for_finished_proposal(proposal: &Proposal) -> Approvals {
         let given = u32::try_from(proposal.approvals.len()).unwrap_or(u32::MAX);
         Approvals { needed: given, given }
@@ -108,9 +108,10 @@ impl Proposal {
         self.user_may_publish(name, people, |_| true)
     }
 
-    /// Whether an earlier approver or scheduling user still has permission to publish. A user who approved or
-    /// scheduled this revision was logged in after it was created. Below feature level 4, neither the
-    /// revision time nor each login was stored, so such a revision has no time limit.
+    /// Whether a user who approved or scheduled the proposal earlier still has permission to publish it. That user must
+    /// have been logged in after this revision was created, so the revision time counts as a login for the expiry of
+    /// external roles. Below feature level 4, the revision time and individual logins were not stored, so roles never
+    /// expire for such a revision.
     fn user_may_still_publish(&self, name: &str, people: ApprovalContext<'_>) -> bool {
         self.user_may_publish(name, people, |login_ms| {
             let seen_ms = login_ms.max(self.revised_ms);

@@ -91,7 +91,7 @@ fn gray_rule(publish: &Publish) -> Option<&GrayRule> {
 }
 
 pub(super) fn attribute_values(attributes: &Attributes, rule: Option<&GrayRule>) -> AttributeValues {
-    // The pattern has no `..`, so that a new attribute cannot be forgotten.
+    // Destructure without `..`, so that adding an attribute causes a compile error here.
     let Attributes {
         kind,
         app_name,

@@ -141,7 +141,7 @@ impl ProposedChange {
         })
     }
 
-    /// Calls `ask` with the resource that permissions are checked against.
+    /// Calls `ask` with the resource against which permissions for this proposed change are checked.
     pub fn with_permission_resource<Answer>(&self, ask: impl FnOnce(&Resource<'_>) -> Answer) -> Answer {
         match (self.ai_resource_key(), &self.subject) {
             (Some(key), _) => ask(&Resource::for_ai_resource(&key.namespace, Some(&key.name))),

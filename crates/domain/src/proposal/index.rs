@@ -75,7 +75,8 @@ impl ProposalIndex {
         if own.is_some_and(|own| *own >= OPEN_PROPOSALS_PER_AUTHOR_MAX) {
             return Err(ProposalError::TooManyOwn);
         }
-        // Proposals that an author opened before the per-author limit existed do not block other authors.
+        // Count at most the per-author limit for each author, so that proposals opened before that limit existed do not
+        // block other authors.
         let counted = open
             .values()
             .map(|count| OPEN_PROPOSALS_PER_AUTHOR_MAX.min(*count));
@@ -83,9 +84,9 @@ impl ProposalIndex {
         has_room.then_some(()).ok_or(ProposalError::TooManyOpen)
     }
 
-    /// The finished proposal to evict, now that `newest` has finished. `newest` itself is retained, so that
-    /// its author can read the outcome. With `by_author`, the oldest proposal of the author with the most
-    /// finished proposals is chosen, so that no author can evict other authors' proposals.
+    /// Returns the finished proposal to evict after the proposal `newest` has finished. `newest` itself is retained, so
+    /// that its author can read the outcome. With `by_author`, evicts the oldest proposal of the author who has the
+    /// most finished proposals, so that no author can push out other authors' proposals.
     pub fn next_to_evict(&self, newest: u64, by_author: bool) -> Option<u64> {
         let others = || {
             self.0

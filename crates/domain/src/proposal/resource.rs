@@ -57,7 +57,7 @@ struct ResourceContentView {
 enum Content {
     Prompt(Prompt),
     Files(Vec<SkillFileView>),
-    /// Why the content cannot be read.
+    /// The content cannot be read. Contains the reason.
     Error(String),
 }
 
@@ -85,7 +85,7 @@ impl ResourceView {
         other: Option<&Resource>,
         content: impl Fn(&str) -> Result<Option<Bytes>, E>,
     ) -> Result<ResourceView, E> {
-        // The pattern has no `..`, so that a new field cannot be forgotten.
+        // Destructure without `..`, so that adding a field causes a compile error here.
         let Resource {
             revision: _,
             description,

@@ -16,8 +16,8 @@ pub const RULES_MAX: usize = 100;
 /// Users with this role can change configs without approval, if the request gives a reason.
 pub const EMERGENCY_ROLE: &str = "ROLE_EMERGENCY";
 
-/// Groups that applications write to automatically, followed by the groups that represent prompts and skills.
-/// An approval rule applies to one of them only if it names the group explicitly.
+/// Config groups that an approval rule covers only if it names them explicitly: first the groups that applications
+/// write to automatically, then those that represent prompts and skills.
 const EXPLICIT_ONLY_GROUPS: [&str; 9] = [
     "mapping",
     "mcp-server-versions",
@@ -54,8 +54,8 @@ pub struct Rule {
     pub data_id: String,
     /// Number of approvals required from other users.
     pub approvals: u32,
-    /// Whether the approval rule also covers the prompts or skills if its group is `prompt` or `skill`.
-    /// `state` sets this from feature level 4, so an older rule covers only the configs of such a group.
+    /// Whether a rule for the group `prompt` or `skill` also covers the prompts or skills themselves. The state machine
+    /// sets this from feature level 4; older rules cover only the configs in those groups.
     #[serde(skip_serializing_if = "is_default")]
     pub covers_resources: bool,
 }

@@ -93,7 +93,7 @@ pub enum ApplyError {
         #[source]
         source: ConfigurationError,
     },
-    /// The cluster moves to a feature level that this version does not support.
+    /// The cluster is upgrading to a feature level that this server version does not support.
     #[error(
         "the cluster is upgrading to feature level {level} (entry {index}), but this server version supports levels \
          up to {supported}: start this node with the same version as the other nodes, or a newer one"
@@ -126,7 +126,7 @@ pub enum ApplyError {
     Stopped,
 }
 
-/// Changes made by the current range of log entries that are neither stored nor visible to readers yet.
+/// Changes from the log entries being applied that are not yet stored or visible to readers.
 struct PendingChanges {
     /// Used to look up earlier rows that are not kept in memory.
     tables: Tables,
@@ -175,7 +175,7 @@ impl PendingChanges {
         }
     }
 
-    /// Reserves capacity for these entries, assuming that each is a publish.
+    /// Reserves capacity for these log entries, assuming that each publishes a config.
     fn reserve(&mut self, entries: &[LogEntry]) {
         let count = entries.len();
         let bytes: usize = entries.iter().map(LogEntry::size_bytes).sum();
@@ -277,7 +277,7 @@ impl State {
         let (operation, outcome) = match Envelope::decode(&entry.payload) {
             Ok(envelope) => {
                 if let Ok(Command::TrimHistory { .. } | Command::TrimAudit { .. }) = envelope.command {
-                    // Trimming scans the tables, so the tables must contain everything applied before it.
+                    // Trimming scans the tables, so commit all pending changes first.
                     let next = PendingChanges::new(&self.tables, pending.digest);
                     self.commit(std::mem::replace(pending, next), done)?;
                 }
@@ -421,7 +421,7 @@ impl State {
             }
             Command::Resource(put) => self.put_resource(pending, *put, index),
             Command::ConfigBatch(steps) => self.apply_config_batch(pending, &steps, index),
-            // Proposal commands are executed by the caller, which knows the author.
+            // Proposal commands need the author, so they are dispatched before this function is called.
             Command::Proposal(_) => Ok(Outcome::Refused(InvalidCommand::Malformed)),
             Command::NamespaceCreate(wanted) => {
                 let change = |all: &mut Namespaces| all.create(&wanted, index.0).map(drop);
@@ -473,7 +473,7 @@ impl State {
         if !publish.imported_history.is_empty()
             && matches!((&edit.after, &formal), (VersionsAfterChange::Formal(_), None))
         {
-            // IDs ascend within a history, so the row of this change comes last.
+            // History IDs must ascend, so this change gets an ID after those of the imported rows.
             edit.history.id = allocate_ids(index, publish.imported_history.len() as u64).history;
             self.store_imported_history(pending, publish, index)?;
         }
@@ -831,8 +831,8 @@ impl State {
             let formal = if let Some(changed) = configs.get_mut(key) {
                 changed.as_mut()
             } else if let Some(entry) = self.reader.get(key) {
-                // A gray version changed or the history was trimmed, so only the history position of the stable version
-                // changes.
+                // A gray version changed or the history was trimmed. Only the history row range cached with the stable
+                // version needs an update.
                 configs.entry(key.clone()).or_insert(Some(entry)).as_mut()
             } else {
                 None
@@ -885,8 +885,8 @@ impl HistoryRowRange {
         self.oldest == self.next
     }
 
-    /// Resets the row range of an empty config history, which is not stored, so that its numbering restarts.
-    /// The cached range must be reset immediately. Otherwise the next sequence number would depend on batch
+    /// Resets the row range of an empty config history, so that its numbering restarts. An empty range is not stored,
+    /// so the cached range must be reset immediately. Otherwise the next sequence number would depend on batch
     /// boundaries, and nodes would diverge.
     fn reset_if_empty(self) -> HistoryRowRange {
         if self.is_empty() {
@@ -959,7 +959,7 @@ pub(super) fn allocate_ids(index: Index, position: u64) -> ConfigAndHistoryIds {
     }
 }
 
-/// Returns the MD5s of the affected version before and after a change.
+/// Returns the MD5s of the affected config version before and after a change.
 fn changed_md5s(
     after: &VersionsAfterChange,
     formal: Option<&Entry>,
@@ -976,7 +976,7 @@ fn changed_md5s(
     audit::Md5Change { old, new }
 }
 
-/// Digest of the version that a change replaces or removes; zero if there was none.
+/// Digest of the config version that a change replaces or removes; zero if there was none.
 fn replaced_version_digest(
     after: &VersionsAfterChange,
     formal: Option<&Entry>,

@@ -29,7 +29,7 @@ pub const ROWS_MAX: u64 = 1_000_000;
 /// Prefix of the reason for an emergency change.
 pub(super) const EMERGENCY_PREFIX: &str = "emergency: ";
 
-/// Maximum length of a switch's value in an audit row.
+/// Maximum length in bytes of a naming switch's value in an audit row.
 const VALUE_BYTES_MAX: usize = 256;
 
 /// An audit log entry: who changed which object, and when.
@@ -55,7 +55,8 @@ pub struct Record {
     /// The identity source of the user: `ldap`, or the URL of an SSO provider. Empty for local users and
     /// unauthenticated requests.
     pub source: String,
-    /// ID of the release that made the change; 0 for other changes, and below feature level 4.
+    /// ID of the release that made the change; 0 if the change is not part of a release or was made below feature level
+    /// 4.
     pub release: u64,
     /// The [`VersionChange`] for a prompt or a skill, or [`Record::WEBHOOK_ADDED_DETAIL`] for a new webhook. Recorded since feature
     /// level 4.
@@ -141,7 +142,7 @@ impl AuditLogState {
     }
 }
 
-/// The MD5s of a version before and after a change. `None` where the version does not exist.
+/// The MD5s of a config version before and after a change. An MD5 is `None` if the version did not exist at that point.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Md5Change {
     pub(super) old: Option<Md5>,
@@ -209,7 +210,7 @@ pub(super) fn command_audit_record(action: Action, target: String, author: Autho
     }
 }
 
-/// Returns whether a command known to [`describe_command`] has changed anything.
+/// Returns whether an audited command (see [`describe_command`]) has changed the state.
 pub(super) fn outcome_changed_state(outcome: Outcome) -> bool {
     matches!(
         outcome,
@@ -308,7 +309,7 @@ fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, Strin
         };
         return Some((Action::SwitchSet, format!("{name}={value}")));
     }
-    // The other webhook keys store delivery positions, which the server writes itself.
+    // Only webhook definitions are audited. Other webhook keys store delivery cursors, which the server writes itself.
     let (entry, number) = name.split_once(':')?;
     let action = if value.is_empty() {
         Action::WebhookRemove
@@ -325,7 +326,7 @@ pub(super) fn webhook_name(value: &str) -> Option<String> {
     Some(hook.get("name")?.as_str()?.to_owned())
 }
 
-/// Formats the ID and the thresholds of a stored limit.
+/// Formats the ID and the thresholds of a stored client limit.
 pub(super) fn describe_client_limit(name: &str, value: &str) -> Option<String> {
     let limit: crate::overload::Limit = serde_json::from_str(value).ok()?;
     Some(format!(

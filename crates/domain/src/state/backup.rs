@@ -29,7 +29,7 @@ use crate::state::Feature;
 pub struct BackupScope {
     /// Whether the backup includes users, their permissions, API tokens and the audit log.
     pub users: bool,
-    /// Whether the backup includes all secrets that [`has_secret`] detects. Ignored unless `users` is set.
+    /// Whether the backup includes the secrets detected by [`has_secret`]. Ignored unless `users` is set.
     pub secrets: bool,
 }
 
@@ -162,7 +162,7 @@ fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<B
             | row_codec::HISTORY_DAYS
             | audit::HEAD,
         ) => Some(row),
-        // If no arm above strips the secret, omit the row so that the secret cannot leak.
+        // Omit any row whose secret was not stripped above, so that the secret cannot leak.
         (SecretRedaction::Whole | SecretRedaction::Part(_), _) => None,
     })
 }
@@ -175,8 +175,8 @@ pub fn has_secret((table, key, row): &Row) -> Result<bool, RowError> {
     Ok(without_secret(row_kind(*table, key)?, *table, row.clone())?.as_ref() != Some(row))
 }
 
-/// The row to store in a new cluster whose log begins at `point` with the given membership. `now_ms` is the time of
-/// the restore.
+/// Converts a backup row into the row to store in a new cluster, whose log begins at `point` with the given membership.
+/// `now_ms` is the time of the restore.
 pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration), now_ms: u64) -> Bytes {
     match row {
         (row_codec::FEATURE_LEVEL, _, row) => match row_codec::read_feature_level(row.clone()) {

@@ -38,7 +38,7 @@ use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceData;
 use crate::state::Feature;
 
-/// Version of the envelope: the first byte of every command.
+/// Version of the command encoding (envelope), stored in the first byte of every command.
 pub const ENVELOPE_VERSION: u8 = 1;
 
 // The limits below are part of the Raft log format, see the note in `state.rs`.
@@ -96,7 +96,8 @@ pub enum Command {
         before_ms: i64,
         /// Maximum number of rows to remove, itself limited by [`super::TRIM_ROWS_MAX`].
         rows_max: u32,
-        /// This row and all later ones are kept, regardless of their time. Requires feature level 5.
+        /// The first history row to keep: it and all later rows are retained regardless of their age. Requires feature
+        /// level 5.
         retained: Option<HistoryRetentionBoundary>,
     },
     /// Raises the feature level. Proposed only when every member supports the new one.
@@ -153,8 +154,8 @@ pub struct Author {
     pub author_type: AuthorType,
     /// The reason for bypassing approvals in an emergency; empty otherwise. Requires feature level 3.
     pub emergency: String,
-    /// Set if the author requests the release ID. The value is the ID of the first entry of the release, or 0 in that
-    /// first entry. The outcome is then [`Outcome::Released`](super::Outcome::Released). Requires feature level 4.
+    /// Set if the author wants the release ID returned in [`Outcome::Released`](super::Outcome::Released). The value is
+    /// 0 in the first log entry of a release, and the ID of that entry in later ones. Requires feature level 4.
     pub release: Option<u64>,
     /// The reason for a change of a prompt or a skill; config commands have their own reason field. Set only
     /// together with `release`.
@@ -166,7 +167,7 @@ pub struct Author {
 pub struct Envelope {
     /// Identifies the proposer and the operation.
     pub operation: Option<OperationId>,
-    /// All operations of the session below this counter have completed and will not be proposed again.
+    /// All operations of the session with a lower counter have completed and will not be proposed again.
     pub low_watermark: u64,
     /// Feature level needed by the command.
     pub level: u32,
@@ -189,7 +190,7 @@ pub enum CommandError {
     /// The kind of command is unknown to this version.
     #[error("unknown command type; upgrade this node")]
     Kind,
-    /// The bytes are not an envelope, or contain a value that is not allowed.
+    /// The bytes are not a valid command envelope, or contain an invalid value.
     #[error("the command is malformed: {0}")]
     Malformed(&'static str),
 }
@@ -210,7 +211,8 @@ impl Command {
         self.encode_with_access_revision(author, None, operation, low_watermark)
     }
 
-    /// Like [`Command::encode_with_author`], with an [`Envelope::access_revision`].
+    /// Like [`Command::encode_with_author`], but also records the [`Envelope::access_revision`] at which permissions
+    /// were checked.
     pub fn encode_with_access_revision(
         &self,
         author: Option<&Author>,
@@ -310,8 +312,8 @@ impl Command {
         }
     }
 
-    /// Returns whether the audit log records the author of this command: changes to namespaces, service settings,
-    /// switches, users and permissions. Config commands carry their author in [`Authorship`] instead.
+    /// Returns whether this is an administrative change, whose author the audit log records: a change to namespaces,
+    /// service settings, switches, users or permissions. Config commands carry their author in [`Authorship`] instead.
     pub fn is_administrative_change(&self) -> bool {
         super::audit::describe_command(self, Feature::AuditReasons.level()).is_some()
     }
@@ -507,8 +509,8 @@ impl Command {
         }
     }
 
-    /// Without [`Feature::LabelTerms`], gray rules in the Nacos 3.2 format were of an unknown kind, and publishing them was rejected.
-    /// Replaying an old log must still reject them.
+    /// Keeps log replay deterministic: without [`Feature::LabelTerms`], gray rules in the Nacos 3.2 format were
+    /// rejected as an unknown kind, so replaying an old log must reject them too.
     fn adapt_to_feature_level(mut self, level: u32) -> Command {
         if let Command::ConfigPut(publish) = &mut self
             && let VersionSelector::Gray { rule, .. } = &mut publish.version

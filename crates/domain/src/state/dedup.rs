@@ -34,7 +34,7 @@ pub const DEDUP_WINDOW: u64 = 65_536;
 /// Number of operations whose outcomes share a row. Part of the Raft log format.
 pub(super) const OUTCOME_BLOCK_SIZE: u64 = 64;
 
-/// The result of checking the operation ID of a command for duplicates.
+/// The result of checking whether a command is a duplicate, based on its operation ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DedupResult {
     /// Not seen before: apply the command and [`Sessions::record_outcome`] its outcome.
@@ -54,7 +54,7 @@ pub(super) struct Sessions {
     changes: DirtyRows,
 }
 
-/// The deduplication state for one run of a proposing node.
+/// The deduplication state for one process lifetime of a proposing node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Session {
     pub(super) incarnation: Incarnation,
@@ -62,10 +62,10 @@ pub(super) struct Session {
     /// The node was removed, so no operation of this deduplication session is applied any more. The closed
     /// session is kept: otherwise a late duplicate of its `OpenSession` command could open it again.
     pub(super) closed: bool,
-    /// Operations below this counter are never applied. At least 1, because counter 0 names the deduplication
+    /// Operations with a lower counter are never applied. At least 1, because counter 0 identifies the deduplication
     /// session itself.
     pub(super) low_watermark: u64,
-    /// Outcomes of the applied operations, from the watermark on.
+    /// Outcomes of the applied operations at or above the low watermark, by operation counter.
     pub(super) outcomes: BTreeMap<u64, Outcome>,
 }
 
@@ -80,7 +80,7 @@ pub(super) struct DirtyRows {
 }
 
 impl Sessions {
-    /// Adds a stored session while loading.
+    /// Adds a deduplication session that was loaded from the tables.
     pub(super) fn restore(&mut self, node: NodeId, session: Session) {
         self.nodes.insert(node, session);
     }
@@ -171,8 +171,8 @@ impl Sessions {
         if !current || session.closed {
             return DedupResult::Unknown;
         }
-        // A watermark above the operation's own counter is contradictory, so it is clamped. The window ends at the
-        // newest operation.
+        // Clamp the low watermark: it cannot exceed the operation's own counter, or trail it by more than the
+        // deduplication window.
         let counter = operation.counter;
         let window_start = counter.saturating_sub(DEDUP_WINDOW - 1);
         let low_watermark = low_watermark.min(counter).max(window_start);

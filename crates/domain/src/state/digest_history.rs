@@ -7,13 +7,13 @@ use raft::{Checksum, Index, LogBase};
 
 use super::digest::Digest;
 
-/// Number of recent entries for which every digest is kept (128 KiB).
+/// Number of most recent log entries whose state digests are all kept (128 KiB).
 const RECENT_DIGESTS_MAX: usize = 4_096;
 
 /// For older entries, one state digest is kept per interval of this many entries.
 pub const CHECKPOINT_INTERVAL: u64 = 64;
 
-/// Maximum number of older digests (32 KiB). Nodes may be up to 65,536 entries apart and still find a common
+/// Maximum number of digest checkpoints (32 KiB). Nodes may be up to 65,536 log entries apart and still find a common
 /// index to compare.
 const CHECKPOINTS_MAX: usize = 1_024;
 

@@ -31,7 +31,7 @@ pub enum Event {
         /// Log index of the change.
         index: Index,
     },
-    /// A replicated item that the service registry caches has changed.
+    /// Replicated naming data, which the service registry caches, has changed.
     NamingChanged {
         /// The changed item with its new value.
         change: ReplicatedNamingValue,
@@ -75,7 +75,7 @@ pub enum Event {
         /// Log index of the change.
         index: Index,
     },
-    /// The cluster has reached this feature level and allows its commands.
+    /// The cluster has reached this feature level and now accepts the commands that require it.
     FeatureLevelRaised {
         /// The new feature level.
         level: u32,

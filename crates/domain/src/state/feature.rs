@@ -69,7 +69,7 @@ impl Feature {
         level >= self.level()
     }
 
-    /// The table of features for the manual.
+    /// Renders the features and their levels as a Markdown table for the documentation.
     pub fn markdown() -> String {
         let mut table = "| Level | Since version | Feature |\n|---|---|---|\n".to_owned();
         for (feature, description) in Feature::DESCRIPTIONS {

@@ -77,7 +77,7 @@ impl HistoryRangeChange {
 #[derive(Debug, Default)]
 pub(super) struct OrphanedHistories {
     hasher: RandomState,
-    /// Hashes of the keys.
+    /// Hashes of the config keys.
     hashes: HashSet<u64>,
     /// Hashes shared by two keys. They are never removed: an unnecessary lookup is harmless, but a missing one would
     /// lose a history.
@@ -121,11 +121,11 @@ impl OrphanedHistories {
     }
 }
 
-/// Attaches its history row range to each config, and returns the keys that have no config. `configs` must be
-/// sorted by key.
+/// Attaches the history row range to each config, and returns the keys that have a history but no config. `configs`
+/// must be sorted by key.
 ///
-/// This runs after the config scan instead of concurrently, because each scan keeps one block of every sorted
-/// run of the LSM tree in memory.
+/// This runs after the config scan instead of concurrently, because each scan keeps one block of every sorted run of
+/// the LSM tree in memory.
 pub(super) fn load(
     tables: &Tables,
     configs: &mut [Arc<Entry>],

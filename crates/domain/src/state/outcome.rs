@@ -11,8 +11,8 @@ use crate::{access, follow, lock, namespace, naming};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[must_use]
 pub enum Outcome {
-    /// It is not known whether the operation was applied: it is below the watermark of its session, or the session is
-    /// closed or was never opened. *This* attempt was not applied.
+    /// It is unknown whether the operation was applied: its counter is below the session's low watermark, or the
+    /// session is closed or was never opened. *This* attempt was not applied.
     Unknown,
     /// The session was opened, or was already open.
     SessionOpened,
@@ -67,9 +67,9 @@ pub enum Outcome {
     ProposalDone(u64),
     /// The change to a proposal was rejected.
     ProposalRefused(ProposalError),
-    /// A batch was applied. Contains the number of versions published or removed.
+    /// A config batch was applied. Contains the number of config versions published or removed.
     ConfigsChanged(u32),
-    /// A release was applied. Contains the release ID, which its author requested.
+    /// A release was applied. Contains the release ID; returned only if the author requested the ID.
     Released(u64),
     /// Users, roles or permissions have changed since the proposer checked them. Nothing was changed.
     AccessOutdated,
@@ -109,7 +109,7 @@ impl Outcome {
         )
     }
 
-    /// Encodes the outcome for its row: a kind and two numbers.
+    /// Encodes the outcome for storage as a type code and two numeric fields.
     pub(super) fn as_row(self) -> (u32, u64, u64) {
         match self {
             Outcome::Unknown => (0, 0, 0),

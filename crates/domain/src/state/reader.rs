@@ -53,11 +53,11 @@ pub struct Reader {
     tables: Tables,
     applied: AtomicU64,
     level: AtomicU32,
-    /// Set while a snapshot replaces the tables, when they contain a mixture of both states.
+    /// Set while a snapshot is being installed, during which the tables contain a mix of the old and the new state.
     reloading: AtomicBool,
     /// The approval rules: which configs can change only through approved proposals.
     rules: ArcSwap<Rules>,
-    /// Authors and times of all proposals.
+    /// Index of all proposals, with their authors and timestamps.
     proposal_index: ArcSwap<ProposalIndex>,
     /// Recent state digests. The mutex is held for a few microseconds at a time.
     digest_history: Mutex<DigestHistory>,
@@ -127,15 +127,15 @@ impl Reader {
         self.level.load(Ordering::Acquire)
     }
 
-    /// The newest applied entry with the digest of the state after it. `None` while there is none, or while a snapshot
-    /// is being installed.
+    /// The last applied log entry and the state digest after it. `None` if no entry was applied yet, or while a
+    /// snapshot is being installed.
     pub fn newest_digest(&self) -> Option<DigestAtIndex> {
         self.check_not_reloading(self.digest_history().newest())
             .ok()
             .flatten()
     }
 
-    /// The digest of the state after this entry. `None` for entries that are too old or not applied yet.
+    /// The state digest after the log entry at this index. `None` if the entry is too old or not applied yet.
     pub fn digest_at_index(&self, index: Index) -> Option<DigestAtIndex> {
         self.check_not_reloading(self.digest_history().digest_at_index(index))
             .ok()
@@ -361,7 +361,7 @@ impl Reader {
         self.check_not_reloading(false)
     }
 
-    /// Returns the previous content with this MD5 of a config or one of its gray versions.
+    /// Returns the earlier content of a config or one of its gray versions that has this MD5.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -421,7 +421,7 @@ impl Reader {
         self.view.load().namespaces.load_full()
     }
 
-    /// Records the digests after the newest entries.
+    /// Records the state digests of newly applied log entries.
     pub(super) fn record_digests(&self, points: Vec<DigestAtIndex>) {
         let mut trail = self.digest_history();
         points.into_iter().for_each(|point| trail.push(point));
@@ -473,8 +473,8 @@ impl Reader {
         self.check_not_reloading(view)
     }
 
-    /// Returns `read`, unless a snapshot installation has started in the meantime, in which case it may mix both
-    /// states.
+    /// Returns `read`, or an error if a snapshot installation has started in the meantime, because the result may then
+    /// mix the old and the new state.
     fn check_not_reloading<T>(&self, read: T) -> Result<T, ReadError> {
         if self.reloading.load(Ordering::SeqCst) {
             Err(ReadError::Reloading)
@@ -485,7 +485,7 @@ impl Reader {
 }
 
 impl InMemoryState {
-    /// Loads the in-memory part from the tables and computes its digest.
+    /// Loads the in-memory state from the tables and computes the state digest.
     pub(super) fn read(
         tables: &Tables,
         is_lone: bool,
@@ -500,7 +500,7 @@ impl InMemoryState {
             entries.push(Arc::new(entry));
         }
         let orphans = history_ranges::load(tables, &mut entries, is_lone)?;
-        // Sort in index order, so that insertion moves no entries.
+        // Sort by config ID, the order of the in-memory index, so that each insertion is an append.
         entries.sort_by_cached_key(|entry| entry.id);
         for entry in entries {
             store.publish(&entry.key.clone(), Some(entry));

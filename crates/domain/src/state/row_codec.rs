@@ -76,7 +76,7 @@ pub(super) use crate::kinds::tables::{
     OPERATION_OUTCOMES, SESSIONS,
 };
 
-/// Description of these tables for storage repairs.
+/// Describes the layout of the state machine tables to the storage repair code.
 pub const LAYOUT: StateLayout = StateLayout {
     discardable: DISCARDABLE_TABLES,
     membership: Some(|tables| {
@@ -328,7 +328,7 @@ fn optional_string_to_wire(text: &Option<Box<str>>) -> Option<String> {
     text.as_deref().map(str::to_owned)
 }
 
-/// Encodes the attributes that gray version rows and history rows have since feature level 3.
+/// Encodes the additional config attributes that gray version rows and history rows store since feature level 3.
 fn extra_attributes_to_wire(attributes: &Attributes) -> wire::MoreAttributes {
     let Attributes {
         kind: _,
@@ -395,7 +395,7 @@ pub(super) fn encode_gray_version(gray: &Gray) -> Bytes {
         user: gray.user.as_ref().to_owned(),
         ip: gray.ip.as_ref().to_owned(),
         rule: Some(rule_to_wire(&gray.rule)),
-        // Below feature level 3, a gray version has none of these attributes.
+        // Below feature level 3, gray versions do not store these additional attributes.
         more: Some(extra_attributes_to_wire(&gray.attributes))
             .filter(|more| *more != wire::MoreAttributes::default()),
     };
@@ -534,7 +534,7 @@ pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool)
     }
 }
 
-/// The day after which a history row may be removed by age.
+/// Reads the day of a history row, from which its age is counted for retention.
 pub(super) fn read_history_day(row: Bytes) -> Result<u64, RowError> {
     Ok(read_history_id_and_day(row)?.day)
 }

@@ -82,7 +82,7 @@ fn content_readable_by_applications_is_accepted() {
         (Format::Yaml, "a: &x {b: 1}\nc:\n  <<: *x\n  <<: *x\n"),
         (Format::Yaml, "key:\n- a\n- b: c\n  d: |\n    text\n     more\n"),
         (Format::Toml, "a = 1\n[b]\nc = \"\"\"\nd\"\"\"\n"),
-        // Numbers and days may be out of range, and dotted keys may add to any table.
+        // TOML numbers and dates may be out of range, and dotted keys may extend any table.
         (
             Format::Toml,
             "a = 99999999999999999999\nb = -1.5e993\nc = 2000-02-30\n",

@@ -64,7 +64,7 @@ fn error_reason(error: &ParseError) -> String {
 enum Node {
     /// A value: nothing can be added to it, even if it is an array or a table.
     Value,
-    /// A table. Only one header (`[a]`) may define it, and none after a key was set in it.
+    /// A table. Only one header (`[a]`) may define it, and only before any of its keys is set.
     Table { is_defined: bool },
     /// Tables with headers such as `[[a]]`. Keys are added to the last one.
     Array { last: usize },
@@ -78,7 +78,7 @@ struct KeyValidator<'s> {
     nodes: Vec<Node>,
     /// Nodes by parent table and key.
     keys: HashMap<(usize, Cow<'s, str>), usize>,
-    /// The table of the last header.
+    /// The table opened by the most recent table header.
     table: usize,
     /// The enclosing arrays (`None`) and inline tables, innermost last.
     enclosing: Vec<Option<usize>>,

@@ -161,7 +161,7 @@ fn unquoted_positions(text: &str) -> impl Iterator<Item = usize> {
     })
 }
 
-/// True for errors of this parser that application parsers do not report.
+/// True if this parser reports the error but the XML parsers of applications accept the input.
 fn is_tolerated_by_applications(error: &Error, text: &str) -> bool {
     match error {
         Error::UnexpectedXmlUri(_)

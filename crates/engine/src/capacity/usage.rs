@@ -45,8 +45,8 @@ impl LimitUsage {
         (self.used as f64 / self.max.max(1) as f64).min(1.0)
     }
 
-    /// Returns a notice for operators if usage is close to the limit. The notice contains no amounts, so that it is
-    /// logged only once.
+    /// Returns a notice for operators if usage is close to the limit. The notice omits the current usage, so that its
+    /// text is stable and is logged only once.
     pub fn near_limit_notice(&self) -> Option<String> {
         let sentence = format!(
             "over 80 % of the capacity for {} is in use: see docs/operations/capacity.md",

@@ -1,4 +1,4 @@
-//! Calls: unary requests on the peer port, such as joins, status queries and membership changes.
+//! Unary RPCs on the peer port, such as joins, status queries and membership changes.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -26,7 +26,7 @@ use proto::cluster as pb;
 pub enum Call {
     /// Adds the given node to the cluster as a learner. The call is idempotent.
     Join(Member),
-    /// Requests the raft status of the called node.
+    /// Requests the raft status of the receiving node.
     Status,
     /// Changes the membership.
     Change(Change),
@@ -39,8 +39,8 @@ pub enum Call {
 }
 
 impl Call {
-    /// Returns whether a caller of this kind may make the call. A joining node may only request the node's identity and
-    /// join. An operator command may make any call except joins and service-layer queries.
+    /// Returns whether this kind of client may send the request. A joining node may only query the node's identity and
+    /// join. A CLI command may send any request except joins and service-layer queries.
     pub fn is_allowed_for_caller(&self, kind: CallerKind) -> bool {
         match kind {
             CallerKind::Member => true,
@@ -61,7 +61,7 @@ pub enum CallReply {
     Presence(NodeDescription),
     /// Response to [`Call::Query`].
     Answer(Bytes),
-    /// The call was rejected and will not be executed later.
+    /// The request was rejected; it is guaranteed not to be executed.
     Refused(CallRejection),
 }
 

@@ -86,7 +86,7 @@ impl PeerClient {
             };
             match finished {
                 Some(result) => result,
-                // A node that is shutting down may close the connection after sending the response.
+                // The connection has closed, but a node that is shutting down may have sent the response first.
                 None => exchange.await,
             }
         };

@@ -26,8 +26,8 @@ use super::rejection::HandshakeRejection;
 use super::server::InboundConnection;
 use crate::clock;
 
-/// Timeout for the previously known process of a node to respond to a ping. It must be shorter than the
-/// caller's handshake timeout.
+/// Timeout for the ping that checks whether a node's previous process is still running. It must be shorter than the
+/// handshake timeout of the connecting node.
 pub(super) const LIVENESS_PING_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Identifies one start of a node by its boot number (restart counter) and a random process ID.
@@ -54,7 +54,7 @@ impl BootRecord {
     }
 }
 
-/// The latest accepted process start (boot) of each member. Clones share the list.
+/// The latest accepted boot record (restart counter and process ID) of each member. Clones share the list.
 #[derive(Clone, Debug)]
 pub struct KnownBoots(Arc<BootList>);
 
@@ -98,7 +98,7 @@ impl KnownBoots {
         }))
     }
 
-    /// The latest known process start of each node, ordered by node ID.
+    /// The latest known boot record of each node, ordered by node ID.
     pub fn list(&self) -> Vec<BootRecord> {
         self.lock().values().map(|known| known.record).collect()
     }
@@ -137,8 +137,8 @@ impl KnownBoots {
                         remote: visit.remote().ip().to_string(),
                     });
                 }
-                // A partitioned process leaves all its connections open, so the other connections would not respond
-                // either.
+                // The ping timed out. A partitioned process leaves all its connections open, so pings on the others
+                // would time out too.
                 Some(false) => break,
                 None => {}
             }
@@ -154,7 +154,8 @@ impl KnownBoots {
         Ok(())
     }
 
-    /// The recorded start of the calling node, if it has the same incarnation but is from a different process.
+    /// Returns the stored boot record of the connecting node if it has the same incarnation but belongs to a different
+    /// process.
     fn conflicting_process(&self, start: BootRecord) -> Option<KnownBoot> {
         let known = self.lock();
         let known = known.get(&(start.node, start.incarnation))?;
@@ -212,8 +213,8 @@ impl KnownBoots {
     }
 }
 
-/// The operator warning about a rejected caller. `None` unless the caller was rejected for running on a copy of a
-/// data directory.
+/// Returns the operator warning for a peer that was rejected for running on a copy of a data directory; `None` for
+/// other rejections.
 pub fn boot_conflict_warning(caller: &PeerIdentity, rejected: &HandshakeRejection) -> Option<String> {
     let (node, boot, from) = (caller.identity.node_id, caller.identity.boot, caller.remote.ip());
     match rejected {

@@ -30,11 +30,11 @@ use crate::tls::peer::Connector;
 pub struct Credentials {
     /// The cluster token.
     pub token: ClusterToken,
-    /// Kind of caller.
+    /// Role of this client: member, joining node or CLI command.
     pub kind: CallerKind,
-    /// Identity of the caller.
+    /// Identity presented to the peer.
     pub identity: Identity,
-    /// The latest known process start of each other node, see [`KnownBoots`].
+    /// The latest known boot record of each other node, see [`KnownBoots`].
     pub(super) known_boots: KnownBoots,
     is_local: LocalAddressCheck,
 }
@@ -51,8 +51,8 @@ impl Credentials {
         }
     }
 
-    /// Sets the known process starts. The handshake sends each peer its latest known restart counter, so that it
-    /// can detect an outdated data directory.
+    /// Sets the known boot records of the peers. The handshake sends each peer its latest known restart counter, so
+    /// that the peer can detect an outdated data directory.
     #[must_use]
     pub fn with_known_boots(mut self, starts: KnownBoots) -> Credentials {
         self.known_boots = starts;
@@ -199,7 +199,8 @@ async fn try_dial(
         DialError::Tls { source, .. } if !is_tls_protocol_error(source) => {
             known.record_failure(address, false)
         }
-        // In TLS 1.3 a certificate is rejected after the handshake, and the corresponding alert may be lost.
+        // In TLS 1.3 a client certificate is rejected after the handshake, and the alert may be lost, so treat this as
+        // a failure over TLS.
         DialError::NoAcceptor { .. } => known.record_failure(address, true),
         DialError::Tls { .. } | DialError::CertificateRefused { .. } | DialError::Handshake { .. } => {
             known.record_tls(address);
@@ -241,7 +242,7 @@ async fn dial_with_tokens(
                 return Ok(dialled);
             }
             Err(error) => {
-                // The node may be restarting with the new token, so try that token first next time.
+                // The peer may be restarting with the new cluster token, so try that token first next time.
                 credentials.token.dial_hints().record_accepted_secret(address, 0);
                 return Err(error);
             }
@@ -311,7 +312,7 @@ async fn dial_and_authenticate(
     };
     let result = match finished {
         Some(result) => result,
-        // The peer closed the connection after its last frame, which may still be unread.
+        // The peer has closed the connection, but its last handshake frame may still be unread.
         None => shake.await,
     };
     let (send, version, identity) = result.map_err(|error| match error.into_dial_error(address) {

@@ -16,7 +16,7 @@ const PLAINTEXT_FALLBACK_FAILURES: u32 = 2;
 #[derive(Clone, Debug, Default)]
 pub(super) struct DialHints(Arc<Mutex<HashMap<String, DialHint>>>);
 
-/// What earlier connections have shown about one peer address.
+/// Cached connection parameters for one peer address, learned from earlier connections.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct DialHint {
     /// Index of the most recently accepted secret, in the order of the settings.
@@ -37,7 +37,7 @@ impl DialHints {
         self.update(address, |place| place.secret_index = secret);
     }
 
-    /// Records that a TLS connection was established, or that the node rejected a connection over TLS.
+    /// Records that the peer supports TLS: a TLS connection was established, or the peer rejected this node over TLS.
     pub(super) fn record_tls(&self, address: &str) {
         self.update(address, |place| {
             place.uses_tls = true;
@@ -45,8 +45,8 @@ impl DialHints {
         });
     }
 
-    /// Records that the connection failed, either before TLS was established or (`in_tls`) afterwards. Returns whether
-    /// to fall back to plaintext.
+    /// Records a failed connection. `in_tls` is true if it failed after TLS was established. Returns whether to fall
+    /// back to plaintext.
     pub(super) fn record_failure(&self, address: &str, in_tls: bool) -> bool {
         let mut may = false;
         self.update(address, |place| {

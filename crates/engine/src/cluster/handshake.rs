@@ -48,7 +48,7 @@ pub(super) enum Frame {
     Challenge(Nonce),
     /// The caller's HMAC proof of the cluster token, and the unparsed hello message that it covers.
     Hello(Proof, Bytes),
-    /// The server's HMAC proof of the cluster token, and the unparsed response that it covers.
+    /// The server's HMAC proof of the cluster token, and the unparsed response message that it covers.
     Response(Proof, Bytes),
     /// An unauthenticated rejection: any process at the dialled address could have sent it.
     Rejected(HandshakeRejection),
@@ -121,17 +121,18 @@ fn encode_frame(tag: u8, first: &[u8], second: &[u8]) -> Bytes {
 /// Result of a handshake on the server side.
 #[derive(Debug)]
 pub(super) struct HandshakeResult {
-    /// The response frame to send to the caller.
+    /// The handshake response frame to send to the client.
     pub(super) reply: Frame,
-    /// Identity of the caller. `None` unless its proof of the cluster token was valid and its hello could be parsed.
+    /// Identity of the client. `None` unless its proof of the cluster token was valid and its hello message could be
+    /// parsed.
     pub(super) caller: Option<(CallerKind, Identity, ExpectedPeer)>,
-    /// Index of the configured secret with which the caller authenticated. 0 if its proof was invalid.
+    /// Index of the cluster token with which the client authenticated; 0 if its proof was invalid.
     pub(super) secret_index: usize,
     /// The negotiated protocol version, or the reason for the rejection.
     pub(super) result: Result<u32, HandshakeRejection>,
 }
 
-/// Verifies the caller's hello message. The proof is verified before any byte of `hello` is parsed.
+/// Verifies the client's hello message. The HMAC proof is verified before any byte of `hello` is parsed.
 pub(super) fn verify_hello(
     token: &ClusterToken,
     server: &Identity,
@@ -163,7 +164,7 @@ pub(super) fn verify_hello(
     }
 }
 
-/// Creates the response to an authenticated caller. `token` contains only the secret with which the caller
+/// Creates the handshake response for an authenticated client. `token` contains only the secret with which the client
 /// authenticated.
 pub(super) fn build_reply(
     token: &ClusterToken,
@@ -193,8 +194,8 @@ fn unauthenticated_rejection(rejected: HandshakeRejection) -> HandshakeResult {
     }
 }
 
-/// Finds the most helpful reason for an invalid proof of the cluster token. An empty token is not secret, so an
-/// attacker learns nothing from the hint that an empty token was used.
+/// Determines the most helpful rejection reason for an invalid proof of the cluster token. Reporting that an empty
+/// token was used is safe, because an empty token is not secret.
 fn diagnose_invalid_proof(
     token: &ClusterToken,
     challenge: &Nonce,
@@ -213,7 +214,7 @@ fn diagnose_invalid_proof(
     }
 }
 
-/// Accepts a caller only if both sides agree on each other's identity. A mismatch occurs when an address was reused, a
+/// Accepts a client only if both nodes agree on each other's identity. A mismatch occurs when an address was reused, a
 /// data directory was restored elsewhere, or a node has lost its data.
 fn check_caller_identity(
     kind: CallerKind,
@@ -253,7 +254,7 @@ fn check_caller_identity(
     Ok(hello.version.min(VERSION))
 }
 
-/// Checks that this node is the one the caller expects.
+/// Checks that this node is the one that the client intended to reach.
 fn check_expected_peer(target: &ExpectedPeer, server: &Identity) -> Result<(), HandshakeRejection> {
     if let Some(expected) = target.node_id.filter(|expected| *expected != server.node_id) {
         return Err(HandshakeRejection::OtherNode {
@@ -276,7 +277,7 @@ fn check_expected_peer(target: &ExpectedPeer, server: &Identity) -> Result<(), H
 
 // ------------------------------------------------------------------ client side
 
-/// State of the caller during a handshake.
+/// Client-side state of a peer handshake.
 #[derive(Debug)]
 pub(super) struct ClientHandshake {
     token: ClusterToken,
@@ -286,7 +287,7 @@ pub(super) struct ClientHandshake {
     hello: Bytes,
 }
 
-/// Handshake error on the caller's side.
+/// Client-side error of a peer handshake.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandshakeError {
     /// The remote node rejected this node.
@@ -333,11 +334,11 @@ impl ClientHandshake {
         )
     }
 
-    /// Verifies the reply of the called node. Returns the negotiated protocol version and the node's identity.
+    /// Verifies the server's handshake response. Returns the negotiated protocol version and the server's identity.
     ///
     /// # Errors
-    /// Also fails if the called node accepts this node but is not the expected one. Each side checks this
-    /// independently.
+    /// The response is invalid or a rejection, or the server is not the expected node. Client and server check the
+    /// identity independently.
     pub(super) fn verify(&self, frame: Frame) -> Result<(u32, Identity), HandshakeError> {
         let (proof, response) = match frame {
             Frame::Response(proof, response) => (proof, response),

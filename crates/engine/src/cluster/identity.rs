@@ -1,4 +1,4 @@
-//! Identities of nodes and callers in the peer protocol.
+//! Identities of nodes and CLI clients in the peer protocol.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, RwLock};
@@ -15,7 +15,7 @@ use proto::cluster as pb;
 pub struct Identity {
     /// Cluster of the node; `None` before it is part of one.
     pub cluster_id: Option<ClusterId>,
-    /// ID of the node. 0 only for an operator command, which is not a node.
+    /// ID of the node; 0 for a CLI command, which is not a node.
     pub node_id: NodeId,
     /// Distinguishes successive members with the same ID: a node that has lost its data gets a new incarnation.
     pub incarnation: Incarnation,
@@ -32,10 +32,10 @@ pub struct Identity {
     pub process: u64,
 }
 
-/// Kind of caller. It determines which calls are allowed ([`super::Call`]).
+/// Role of a client on the peer port. It determines which requests are allowed ([`super::Call`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CallerKind {
-    /// A member of this cluster: may send raft messages and make every call.
+    /// A member of this cluster: may send raft messages and any request.
     Member,
     /// A node that wants to become a member: may request to join.
     Joiner,
@@ -65,7 +65,7 @@ impl CallerKind {
 /// The authenticated node at the other end of a connection, valid as long as the connection exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerIdentity {
-    /// Kind of caller. The server side of a connection always counts as a member.
+    /// Role of the remote node. The server side of a connection always counts as a member.
     pub kind: CallerKind,
     /// The negotiated protocol version.
     pub version: u32,
@@ -99,22 +99,22 @@ impl LocalIdentity {
     }
 }
 
-/// The first handshake message of a caller. It follows the caller's proof of the cluster token.
+/// The client's first handshake message. It follows the client's proof of the cluster token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Hello {
-    /// Protocol version of the caller.
+    /// Peer protocol version of the client.
     pub(super) version: u32,
-    /// Kind of caller; `None` for a kind that this version does not know.
+    /// Role of the client; `None` for a role that this version does not know.
     pub(super) kind: Option<CallerKind>,
-    /// Whether the caller's nonce has the right length. Its bytes are only used in the HMAC.
+    /// Whether the client's nonce has the correct length. Its bytes are only used in the HMAC.
     pub(super) has_nonce: bool,
-    /// Identity of the caller.
+    /// Identity of the client.
     pub(super) caller: Identity,
-    /// The node the caller expects.
+    /// The node that the client expects to reach.
     pub(super) target: ExpectedPeer,
 }
 
-/// The node a caller expects to reach. A field that is `None` matches any node.
+/// The node that a client expects to reach at an address. A field that is `None` matches any node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ExpectedPeer {
     /// The expected cluster ID.
@@ -123,14 +123,14 @@ pub struct ExpectedPeer {
     pub node_id: Option<NodeId>,
     /// The expected incarnation of the node.
     pub incarnation: Option<Incarnation>,
-    /// Restart counter and random process ID of the expected node's latest start that the caller has seen.
+    /// Restart counter and random process ID of the expected node, as last seen by the client.
     pub newest: Option<(Boot, u64)>,
 }
 
 impl ExpectedPeer {
-    /// Returns this node's restart counter as the caller knows it, if it is higher than that of this process, or
-    /// belongs to another process with the same counter. In that case this process runs on an older copy of the
-    /// data directory.
+    /// Detects that this process runs on an older copy of its data directory: the connecting peer has seen a higher
+    /// restart counter for this node, or the same counter from another process. Returns the counter that the peer has
+    /// seen.
     pub(super) fn conflicting_boot(&self, identity: &Identity) -> Option<Boot> {
         let (boot, process) = self.newest?;
         let is_later = boot > identity.boot || (boot == identity.boot && process != identity.process);
@@ -171,7 +171,7 @@ impl Hello {
 }
 
 impl Identity {
-    /// Identity of an operator command, which is neither a node nor part of a cluster.
+    /// Identity of a CLI command, which is neither a node nor part of a cluster.
     pub fn for_cli_command() -> Identity {
         Identity {
             cluster_id: None,

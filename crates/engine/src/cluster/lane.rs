@@ -42,7 +42,7 @@ use crate::clock;
 pub enum MessageClass {
     /// Heartbeats, votes, acknowledgements and read indices: small messages on which leadership depends.
     Control,
-    /// Appends and forwarded proposals.
+    /// AppendEntries requests and forwarded proposals.
     Log,
     /// Snapshot chunks.
     Bulk,
@@ -99,7 +99,7 @@ enum DisconnectReason {
     Broken(StreamError),
     /// The peer does not respond to pings.
     Unresponsive,
-    /// The peer has a new address, or another connection to it found it unresponsive.
+    /// The peer has a new address, or a ping on another connection to the peer has timed out.
     Reconnect,
 }
 
@@ -385,7 +385,8 @@ pub(super) async fn ping_until_timeout(mut pings: PingPong, every: Duration, wit
     }
 }
 
-/// The peer responds when the stream begins and when it ends. Any other response is a rejection.
+/// Waits for the end of the raft stream. The peer sends response headers when it accepts the stream and closes the
+/// response when the stream ends. Any other response is a rejection.
 async fn watch_stream_response(response: ResponseFuture) -> Result<(), StreamError> {
     let response = response.await?;
     if !is_peer_response(response.status(), response.headers()) {

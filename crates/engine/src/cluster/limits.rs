@@ -22,8 +22,7 @@ pub(super) const ADDRESS_BYTES_MAX: usize = 512;
 pub const FRAME_BYTES_MAX: usize = 16 * MIB;
 /// Maximum total size of the forwarded proposals in one message. Larger batches are split into several messages.
 pub(super) const FORWARD_BYTES_MAX: usize = 4 * MIB;
-/// Number of bytes that a lane (a connection for one message class) takes from its queue and sends at a time. A single
-/// larger message is sent alone.
+/// Number of bytes that a peer connection dequeues and sends at a time. A single larger message is sent alone.
 pub(super) const CHUNK_BYTES: usize = 128 * KIB;
 /// Messages taken from a queue at a time, so that its lock is held only briefly.
 pub(super) const CHUNK_MESSAGES: usize = 4096;
@@ -40,7 +39,7 @@ pub(super) const BULK_QUEUE_BYTES: usize = 16 * MIB;
 /// closes the link.
 pub const LINK_FRAME_BYTES_MAX: usize = 64 * MIB;
 /// Maximum size of the send queue of a Distro replication stream: the largest frame plus headroom. When it is full,
-/// sending fails and the caller reopens the stream.
+/// sending fails and the registry reopens the stream.
 pub(super) const DISTRO_QUEUE_BYTES: usize = 96 * MIB;
 /// Maximum size of the send queue of a peer stream for forwarded requests. When it is full, sending fails and the
 /// node executes the request locally.
@@ -48,9 +47,9 @@ pub(super) const FORWARD_QUEUE_BYTES: usize = 8 * MIB;
 
 /// Maximum size of a unary peer request.
 pub(super) const CALL_BYTES_MAX: usize = MIB;
-/// Maximum size of the response to a unary peer request. A larger response is treated as missing.
+/// Maximum size of the response to a unary peer request. A larger response is treated as no response.
 pub const CALL_REPLY_BYTES_MAX: usize = 8 * MIB;
-/// Timeout for handling a unary peer request. The caller may time out earlier.
+/// Server-side timeout for a unary peer request. The client may time out earlier.
 pub(super) const PEER_CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Total timeout for name resolution, connecting and the handshake. A healthy node responds within milliseconds, and an
@@ -82,8 +81,8 @@ pub(super) const LANE_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time during which queued messages are still sent to a member that has left the cluster.
 pub(super) const LEAVE_DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Maximum number of nodes outside the known membership to which raft responses are sent. Above it, the least
-/// recently seen one is evicted.
+/// Maximum number of non-member nodes to which this node sends raft responses. At the limit, the least recently seen
+/// node is evicted.
 pub(super) const NON_MEMBER_PEERS_MAX: usize = 64;
 /// Maximum number of remembered boot records (the latest process of each node), including those of removed nodes. Above
 /// it, the least recently seen one is evicted.

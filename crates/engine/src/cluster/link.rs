@@ -58,8 +58,8 @@ pub(super) const FORWARD_PATH: &str = "/rnacos.cluster.Peer/Forward";
 pub enum LinkKind {
     /// Records of the service registry, which each node sends to all others.
     Distro,
-    /// Client requests forwarded to the responsible node, and their responses. These are small frames that must not
-    /// wait behind records.
+    /// Client requests forwarded to the responsible node, and their responses. These small frames must not be queued
+    /// behind replicated instance records.
     Forward,
 }
 
@@ -147,7 +147,7 @@ struct LinkState {
     id: LinkId,
     kind: LinkKind,
     peer: NodeId,
-    /// Number of [`Links::reset`] calls for this kind, read before the peer could send anything on this link.
+    /// Number of [`Links::reset`] calls for this link kind, sampled before the peer could send anything on this link.
     epoch: u64,
     queue: FrameQueue,
     /// Cancelled when the link must close: no frame is delivered or sent afterwards.

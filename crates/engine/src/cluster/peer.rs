@@ -24,8 +24,8 @@ pub(super) struct Peer {
     id: NodeId,
     incarnation: Incarnation,
     credentials: Credentials,
-    /// Whether the peer is a caller that is not (yet) in the known membership. Such a non-member gets responses while
-    /// it is connected to this node.
+    /// Whether the peer has connected but is not (yet) in the known membership. This node responds to such a non-member
+    /// while it stays connected.
     is_non_member: bool,
     address: Mutex<String>,
     /// Incremented when all connections to this peer must be re-established.
@@ -170,7 +170,7 @@ impl Peer {
         self.is_non_member
     }
 
-    /// Returns true on the first call only; that caller starts the Distro and forwarding streams to this peer.
+    /// Returns true on the first call only, so that the Distro and forwarding streams to this peer are started once.
     pub(super) fn try_mark_links_started(&self) -> bool {
         !self.links_started.swap(true, Ordering::AcqRel)
     }

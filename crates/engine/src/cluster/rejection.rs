@@ -1,4 +1,4 @@
-//! Reasons why a node rejects a caller, with messages that tell the operator what to change.
+//! Reasons why a node rejects a peer handshake, with messages that tell the operator what to change.
 
 use raft::{Boot, Incarnation, NodeId};
 use storage::ClusterId;
@@ -7,61 +7,61 @@ use super::identity::{ExpectedPeer, Identity};
 use super::limits::{ADDRESS_BYTES_MAX, VERSION, VERSION_MIN};
 use proto::cluster as pb;
 
-/// Reason why a node rejected a caller. The first variants are sent unauthenticated, as a numeric code only, so any
-/// process at that address could send them. They are hints for the operator: a joining node stops and prints them,
+/// Reason why a node rejected a peer handshake. The first variants are sent unauthenticated, as a numeric code only, so
+/// any process at that address could send them. They are hints for the operator: a joining node stops and prints them,
 /// and a member retries as after any failed connection.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandshakeRejection {
-    /// The called node has no token and the caller is on another machine.
+    /// The remote node has no cluster token, and the connecting node is on another machine.
     #[error(
         "the remote node has no cluster token, so it accepts only nodes on the same machine: set \
          RNACOS_CLUSTER_TOKEN to the same secret on every node"
     )]
     LoopbackOnly,
-    /// The caller used a token, but the called node has none.
+    /// The connecting node used a cluster token, but the remote node has none.
     #[error(
         "the remote node has no cluster token, but this node has one: set RNACOS_CLUSTER_TOKEN to the same secret on \
          every node"
     )]
     TokenUnset,
-    /// The called node has a token, but the caller used none.
+    /// The remote node has a cluster token, but the connecting node used none.
     #[error(
         "the remote node requires a cluster token: set RNACOS_CLUSTER_TOKEN to the same secret on every node"
     )]
     TokenMissing,
-    /// The caller has a different cluster token than the called node.
+    /// The two nodes have different cluster tokens.
     #[error("cluster token mismatch: set RNACOS_CLUSTER_TOKEN to the same secret on every node")]
     TokenWrong,
-    /// The caller's message does not follow the protocol.
+    /// The connecting node sent a malformed handshake message.
     #[error("failed to decode the handshake: the versions of the two nodes are incompatible")]
     Malformed,
-    /// The caller did not use TLS, which is required.
+    /// The connecting node did not use TLS, which the remote node requires.
     #[error("the remote node requires TLS: set RNACOS_PEER_TLS=prefer or require on this node")]
     TlsNeeded,
     /// A reason that this version does not know.
     #[error("unknown rejection code {0}: check that the node versions are compatible")]
     Unknown(u32),
 
-    /// The called node supports other versions of the protocol.
+    /// The remote node supports only other versions of the peer protocol.
     #[error(
         "the remote node supports peer protocol versions {min} to {max}, and this node supports {VERSION_MIN} to \
          {VERSION}: upgrade the older node"
     )]
     Version {
-        /// Oldest version supported by the called node.
+        /// Oldest protocol version supported by the remote node.
         min: u32,
-        /// Newest version supported by the called node.
+        /// Newest protocol version supported by the remote node.
         max: u32,
     },
-    /// The called node is not part of a cluster yet.
+    /// The remote node is not part of a cluster yet.
     #[error("node {node} is not part of a cluster yet")]
     NotFormed {
         /// ID of the remote node.
         node: NodeId,
-        /// Incarnation of the called node, which identifies its data directory.
+        /// Incarnation of the remote node, which identifies its data directory.
         incarnation: Incarnation,
     },
-    /// The called node belongs to another cluster.
+    /// The remote node belongs to another cluster.
     #[error(
         "node {node} belongs to cluster {}, not to {}: the address was reused, or the cluster was recovered and the \
          calling node still has its old data. To join another cluster, a node needs an empty data directory and \
@@ -69,14 +69,15 @@ pub enum HandshakeRejection {
         format_cluster_id(.theirs), format_cluster_id(.ours)
     )]
     OtherCluster {
-        /// The cluster that the caller expected.
+        /// The cluster ID that the connecting node expected.
         ours: Option<ClusterId>,
-        /// The cluster of the called node.
+        /// The cluster ID of the remote node.
         theirs: Option<ClusterId>,
         /// ID of the remote node.
         node: NodeId,
     },
-    /// The called node has left the caller's cluster, because it was recovered as the only member of a new one.
+    /// The remote node has left the connecting node's cluster, because it was recovered as the only member of a new
+    /// one.
     #[error(
         "node {node} has left cluster {}: that cluster lost its quorum, and the node was recovered as cluster {}. \
          The calling node still has its old data: stop it, empty its data directory, then start it with \
@@ -84,13 +85,13 @@ pub enum HandshakeRejection {
         format_cluster_id(.ours), format_cluster_id(.theirs)
     )]
     LeftBehind {
-        /// The caller's cluster, which the called node has left.
+        /// The connecting node's cluster, which the remote node has left.
         ours: Option<ClusterId>,
-        /// The cluster of the called node.
+        /// The new cluster of the remote node.
         theirs: Option<ClusterId>,
         /// ID of the remote node.
         node: NodeId,
-        /// The address at which the called node accepts joining nodes.
+        /// The address at which the remote node accepts joining nodes.
         address: String,
     },
     /// A different node responds at the dialled address.
@@ -111,15 +112,15 @@ pub enum HandshakeRejection {
     OtherIncarnation {
         /// ID of the remote node.
         node: NodeId,
-        /// The incarnation (data directory ID) that the caller expected.
+        /// The incarnation (data directory ID) that the connecting node expected.
         expected: Incarnation,
         /// The incarnation (data directory ID) of the node that responded.
         found: Incarnation,
     },
-    /// The caller has the same ID as the called node.
+    /// The connecting node has the same ID as the remote node.
     #[error("both nodes have the ID {0}: give each node a unique ID (RNACOS_RAFT_NODE_ID)")]
     SameNode(NodeId),
-    /// Another process with the caller's identity is connected to the called node.
+    /// Another process with the connecting node's identity is already connected to the remote node.
     #[error(
         "another process is running as node {node} on a copy of this data directory: start count {boot}, at \
          {address}, connected from {remote}. Stop the duplicate (the one that was never set up as a member) and \
@@ -135,7 +136,7 @@ pub enum HandshakeRejection {
         /// The address from which the other process connects.
         remote: String,
     },
-    /// The caller or the called node runs on an outdated data directory: its restart counter was already used.
+    /// One of the two nodes runs on an outdated data directory: its restart counter was already used.
     #[error(
         "the data directory of node {node} is an outdated copy: the node reports start count {boot}, but previously \
          reported {seen}"
@@ -151,7 +152,7 @@ pub enum HandshakeRejection {
 }
 
 impl HandshakeRejection {
-    /// Creates the rejection that a node sends to a member of a different cluster, `caller`.
+    /// Creates the handshake rejection for a member of a different cluster. `caller` is that member's cluster ID.
     pub(super) fn for_cluster_mismatch(caller: Option<ClusterId>, server: &Identity) -> HandshakeRejection {
         let (ours, theirs, node) = (caller, server.cluster_id, server.node_id);
         if ours.is_some() && ours == server.former_cluster_id {
@@ -187,8 +188,7 @@ impl HandshakeRejection {
         )
     }
 
-    /// The numeric code sent to unauthenticated callers. `None` for reasons that are only sent to
-    /// authenticated callers.
+    /// The numeric code sent to unauthenticated clients. `None` for reasons that are only sent after authentication.
     pub(super) fn unauthenticated_code(&self) -> Option<u8> {
         match self {
             HandshakeRejection::LoopbackOnly => Some(1),

@@ -61,15 +61,15 @@ pub struct PeerServer {
     local: LocalIdentity,
     token: ClusterToken,
     service: Arc<dyn PeerService>,
-    /// The transport is notified of callers, so that it can respond to nodes that are not (yet) in the local
-    /// membership. `None` while this node is not part of a cluster.
+    /// Notified of incoming connections, so that it can respond to nodes that are not (yet) in the local membership.
+    /// `None` while this node is not part of a cluster.
     transport: Option<Transport>,
     /// Handles requests for Distro and forwarding streams. While it is `None`, their paths do not exist.
     links: Option<Links>,
     is_local: LocalAddressCheck,
     known_boots: KnownBoots,
     failures: FailureLogLimiter<IpAddr>,
-    /// Callers that authenticated but were rejected, for rate-limiting log lines.
+    /// Rate-limits log lines about nodes that authenticated but were rejected.
     rejected_callers: FailureLogLimiter<(IpAddr, NodeId)>,
     counts: PeerServerCounters,
     stop: Shutdown,
@@ -123,7 +123,7 @@ impl PeerServer {
         self
     }
 
-    /// Sets the latest known process start of each member, for detecting copied data directories.
+    /// Sets the latest known boot record of each member, for detecting copied data directories.
     #[must_use]
     pub fn with_known_boots(mut self, starts: KnownBoots) -> PeerServer {
         self.known_boots = starts;
@@ -156,7 +156,7 @@ impl PeerServer {
         })
     }
 
-    /// Logs at most one line per minute for each source. The data that the source sent is not logged.
+    /// Logs a connection failure, at most once per minute for each remote address. Received data is never logged.
     fn log_failure(&self, remote: SocketAddr, reason: &str) {
         self.counts.refused.fetch_add(1, Ordering::Relaxed);
         if let Some(silent) = self.failures.record(remote.ip(), clock::now()) {
@@ -188,7 +188,7 @@ pub struct InboundConnection {
     /// The member that was reported to the transport as connected. The transport is notified again when the
     /// connection closes.
     connected_member: OnceLock<Arc<PeerIdentity>>,
-    /// Sends pings to check whether the caller is still alive.
+    /// Sends pings to check whether the remote process is still alive.
     pings: AsyncMutex<Option<PingPong>>,
 }
 
@@ -206,7 +206,7 @@ impl InboundConnection {
         self.auth_state.subscribe()
     }
 
-    /// Attaches the handle for pinging the caller. Called by the task that drives the connection.
+    /// Attaches the HTTP/2 handle for pinging the remote node. Called by the task that drives the connection.
     pub fn attach_ping_handle(&self, pings: PingPong) {
         if let Ok(mut place) = self.pings.try_lock() {
             *place = Some(pings);
@@ -218,7 +218,7 @@ impl InboundConnection {
     pub(super) async fn responds_to_ping(&self) -> Option<bool> {
         let mut pings = self.pings.lock().await;
         let pings = pings.as_mut()?;
-        // An error means that an earlier ping is still outstanding; its response is just as good.
+        // An error means that an earlier ping is still outstanding; the response to that ping also proves liveness.
         let _ = pings.send_ping(Ping::opaque());
         match timeout(LIVENESS_PING_TIMEOUT, poll_fn(|cx| pings.poll_pong(cx))).await {
             Ok(Ok(_)) => Some(true),
@@ -227,7 +227,7 @@ impl InboundConnection {
         }
     }
 
-    /// Address of the caller.
+    /// Remote address of the connection.
     pub(super) fn remote(&self) -> SocketAddr {
         self.remote
     }
@@ -300,8 +300,8 @@ impl InboundConnection {
         self.auth_state.send_replace(standing);
     }
 
-    /// Returns `None` if the caller was rejected. In that case the reason has been sent to the caller, and the failure
-    /// has been logged.
+    /// Runs the server side of the handshake. Returns `None` if the client was rejected, after sending it the reason
+    /// and logging the failure.
     async fn try_handshake(
         self: &Arc<InboundConnection>,
         exchange: PeerRequestExchange,
@@ -360,7 +360,7 @@ impl InboundConnection {
         let frame = verdict.reply.to_bytes();
         let peer = self.report_handshake_result(verdict);
         if let Some(peer) = &peer {
-            // The state is set before the response is sent, so that the caller's next request is accepted.
+            // Set the authentication state before responding, so that the client's next request is accepted.
             self.auth_state
                 .send_replace(PeerAuthState::Authenticated(peer.clone()));
         }
@@ -510,7 +510,7 @@ impl InboundConnection {
             Err(error) => Err(error),
         });
         counts.bytes.fetch_add(chunk.len() as u64, Ordering::Relaxed);
-        // The messages before the malformed one are valid.
+        // Deliver the valid messages that preceded the malformed one.
         if !messages.is_empty() {
             counts
                 .messages
@@ -581,7 +581,8 @@ impl Drop for InboundConnection {
     }
 }
 
-/// Returns whether the sender in a message is the authenticated caller: the same node, incarnation and restart counter.
+/// Returns whether the sender named in a raft message is the authenticated peer: the same node, incarnation and restart
+/// counter.
 fn is_sent_by_peer(peer: &PeerIdentity, message: &raft::Message) -> bool {
     let (identity, sender) = (&peer.identity, &message.sender);
     sender.id == identity.node_id
@@ -589,7 +590,7 @@ fn is_sent_by_peer(peer: &PeerIdentity, message: &raft::Message) -> bool {
         && sender.boot == identity.boot
 }
 
-/// The reason to write to this node's log. The caller gets the message of the `HandshakeRejection`.
+/// The rejection reason for this node's log. The rejected node shows the message of the `HandshakeRejection` instead.
 fn rejection_log_reason(rejected: &HandshakeRejection) -> &'static str {
     match rejected {
         HandshakeRejection::TokenUnset => {

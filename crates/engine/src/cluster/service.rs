@@ -1,4 +1,4 @@
-//! Interface through which this module delivers messages, calls and peer events.
+//! Interface through which the peer server delivers raft messages, unary requests and connection events.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -20,7 +20,7 @@ pub trait PeerService: Send + Sync + 'static {
     /// dropped, because raft resends them.
     fn on_raft_messages(&self, from: &PeerIdentity, messages: Vec<Message>);
 
-    /// Handles a unary peer request, such as a join. The caller is already authorized to send it.
+    /// Handles a unary peer request, such as a join. The sender has already been authorized.
     fn call<'a>(&'a self, from: &'a PeerIdentity, call: Call) -> BoxFuture<'a, CallReply>;
 
     /// Called when a message to this member may have been lost, or its connection failed.
@@ -32,23 +32,21 @@ pub trait PeerService: Send + Sync + 'static {
         let _ = peer;
     }
 
-    /// Called when an authenticated caller was rejected. `target` is the node it expected. If a *member* of another
-    /// cluster calls this address, that cluster lists this address or this node ID as its own, so a node that is about
-    /// to bootstrap a cluster must not do so. A node that is already part of a cluster can ignore the event.
+    /// Called when a peer authenticated but was rejected. `target` is the node that it expected. If the peer is a
+    /// *member* of another cluster, that cluster lists this address or node ID in its membership, so this node must not
+    /// bootstrap a new cluster. A node that is already part of a cluster can ignore the event.
     fn on_caller_rejected(&self, caller: &PeerIdentity, target: &ExpectedPeer, reason: &HandshakeRejection) {
         let _ = (caller, target, reason);
     }
 
-    /// Called when a member has seen the restart counter `seen` for this node, which is higher than that of this
-    /// process or belongs to another process with the same counter. This process therefore runs on an older copy of
-    /// its data directory.
+    /// Called when this process is found to run on an older copy of its data directory. A member has seen the restart
+    /// counter `seen` for this node, which is either higher than the current one or was used by another process.
     fn on_stale_data_directory(&self, seen_by: NodeId, seen: Boot) {
         let _ = (seen_by, seen);
     }
 
-    /// Returns whether this node knows the current membership. While catching up, it reads old log entries,
-    /// with members that have since left or rejoined with new data. Outdated members must not trigger
-    /// operator warnings.
+    /// Returns whether this node knows the current membership. While catching up, it replays old memberships whose
+    /// nodes may have since left or rejoined with new data. These must not trigger operator warnings.
     fn has_current_membership(&self) -> bool {
         true
     }

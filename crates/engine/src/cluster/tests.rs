@@ -1,5 +1,5 @@
-//! Tests with several nodes over loopback sockets. Instead of sleeping, they wait up to [`support::TEST_TIMEOUT`] for the
-//! other side to reach the expected state.
+//! Tests with several nodes over loopback sockets. Instead of sleeping, they wait up to [`support::TEST_TIMEOUT`] for a
+//! node to reach the expected state.
 
 mod clone_detection;
 mod links;

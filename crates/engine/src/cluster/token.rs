@@ -26,7 +26,7 @@ use crate::settings;
 use crate::tls::peer::{ChannelBinding, Connector};
 use crate::tls::{CertificateKeyPair, Reloadable};
 
-/// Random number that one side uses for a single handshake.
+/// Random number that the client or the server generates for a single handshake.
 pub(super) type Nonce = [u8; 32];
 /// An HMAC that proves knowledge of the token.
 pub(super) type Proof = [u8; 32];
@@ -137,8 +137,8 @@ impl ClusterToken {
         &self.dial_hints
     }
 
-    /// Indices of the secrets, in the order in which to try them at this address. A token that is being rotated out
-    /// never comes first: the node may have restarted with the new one since the last connection.
+    /// Indices of the secrets, in the order in which to try them at this address. A token that is being rotated out is
+    /// never tried first, because the peer may have restarted with the new token since the last connection.
     pub(super) fn secret_indices_to_try(&self, address: &str) -> Vec<usize> {
         let accepted = self.dial_hints.get(address).secret_index;
         let first = if self.is_being_rotated_out(accepted) {
@@ -178,7 +178,7 @@ impl ClusterToken {
         }
     }
 
-    /// Computes the caller's HMAC proof of the cluster token, using the first secret.
+    /// Computes the client's HMAC proof of the cluster token, using the first secret.
     pub(super) fn caller_proof(&self, challenge: &Nonce, hello: &[u8]) -> Proof {
         handshake_hmac(self.first_secret(), CALLER_LABEL, challenge, hello, &[])
             .finalize()
@@ -186,7 +186,7 @@ impl ClusterToken {
             .into()
     }
 
-    /// Verifies a caller's proof against each secret in constant time. Returns the index of the matching secret.
+    /// Verifies a client's HMAC proof against each secret in constant time. Returns the index of the matching secret.
     pub(super) fn verify_caller_proof(
         &self,
         challenge: &Nonce,
@@ -204,8 +204,8 @@ impl ClusterToken {
         self.secrets.iter().position(|secret| is_proved(secret))
     }
 
-    /// Computes the called node's HMAC proof of the cluster token with the first secret. `hello` contains the
-    /// caller's nonce.
+    /// Computes the server's HMAC proof of the cluster token, using the first secret. `hello` contains the client's
+    /// nonce.
     pub(super) fn server_proof(&self, challenge: &Nonce, hello: &[u8], response: &[u8]) -> Proof {
         handshake_hmac(self.first_secret(), SERVER_LABEL, challenge, hello, response)
             .finalize()
@@ -213,7 +213,7 @@ impl ClusterToken {
             .into()
     }
 
-    /// Verifies the proof of a called node in constant time. That node must have used the same secret as the caller,
+    /// Verifies the server's HMAC proof in constant time. The server must have used the same secret as this client,
     /// which is the first one.
     pub(super) fn verify_server_proof(
         &self,
@@ -227,8 +227,9 @@ impl ClusterToken {
             .is_ok()
     }
 
-    /// Without a token the key is empty and the proof provides no security; only the "same machine only" rule then
-    /// protects the node. Both cases share this code, so that the rule is enforced in one place.
+    /// Returns the HMAC key. Without a token it is empty and the proof provides no security; the node is then protected
+    /// only by rejecting peers on other machines. Both cases share this code, so that the restriction is enforced in
+    /// one place.
     fn first_secret(&self) -> &[u8] {
         self.secrets.first().map(|secret| &**secret).unwrap_or_default()
     }
@@ -245,7 +246,7 @@ fn handshake_hmac(
         Hmac::<Sha256>::new_from_slice(key).unwrap_or_else(|_| unreachable!("HMAC accepts any key length"));
     mac.update(label);
     mac.update(challenge);
-    // The lengths come first, so that different inputs never produce the same bytes.
+    // Prefix the inputs with their lengths, so that different inputs never produce the same bytes.
     mac.update(&(hello.len() as u64).to_be_bytes());
     mac.update(hello);
     mac.update(&(response.len() as u64).to_be_bytes());
@@ -283,7 +284,7 @@ fn split_token_list(text: &str) -> Option<Vec<&str>> {
     is_list.then_some(parts)
 }
 
-/// Returns true for a single token that may have been intended as a list.
+/// Returns true if the string is treated as a single token but looks like a malformed token list.
 fn looks_like_invalid_list(text: &str) -> bool {
     text.contains(',') && split_token_list(text).is_none()
 }

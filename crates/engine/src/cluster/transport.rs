@@ -54,7 +54,7 @@ struct Routes {
 #[derive(Clone)]
 struct NonMemberPeer {
     peer: Arc<Peer>,
-    /// Number of connections from this non-member node.
+    /// Number of open connections from this non-member node.
     connections: usize,
     last_seen: Instant,
 }
@@ -193,9 +193,9 @@ impl Transport {
             if let Some(member) = routes.members.get(&id)
                 && member.incarnation() == incarnation
             {
-                // The address that the node itself advertises takes precedence over the one in the membership, which
-                // may be outdated. After a majority has moved, the membership cannot be changed until some of those
-                // nodes have found each other in this way.
+                // The address that a peer advertises takes precedence over the one in the membership, which may be
+                // outdated. If a majority of the nodes have changed their addresses, they must reconnect in this way
+                // before the membership can be updated.
                 member.set_address(address);
                 member.record_inbound_security(arrival);
                 member.notify_inbound_connection();

@@ -28,7 +28,7 @@ pub(super) enum ApplierTask {
     Compact,
 }
 
-/// The node loop's handle to the applier thread.
+/// The raft event loop's handle to the thread that applies committed entries.
 #[derive(Debug)]
 pub(super) struct Applier {
     work: Option<mpsc::Sender<ApplierTask>>,
@@ -39,8 +39,7 @@ pub(super) struct Applier {
 pub(super) struct ApplierParams {
     pub(super) state: State,
     pub(super) snapshots: Snapshots,
-    /// Write session of this process, which deduplicates proposals. Only its operations have callers waiting on
-    /// this node.
+    /// Deduplication session of this process. Only operations of this session have writers waiting on this node.
     pub(super) session: OperationId,
     pub(super) applied: watch::Sender<Index>,
     pub(super) events: mpsc::Sender<NodeEvent>,
@@ -82,7 +81,7 @@ impl Applier {
                 "more than {APPLIER_QUEUE_MAX} entry ranges are waiting to be applied: the raft core exceeded its limit"
             );
         }
-        // A closed queue means that the applier has failed, which it has already reported to the loop.
+        // A closed queue means that the applier has failed; it has already reported the failure to the raft event loop.
     }
 
     /// Waits until the thread has drained its queue and exited.
@@ -99,11 +98,12 @@ impl Applier {
 struct ApplierWorker {
     parts: ApplierParams,
     bytes_since_compaction: usize,
-    /// The last compaction index that was reported to the node loop.
+    /// The last log compaction index that was reported to the raft event loop.
     compacted: Index,
-    /// True while a thread syncs the state for a compaction. A second thread would only wait for the first.
+    /// True while a thread syncs the state machine for log compaction. Prevents a second thread, which would only wait
+    /// for the first.
     syncing: Arc<AtomicBool>,
-    /// True while a thread creates a snapshot. A second thread would only slow down the first.
+    /// True while a thread creates a snapshot. Prevents a second thread, which would only slow down the first.
     snapshotting: Arc<AtomicBool>,
 }
 
@@ -114,7 +114,7 @@ impl ApplierWorker {
         let events = self.parts.events.clone();
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.run(queue))) {
             let reason = panic_reason("the state machine", &*panic);
-            // The send fails if the loop has exited, in which case the node is stopping anyway.
+            // The send fails if the raft event loop has exited, in which case the node is stopping anyway.
             drop(events.blocking_send(NodeEvent::Failed(reason)));
         }
     }
@@ -130,8 +130,8 @@ impl ApplierWorker {
                 return;
             }
         }
-        // Syncing before a graceful shutdown saves the next start from applying entries again. If it fails, nothing is
-        // lost: the log still has them.
+        // Sync on graceful shutdown, so that the next startup need not reapply log entries. A failure loses nothing,
+        // because the entries are still in the log.
         if let Err(error) = self.parts.state.sync() {
             tracing::error!(
                 %error,
@@ -188,15 +188,16 @@ impl ApplierWorker {
             is_own.then_some((operation.counter, applied.outcome))
         });
         let outcomes = own.collect();
-        // The order matters: a reader that waits for this index must find its changes in the registry, too.
+        // Deliver the events before publishing the applied index, so that a reader waiting for this index also sees the
+        // changes in the service registry.
         if !batch.events.is_empty() {
             (self.parts.on_change)(batch.events);
         }
         // The applied index is published before writers get their responses, so that a writer can read its
         // own write.
         self.parts.applied.send_replace(last.index());
-        // The node loop responds to the writers, since it runs among their tasks and can wake them without system
-        // calls. This thread would need one system call per response, to wake a sleeping worker thread.
+        // The raft event loop responds to the writers, because it shares their runtime and can wake them without system
+        // calls. This thread would need one system call per response to wake a sleeping worker thread.
         self.send_event(NodeEvent::Applied {
             index: last.index(),
             outcomes,
@@ -237,7 +238,7 @@ impl ApplierWorker {
             .spawn(move || {
                 let event = match tables.sync() {
                     Ok(synced) => NodeEvent::Compact(synced.id.index),
-                    // The log is not compacted because of low disk space, which `storage` reports.
+                    // Low disk space prevents log compaction; `storage` already reports the problem.
                     Err(StorageError::InsufficientSpace(_)) => {
                         syncing.store(false, Ordering::Release);
                         return;
@@ -247,7 +248,7 @@ impl ApplierWorker {
                     }
                 };
                 syncing.store(false, Ordering::Release);
-                // The send fails if the loop has exited, in which case no compaction is needed.
+                // The send fails if the raft event loop has exited, in which case no compaction is needed.
                 drop(events.blocking_send(event));
             });
         if let Err(error) = spawned {
@@ -344,7 +345,7 @@ impl ApplierWorker {
     }
 }
 
-/// Number of times per `compact_every_bytes` that the log may be compacted.
+/// Maximum number of log compactions for every `compact_every_bytes` of applied entries.
 const COMPACTIONS_PER_SYNC_INTERVAL: usize = 8;
 
 /// Interval at which free disk space is checked while a snapshot is waiting to be installed.

@@ -17,15 +17,15 @@ use tokio::time::Instant;
 /// waiting longer would leave the disks idle.
 const ROUND_WRITES_MAX: usize = 64;
 
-/// Maximum time that a write waits for earlier ones to be committed.
+/// Maximum time that a batched write waits for the previous batch to be committed.
 const COMMIT_WAIT: Duration = Duration::from_millis(5);
 
 /// Minimum number of writes for a replication round to count as large, after which the leader waits for the same
 /// clients to write again.
 const LARGE_ROUND_WRITES_MIN: usize = 8;
 
-/// Maximum time to wait for the clients of a large replication round to write again. The wait is otherwise twice
-/// the duration of the round.
+/// Upper bound on the wait for the clients of a large write batch to write again. The wait is normally twice the
+/// batch's replication time.
 const NEXT_WRITE_WAIT_MAX: Duration = Duration::from_millis(8);
 
 /// Batching state of a leader.
@@ -41,9 +41,9 @@ enum BatchingPhase {
     /// The leader is waiting neither for a commit nor for more writes.
     #[default]
     Idle,
-    /// `writes` are being replicated to a majority. The newest ones were appended at `since`.
+    /// A batch of `writes` writes is being replicated to a majority. The newest were appended at `since`.
     Committing { writes: usize, since: Instant },
-    /// The next replication round begins when `writes` are batched, or at `until`.
+    /// Waiting for more writes. The next batch is appended when it has `writes` writes, or at `until`.
     Expecting { writes: usize, until: Instant },
 }
 

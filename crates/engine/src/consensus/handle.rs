@@ -1,4 +1,4 @@
-//! The handle through which the rest of the server uses the node loop.
+//! The handle through which the rest of the server sends requests to the raft event loop.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -52,7 +52,7 @@ pub enum ProposeError {
 /// Error of a linearizable read. Retrying is always safe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// No leader confirmed by a quorum responded before the deadline.
+    /// No leader with a confirmed quorum responded before the deadline.
     #[error("timed out waiting for a leader with a quorum")]
     NoLeader,
     /// A leader is known, but this node had not applied the necessary entries before the deadline.
@@ -66,7 +66,7 @@ pub enum ReadError {
     Stopping,
 }
 
-/// A request to the node loop.
+/// A request to the raft event loop.
 #[derive(Debug)]
 pub(crate) enum NodeRequest {
     Propose(PendingOperationId),
@@ -85,7 +85,7 @@ pub(crate) enum NodeRequest {
     Compact,
 }
 
-/// Handle to the node loop. Cheap to clone.
+/// Handle to the raft event loop. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Handle {
     pub(crate) shared: Arc<HandleState>,
@@ -136,7 +136,8 @@ impl Handle {
             .await
     }
 
-    /// Like [`Handle::propose_by`], with an [access revision](domain::state::Envelope::access_revision).
+    /// Like [`Handle::propose_by`], but also records the [access revision](domain::state::Envelope::access_revision) at
+    /// which permissions were checked.
     ///
     /// # Errors
     /// Same as [`Handle::propose`].
@@ -296,7 +297,7 @@ impl Handle {
     /// Makes this node persist its state and compact its log, which otherwise only happens after many writes. Does not
     /// wait for completion.
     pub async fn compact(&self) {
-        // The send fails if the loop has exited, in which case no compaction is needed.
+        // The send fails if the raft event loop has exited, in which case no compaction is needed.
         drop(self.shared.requests.send(NodeRequest::Compact).await);
     }
 

@@ -39,11 +39,12 @@ use domain::model::OperationId;
 use domain::seeded;
 use domain::state::{self, Command, Outcome, State};
 
-/// Maximum number of inputs taken from each queue per iteration, so that a flood of one kind cannot delay ticks.
+/// Maximum number of inputs taken from each queue per event loop iteration, so that a flood of one kind cannot delay
+/// raft ticks.
 const INPUTS_PER_ITERATION_MAX: usize = 1_024;
 
-/// Maximum number of queued events from the disk threads. When the queue is full these threads block; the loop never
-/// does.
+/// Maximum number of queued events from the disk I/O threads. When the queue is full these threads block; the raft
+/// event loop never does.
 const EVENTS_MAX: usize = 65_536;
 
 /// Smallest ID of a membership change or leadership transfer request. All proposal IDs are below it.
@@ -101,8 +102,8 @@ pub struct NodeParams {
     pub state: State,
     /// Sends raft messages to other members.
     pub transport: Arc<dyn Transport>,
-    /// Number of applied bytes after which the state is synced, and the log is compacted to the entries that the core
-    /// still needs.
+    /// Number of applied bytes after which the state machine is synced and the log is compacted, keeping only the
+    /// entries that the raft core still needs.
     pub compact_every_bytes: usize,
     /// Called with all changes of the state in log order. It runs on the applier thread, so it must not block.
     pub on_change: Box<dyn FnMut(Vec<state::Event>) + Send>,
@@ -142,7 +143,7 @@ pub struct Node {
     /// Ticks since the start, used to schedule retries.
     tick: u64,
     ticks: TickTimer,
-    /// When the status was last published. `is_published` is true if nothing has happened since.
+    /// When the node status was last published. `is_published` is true if there has been no activity since.
     published_at: Instant,
     is_published: bool,
     /// Term, role and leader as of the last role change.
@@ -158,7 +159,7 @@ pub struct Node {
     space: DiskSpaceLevel,
     failure: Option<String>,
     counts: Counts,
-    /// The corrupt snapshot that was logged most recently.
+    /// The most recent corrupt snapshot that was logged, so that it is not logged again.
     refused_snapshot: Option<SnapshotMeta>,
     shutdown: Shutdown,
 }
@@ -401,8 +402,8 @@ impl Node {
         self.ticks.defer(spare);
     }
 
-    /// Limits the log retained for lagging members to a third of the available disk space (half of the space
-    /// that then remains free).
+    /// Limits the log retained for lagging members to half of the free disk space, so that it uses at most a third of
+    /// the space available to it.
     fn limit_retained_log(&mut self) {
         let free = self.log.metrics().free_bytes.load(Relaxed);
         // 0 means that the free space has not been measured yet.
@@ -485,8 +486,8 @@ impl Node {
             _ => 0,
         });
         let writes = self.proposals.len() + forwarded.sum::<usize>();
-        // A message without proposals, which no correct peer sends, also counts, so that it does not stay in
-        // `forwards` forever.
+        // Count each forwarded message as at least one write. Otherwise an empty one, which no correct peer sends,
+        // would stay in `forwards` forever.
         let writes = writes.max(self.forwards.len());
         self.rounds
             .should_flush(writes, self.raft.has_uncommitted_entries(), clock::now())
@@ -779,7 +780,7 @@ impl Node {
     }
 }
 
-/// Inputs that one iteration has taken from the queues. The buffers are reused.
+/// Inputs that one iteration of the raft event loop has taken from the queues. The buffers are reused.
 #[derive(Default)]
 struct InputBatch {
     events: Vec<NodeEvent>,
@@ -835,8 +836,8 @@ fn start_log_writer(
     })
 }
 
-/// Reports an event to the loop from another thread. This blocks only while the queue is full. If the queue is closed,
-/// the loop has exited and the event is dropped.
+/// Sends an event to the raft event loop from another thread. Blocks only while the queue is full. If the queue is
+/// closed, the loop has exited and the event is dropped.
 pub(super) fn send_event(events: &mpsc::Sender<NodeEvent>, event: NodeEvent) {
     if let Err(mpsc::error::TrySendError::Full(event)) = events.try_send(event) {
         drop(events.blocking_send(event));
@@ -846,7 +847,8 @@ pub(super) fn send_event(events: &mpsc::Sender<NodeEvent>, event: NodeEvent) {
 /// Opens the write session that deduplicates this process's proposals. The state machine rejects other operations
 /// of this process until the session is applied.
 async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutdown) {
-    /// Number of rejected attempts to open the write session (at least 10 s) before the rejection is logged.
+    /// Number of rejected attempts to open the write session (taking at least 10 s) after which the rejection is
+    /// logged.
     const REJECTIONS_BEFORE_LOGGING: u64 = 100;
     let session = handle.shared.session;
     let mut refusals = 0_u64;

@@ -65,7 +65,8 @@ enum AttemptState {
     None,
     /// Proposed to the raft core at the given term and tick; no response yet.
     Sent { term: Term, tick: u64 },
-    /// Appended by this node as the leader of this term. It is applied in that term, or needs another attempt.
+    /// Appended to the log by this node as the leader of this term. If it is not applied in that term, it must be
+    /// proposed again.
     Appended { term: Term },
 }
 
@@ -96,8 +97,8 @@ const ID_BOOT_NUMBER_BITS: u32 = 19;
 /// incarnation.
 pub(crate) fn request_id_base(incarnation: Incarnation, boot: Boot) -> u64 {
     let boot = boot.0 & ((1 << ID_BOOT_NUMBER_BITS) - 1);
-    // Multiplicative hash: the upper bits of a product with an odd number depend on all bits of the incarnation.
-    // One bit stays free, so that at least half of the numbers are left for counting.
+    // Multiplicative hash: the upper bits of the product depend on all bits of the incarnation. The top bit of the
+    // sequence number stays clear, so that at least half of its range remains available.
     let start = incarnation.0.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - ID_COUNTER_BITS + 1);
     boot << ID_COUNTER_BITS | start
 }
@@ -167,8 +168,7 @@ impl PendingOperations {
         inner.begin_attempt(ticket.0, term, tick)
     }
 
-    /// Proposes every operation again whose last proposal was rejected or lost. Must only be called while a leader
-    /// is known.
+    /// Retries every operation whose last proposal was rejected or lost. Must only be called while a leader is known.
     pub(crate) fn retry(&self, term: Term, tick: u64, self_leads: bool) -> Vec<ProposalAttempt> {
         let mut inner = self.lock();
         let again: Vec<u64> = inner
@@ -212,7 +212,7 @@ impl PendingOperations {
         let newest = operation.open_attempts.last() == Some(&id);
         operation.open_attempts.retain(|open| *open != id);
         if !newest {
-            // The rejection of an older proposal attempt says nothing about the newest one, which is still pending.
+            // An older proposal attempt was rejected; the latest one is still pending, so keep waiting.
             return;
         }
         operation.attempt = AttemptState::None;

@@ -1,4 +1,4 @@
-//! The queues of the node loop: their lengths, and the size-limited queue of peer messages.
+//! The input queues of the raft event loop: their lengths, and the size-limited queue of peer messages.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
@@ -21,7 +21,7 @@ pub(super) const MESSAGES_BYTES_MAX: usize = 64 << 20;
 /// Approximate memory usage of a message without its payload.
 const MESSAGE_BASE_BYTES: usize = 128;
 
-/// Receives the peer messages for the node loop.
+/// Queues incoming peer messages for the raft event loop.
 #[derive(Clone, Debug)]
 pub struct Inbox {
     pub(super) messages: mpsc::Sender<MessageBatch>,
@@ -91,7 +91,7 @@ fn message_memory_bytes(message: &Message) -> usize {
     payload + MESSAGE_BASE_BYTES
 }
 
-/// References to the queues, from which their lengths are read on demand.
+/// References to the raft event loop's queues, for reading their lengths on demand.
 #[derive(Debug)]
 pub(crate) struct QueueGauges {
     pub(super) messages: mpsc::WeakSender<MessageBatch>,
@@ -115,7 +115,7 @@ pub struct QueueLengths {
     pub messages_dropped: u64,
     /// Queued proposals, reads and membership or leadership requests.
     pub requests: usize,
-    /// Queued events from the threads (log writer, applier, loader) to the loop.
+    /// Queued events from the worker threads (log writer, applier, loader) to the raft event loop.
     pub events: usize,
     /// Writes that the log writer has not finished.
     pub log: usize,

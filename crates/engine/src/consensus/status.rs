@@ -13,7 +13,7 @@ pub struct NodeStatus {
     pub space: DiskSpaceLevel,
     /// The reason for the node's failure, if any. A failed node serves only reads and is about to stop.
     pub failure: Option<String>,
-    /// Events counted since the process started.
+    /// Counters of raft events since the process started.
     pub counts: Counts,
 }
 
@@ -64,7 +64,7 @@ impl NodeStatus {
     }
 }
 
-/// Logs when the node may have lost data or its data conflicts with the leader's, and when either is resolved.
+/// Logs changes in two conditions: this node may have lost data, or its data conflicts with the leader's.
 pub(super) fn log_data_loss_changes(before: &Status, now: &Status) {
     log_possible_data_loss(before.suspicion, now.suspicion);
     log_data_conflict_change(before.conflict, now.conflict);

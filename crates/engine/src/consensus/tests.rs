@@ -21,7 +21,7 @@ use domain::state::{Command, Event, Outcome, State};
 /// Timeout that is only exceeded if there is a bug.
 const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Drops every message, or panics if the test requests it.
+/// A transport that drops every message, or panics if the test requests it.
 #[derive(Default)]
 struct StubTransport {
     panics: AtomicBool,

@@ -14,7 +14,7 @@ pub(super) const TICK: Duration = Duration::from_millis(20);
 #[derive(Debug)]
 pub(super) struct TickTimer {
     last: Instant,
-    /// Number of upcoming ticks that may be deferred.
+    /// Number of upcoming raft ticks that may be deferred because they would have no effect.
     deferrable: u32,
 }
 
@@ -26,12 +26,12 @@ impl TickTimer {
         }
     }
 
-    /// Deadline by which the loop must deliver ticks, even without other input.
+    /// Deadline by which the event loop must tick the raft core, even without other input.
     pub(super) fn next_deadline(&self) -> Instant {
         self.last + TICK * (self.deferrable + 1)
     }
 
-    /// Allows the loop to defer this many ticks.
+    /// Allows the event loop to defer this many raft ticks.
     pub(super) fn defer(&mut self, spare: u32) {
         self.deferrable = spare;
     }

@@ -1,4 +1,4 @@
-//! The network interface that the node loop depends on.
+//! The network interface used by the raft event loop.
 
 use raft::{Configuration, Message, NodeId};
 

@@ -17,7 +17,7 @@ pub struct InstanceOperation {
     pub kind: OperationKind,
 }
 
-/// Kind of an operation.
+/// Kind of operation on an instance: registration, deregistration or heartbeat.
 #[derive(Clone, Debug, PartialEq)]
 pub enum OperationKind {
     /// Registers or updates the instance.
@@ -39,7 +39,7 @@ pub enum OperationKind {
     },
 }
 
-/// Result of an operation.
+/// Result of an instance registration, deregistration or heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OperationResult {
     /// The instance was registered, updated or deregistered.
@@ -63,11 +63,11 @@ pub enum OperationResult {
 /// An operation that is forwarded to the responsible node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Request {
-    /// Identifies the request on its stream.
+    /// Identifies the request within its forwarding stream.
     pub id: u64,
-    /// The sender's logical time when it received the operation.
+    /// Logical timestamp at which the forwarding node received the operation from the client.
     pub received_timestamp: Timestamp,
-    /// The highest logical timestamp that the sender knows for the instance.
+    /// The highest logical timestamp that the forwarding node knows for the instance.
     pub highest_known_timestamp: Timestamp,
     /// The operation to execute.
     pub operation: InstanceOperation,

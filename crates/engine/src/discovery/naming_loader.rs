@@ -18,7 +18,7 @@ use domain::naming::ReplicatedNamingValue;
 
 /// Retry delay after a failed read.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// Maximum number of naming changes buffered while the state machine is read. Above it, the read is discarded and
+/// Maximum number of naming changes buffered while naming data is loaded from the state machine. Above it, the load is
 /// restarted.
 const CHANGES_DURING_READ_MAX: usize = 10_000;
 
@@ -27,7 +27,7 @@ const CHANGES_DURING_READ_MAX: usize = 10_000;
 pub(super) enum NamingLoadState {
     /// The replicated state is loaded.
     Loaded,
-    /// The entire replicated state has to be read.
+    /// All naming data still has to be loaded from the state machine.
     NotLoaded,
     /// A read is in progress. Contains the changes that have arrived since it began.
     Reading(Vec<ReplicatedNamingValue>),
@@ -76,8 +76,8 @@ impl Discovery {
         let rows = (self.rows)();
         let mut shared = self.lock();
         let now_ms = self.now_ms();
-        // On an error, a read that is already in progress is discarded too: it may have begun before the state was
-        // replaced.
+        // On an error, also discard any background load in progress: it may have begun before the snapshot replaced the
+        // state.
         let rows = rows.inspect_err(|_| shared.row_load_state = NamingLoadState::NotLoaded)?;
         shared.registry.replace_replicated_values(now_ms, rows);
         shared.row_load_state = NamingLoadState::Loaded;
@@ -108,7 +108,7 @@ impl Discovery {
         let rows = (self.rows)();
         let mut shared = self.lock();
         let now_ms = self.now_ms();
-        // If the state is no longer `Reading`, newer data has been applied.
+        // If the load state is no longer `Reading`, newer data has been applied, so discard this result.
         let NamingLoadState::Reading(missed) = &mut shared.row_load_state else {
             return;
         };

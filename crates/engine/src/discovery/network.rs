@@ -46,8 +46,8 @@ impl PendingForwards {
         self.lock().links.insert(peer.0, link);
     }
 
-    /// Called when a stream was closed. Operations sent on it will get no response, so their callers are woken
-    /// immediately.
+    /// Called when a forwarding stream was closed. Operations sent on it will get no response, so the tasks waiting for
+    /// them are woken immediately.
     fn on_link_closed(&self, peer: NodeId, link: LinkId) {
         let mut waiting = self.lock();
         if waiting.links.get(&peer.0).is_some_and(|open| open.id() == link) {
@@ -114,7 +114,8 @@ impl PendingForwards {
     }
 }
 
-/// A forwarded operation. Dropping it discards the response, for example when the client has closed its connection.
+/// Guard for an in-flight forwarded operation. Dropping it discards the response, for example when the client has
+/// closed its connection.
 struct PendingForward<'a> {
     forwards: &'a PendingForwards,
     id: u64,
@@ -193,8 +194,8 @@ impl Discovery {
 
     fn on_forward_frame(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), MalformedFrame> {
         match wire::decode_forward_frame(frame).map_err(|error| MalformedFrame(error.to_string()))? {
-            // A message kind that only newer versions know. The sender gets no response and executes the operation
-            // locally.
+            // Ignore a message kind from a newer version. The forwarding node gets no response and executes the
+            // operation locally.
             None => {}
             Some(Frame::Reply(mut reply)) => {
                 let record = reply.record.take();
@@ -249,7 +250,8 @@ impl Discovery {
     }
 }
 
-/// Receives the events of all streams. It holds only a weak reference, because the registry holds the streams.
+/// Handles the events of all peer streams for the registry. It holds only a weak reference, because the registry owns
+/// the streams.
 #[derive(Debug)]
 pub struct DiscoveryLinkService(Weak<Discovery>);
 

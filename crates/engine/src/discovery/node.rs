@@ -39,8 +39,8 @@ const IDLE_TICK: Duration = Duration::from_millis(500);
 /// wake-up and a system call at both ends, 15 µs in total. Sending every millisecond would cost more than the content
 /// of the messages. Doubling this delay would save only 3% of a registration's CPU time, and delay each change.
 const SEND_BATCH_DELAY: Duration = Duration::from_millis(10);
-/// Interval between the sweeps of consecutive buckets for empty services, in milliseconds. All buckets are swept within
-/// 10 s.
+/// Interval between the sweeps of two registry hash buckets for empty services, in milliseconds. All buckets are swept
+/// within 10 s.
 const SWEEP_INTERVAL_MS: u64 = 10_000 / BUCKET_COUNT as u64;
 /// Maximum number of registry hash buckets swept for empty services in one step when the sweep has fallen behind.
 const SWEEP_BUCKETS_MAX: u64 = 16;
@@ -77,7 +77,7 @@ pub enum Readiness {
     Ready,
     /// The registry is still loading from other nodes or from the disk.
     Loading,
-    /// The node has restarted, and its clients have not had time yet to register again.
+    /// The node has restarted and is waiting for its clients to register again.
     AwaitingClients,
     /// Like [`Readiness::AwaitingClients`], but the saved records of the previous run have been restored. Services with
     /// instances can be served. An empty service may have instances that have not registered again yet
@@ -105,7 +105,7 @@ pub struct Discovery {
     /// Streams to peers; set once the cluster is running.
     hub: OnceLock<Links>,
     pub(super) forwards: PendingForwards,
-    /// Held while rendering a response that takes milliseconds.
+    /// Serializes the rendering of large instance lists, which takes milliseconds each.
     pub(super) slow_render_lock: Mutex<()>,
     /// True once reads can be served. It stays true unless the registry has to restart.
     ready: AtomicBool,
@@ -146,7 +146,7 @@ impl DiscoveryState {
         if !self.distro.is_waiting_for_clients(now_ms) {
             return Readiness::Ready;
         }
-        // In a cluster, this node has restored only its own records.
+        // Only a standalone node can serve from its restored records: a cluster member lacks those of the other nodes.
         if self.records_restored && self.is_single_node() {
             return Readiness::Provisional;
         }
@@ -238,16 +238,16 @@ impl Discovery {
         } = opened.map_err(|error| Error::Internal(error.to_string()))?;
         let me = Origin {
             node: parts.node,
-            // The first timestamp serves as the boot number. It is higher than that of every previous run, because
-            // the stored high-water mark exceeds all timestamps that those runs assigned.
+            // The first timestamp serves as the boot number. It is higher than that of every earlier process, because
+            // the stored high-water mark exceeds all timestamps assigned before the restart.
             boot: floor,
         };
         let members = BTreeSet::new();
         let mut distro = Distro::new(me, [], CLOCK_START_MS);
         let instances = parts.data_dir.join("instances");
         let (keeper, last_known) = RecordFileWriter::open(instances, me, downtime_ms, CLOCK_START_MS);
-        // New operations must get higher timestamps than those of the previous run, even if the wall clock
-        // was set back in the meantime.
+        // New operations must get higher timestamps than those assigned before the restart, even if the wall clock was
+        // set back in the meantime.
         let clocks = Clocks {
             lists: TimestampClock::new(floor, CLOCK_START_MS),
             records: TimestampClock::new(
@@ -353,8 +353,8 @@ impl Discovery {
         let done = execute_on_registry(&mut shared.registry, now_ms, operation, above);
         self.publish_events(shared);
         match done {
-            // The instance may not have been loaded yet. "Unknown" would make the client register again, while another
-            // node knows the instance.
+            // The registry is still loading, so another node may know the instance. Reporting it as unknown would make
+            // the client register again unnecessarily.
             OperationResult::UnknownBeat if shared.distro.is_loading() => OperationResult::NotExecuted,
             done => done,
         }
@@ -422,7 +422,7 @@ impl Discovery {
         self.publish_events(&mut shared);
     }
 
-    /// Time since timers were last run, in milliseconds.
+    /// Time since the registry's timers last ran, in milliseconds.
     fn since_last_tick_ms(&self, now_ms: u64) -> u64 {
         now_ms.saturating_sub(self.ticked_ms.load(Ordering::Acquire))
     }
@@ -644,8 +644,8 @@ impl Discovery {
             links.reset(LinkKind::Distro);
         }
         self.ready.store(false, Ordering::Release);
-        // The timestamps of instance lists must continue above all timestamps of this run, as after a
-        // restart. The timestamps of operations continue normally.
+        // As after a restart, instance list timestamps must continue above all those assigned so far. The logical clock
+        // for registry writes is unaffected.
         let times = shared.registry.logical_times(now_ms);
         let boot = times.lists.0;
         let me = Origin {
@@ -698,7 +698,7 @@ impl Discovery {
         self.lock_watermark().renew(known);
     }
 
-    /// Persists the state that the next run needs. Must be called when no more changes can happen. Blocks.
+    /// Persists the registry state needed after a restart. Must be called when no more changes can happen. Blocks.
     pub fn close(&self) {
         self.lock_watermark().lower_to_last_timestamp(self.restart_info());
         self.save_records_now();
@@ -717,8 +717,8 @@ impl Discovery {
             }
         }
         (self.on_events)(events);
-        // The first registration is noted on disk, because its client will register again after a restart.
-        // Otherwise the next run would immediately report the service as empty.
+        // Record the first registration on disk, so that after a restart the node waits for clients to register again
+        // instead of immediately reporting services as empty.
         if !self.in_use_recorded.load(Ordering::Relaxed) {
             self.wake();
         }
@@ -747,7 +747,7 @@ impl Discovery {
 }
 
 fn duration_to_ms(duration: Duration) -> u64 {
-    // Cannot overflow for 500 million years.
+    // The millisecond count cannot overflow a `u64` for 500 million years.
     duration.as_millis() as u64
 }
 

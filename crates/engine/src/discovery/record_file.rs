@@ -61,14 +61,14 @@ pub(super) struct RecordFileWriter {
     rewritten_bytes: u64,
     /// Number of instance changes that this process has written to the file.
     changes: usize,
-    /// Deadline for rewriting the file, in monotonic milliseconds. The saved changes of the previous run are no longer
-    /// needed by then.
+    /// Deadline for rewriting the file, in monotonic milliseconds. The instance changes saved before the restart are no
+    /// longer needed by then.
     rewrite_deadline_ms: u64,
     failed: bool,
 }
 
 impl RecordFileWriter {
-    /// Reads the changes saved by previous runs of this node, which was down for `away_ms`. Blocks.
+    /// Reads the instance changes saved before the restart. `away_ms` is the node's downtime. Blocks.
     pub(super) fn open(
         path: PathBuf,
         me: Origin,
@@ -103,8 +103,8 @@ impl RecordFileWriter {
             );
             None
         });
-        // The old content stays in the file for now: it is needed again if this run ends before the clients
-        // have registered again.
+        // Keep the old records in the file for now: they are needed if the node restarts again before its clients have
+        // re-registered.
         let file = opened.filter(|_| away_ms <= DOWNTIME_MAX_MS);
         if file.is_none() {
             found.clear();
@@ -218,7 +218,7 @@ impl RecordFileWriter {
     }
 }
 
-/// The highest logical timestamp that the previous run assigned to an operation; 0 if there are no saved records.
+/// The highest logical timestamp among the instance records saved before the restart; 0 if there are none.
 pub(super) fn newest_record_timestamp(last_known: &SavedRecords) -> u64 {
     let deltas = last_known.iter().flat_map(|batch| &batch.deltas);
     let written = deltas.filter_map(|delta| delta.written.as_ref());
@@ -272,8 +272,8 @@ impl Discovery {
         }
     }
 
-    /// Restores a portion of the saved instance records once it is certain that no other node can provide them.
-    /// Returns true if more remain.
+    /// Restores a batch of the saved instance records, once it is certain that no other node can provide them. Returns
+    /// true if more remain.
     pub(super) fn restore_saved_records(shared: &mut DiscoveryState, now_ms: u64) -> bool {
         if shared.last_known.is_empty() || shared.distro.is_loading() {
             return false;

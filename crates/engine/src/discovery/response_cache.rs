@@ -25,8 +25,8 @@ const IDLE_SWEEPS: u8 = 3;
 const RESPONSES_PER_SERVICE_MAX: usize = 16;
 /// Approximate number of services scanned per eviction. This bounds the time under the lock.
 const EVICTION_SCAN_SERVICES: usize = 10_000;
-/// For a service with at least this many instances, the instance snapshot from which responses are rendered is
-/// cached as well. Copying it costs about 50 ns per instance.
+/// Minimum instance count at which a service's instance snapshot is cached along with its responses. Copying a snapshot
+/// costs about 50 ns per instance.
 const LARGE_SERVICE_HOSTS: usize = 256;
 /// Rendering this many instances takes about a millisecond. Such lists are rendered outside the registry lock: under
 /// it, they would delay responses for small services by up to 20 ms.
@@ -89,7 +89,7 @@ pub(super) struct ResponseCache {
     pub(super) oversized: OversizedServices,
 }
 
-/// One map per registry bucket, so that no step visits or copies the responses of all services.
+/// One cache map per registry hash bucket, so that no operation has to scan or copy the responses of all services.
 #[derive(Debug)]
 struct CacheBuckets(Vec<HashMap<ServiceKey, ServiceResponses, RandomSeedHashBuilder>>);
 
@@ -276,8 +276,8 @@ impl ResponseCache {
         format: ResponseFormat,
     ) -> ResponseLookup {
         let Some((content_timestamp, stamp)) = registry.service_timestamps(service) else {
-            // The timestamp is lower than any assigned to a registration in the same millisecond, so that the client
-            // accepts the next list.
+            // The service is unknown. Give the empty list a timestamp below that of any registration in the same
+            // millisecond, so that the client accepts the next list.
             let Timestamp(now) = registry.logical_times(now_ms).lists;
             let view = View {
                 stamp: Timestamp(now.saturating_sub(1)),
@@ -329,7 +329,7 @@ impl ResponseCache {
         whole
     }
 
-    /// The response for a render job, if another reader has rendered it in the meantime.
+    /// Returns the cached response for a render job, if a concurrent request has rendered it in the meantime.
     pub(super) fn find_concurrently_rendered(&mut self, job: &RenderJob) -> Option<SharedJson> {
         let shown = self.by_service.get_mut(&job.service);
         let shown = shown.filter(|shown| shown.content_timestamp == job.content_timestamp)?;
@@ -467,7 +467,8 @@ pub(super) fn empty_response(
     render(service, filter, form, &view).into()
 }
 
-/// `"lastRefTime":` comes after the instances, so its last occurrence is never part of a client-supplied string.
+/// JSON key of the timestamp. It comes after the instances, so its last occurrence is never part of a client-supplied
+/// string.
 const LAST_REF_TIME_KEY: &[u8] = b"\"lastRefTime\":";
 
 fn last_ref_time_offset(bytes: &[u8]) -> Option<usize> {

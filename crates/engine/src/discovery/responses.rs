@@ -97,8 +97,8 @@ impl Discovery {
                 return None;
             }
             if known == Timestamp::default() {
-                // The subscriber has received nothing from this node, but possibly a higher timestamp from
-                // another node.
+                // This node has sent the subscriber nothing yet, but another node may have sent it a higher timestamp,
+                // so raise the local one.
                 shared.registry.raise_timestamp(self.now_ms(), service);
             }
             if seeded::is_enabled(Bug::PushedEmpty) {

@@ -199,7 +199,7 @@ async fn restarted_node_waits_for_clients() {
     let running = tokio::spawn(Arc::clone(&first).run());
     first.execute(register_operation());
     let before = response_timestamp(&first.query(&service_key(), &Filter::default(), ResponseFormat::Http));
-    // The watermark file is written by another thread.
+    // Wait for the watermark file, which is written by another thread.
     while storage::WatermarkFile::in_directory(dir.path())
         .load()
         .expect("it can be read")
@@ -351,7 +351,7 @@ async fn registration_timestamp_exceeds_forwarder_timestamp() {
     );
 }
 
-/// The clusters in which an address is registered, and whether heartbeats keep it alive.
+/// Returns the cluster names of the test service's instances.
 fn registered_clusters(node: &Discovery) -> Vec<String> {
     let service = service_key();
     node.with_registry(|registry, _| {
@@ -808,7 +808,7 @@ async fn disabled_expiry_keeps_instances_but_tombstones_still_expire() {
 #[tokio::test(start_paused = true)]
 async fn changes_applied_during_read_take_precedence() {
     let dir = tempfile::tempdir().unwrap();
-    // The read has fetched its data but is slow to return it; the applier continues in the meantime.
+    // Pause the background load after it has fetched its data, so that changes can be applied before it returns.
     let (started, begins) = std::sync::mpsc::sync_channel(1);
     let (goes_on, go_on) = std::sync::mpsc::sync_channel::<()>(1);
     let go_on = std::sync::Mutex::new(go_on);

@@ -11,7 +11,7 @@ const WATERMARK_RENEWAL_MARGIN_MS: u64 = 30_000;
 /// by more than this many milliseconds.
 const OFFSET_TOLERANCE_MS: u64 = 500;
 
-/// State recovered from the previous run.
+/// Registry clock state recovered from before the restart.
 #[derive(Debug)]
 pub(super) struct PreviousRun {
     /// Persists the upper bound of the logical timestamps that this process assigns.
@@ -20,13 +20,13 @@ pub(super) struct PreviousRun {
     pub(super) floor: u64,
     /// First logical timestamp for registry writes, as if the logical clock had kept running during the downtime.
     pub(super) records_floor: u64,
-    /// True if clients of the previous run are expected to register again.
+    /// True if clients that were registered before the restart are expected to register again.
     pub(super) expects_clients: bool,
-    /// Wall-clock time since the previous run ended, in milliseconds, accurate to a minute.
+    /// Wall-clock time since the previous process stopped, in milliseconds, accurate to a minute.
     pub(super) downtime_ms: u64,
 }
 
-/// State that is persisted for the next run.
+/// Registry clock state that is persisted across restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct RestartInfo {
     /// Current time of the logical clock for instance lists.
@@ -42,7 +42,7 @@ pub(super) struct RestartInfo {
 #[derive(Debug)]
 pub(super) struct TimestampWatermark {
     file: WatermarkFile,
-    /// The last content that was written.
+    /// The watermark that was last written to the file.
     stored: Watermark,
     /// True if the last write failed and was logged.
     failed: bool,
@@ -76,7 +76,8 @@ impl TimestampWatermark {
             ..last
         };
         let stored = match file.store(stored) {
-            // The old high-water mark is due for renewal, which is retried until there is free space.
+            // The disk is full. Mark the high-water mark as due for renewal, so that the write is retried until there
+            // is free space.
             Err(error) if error.is_disk_full() => Watermark { reserved: 0, ..last },
             written => written.map(|()| stored)?,
         };
@@ -102,8 +103,8 @@ impl TimestampWatermark {
             || known.ahead_ms.abs_diff(self.stored.ahead_ms) > OFFSET_TOLERANCE_MS
     }
 
-    /// Lowers the high-water mark to the last timestamp at the end of a run. Otherwise every graceful restart would
-    /// move the clock further ahead of the wall clock. Blocks.
+    /// Lowers the high-water mark to the last assigned timestamp on shutdown. Otherwise every graceful restart would
+    /// move the logical clock further ahead of the wall clock. Blocks.
     pub(super) fn lower_to_last_timestamp(&mut self, known: RestartInfo) {
         // The clients may have been disconnected already. They register again after the restart.
         let in_use = known.in_use || self.stored.in_use;

@@ -235,7 +235,7 @@ fn bucket_from_wire(bucket: u32) -> Result<usize, WireError> {
 }
 
 fn buckets_from_wire(asked: Vec<u32>) -> Result<Vec<usize>, WireError> {
-    // The response contains all records of each requested bucket.
+    // Limit the number of requested hash buckets, because the response contains all records of each.
     if asked.len() > BUCKET_COUNT {
         return Err(WireError::InvalidValue("too many buckets"));
     }

@@ -61,7 +61,8 @@ impl CoalescingWaker {
         self.clear_wakeups();
     }
 
-    /// Must be called before the task polls anything: only later events have to wake it.
+    /// Clears pending wake-ups. Must be called before the task polls anything, since that poll handles all earlier
+    /// events.
     pub(super) fn clear_wakeups(&self) {
         self.state.swap(RUNNING, Ordering::AcqRel);
     }
@@ -149,7 +150,7 @@ mod tests {
         }
     }
 
-    /// With two threads, every counted event is seen by the task, which runs only when woken.
+    /// Events sent from a second thread must all be seen by a task that runs only when woken.
     #[test]
     fn no_event_is_missed() {
         const EVENTS: usize = 200_000;

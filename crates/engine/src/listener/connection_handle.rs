@@ -256,8 +256,8 @@ async fn prepare_socket(
     if stream.peek(&mut first).await? == 0 || first != [TLS_HANDSHAKE_BYTE] {
         return Ok(ConnectionStreamKind::Plaintext(stream));
     }
-    // In a connection storm, clients time out while they wait in the backlog. Handshakes with them would make the next
-    // clients time out too.
+    // Skip the TLS handshake if the client has already disconnected. In a connection storm, handshakes with clients
+    // that timed out in the backlog would make the next clients time out too.
     if stream.ready(Interest::READABLE).await?.is_read_closed() {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }

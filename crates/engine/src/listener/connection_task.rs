@@ -56,7 +56,7 @@ pub(super) struct ConnectionTask {
     http: Http2Connection,
     /// The waker passed to everything that this task polls.
     waker: Arc<CoalescingWaker>,
-    /// Counts the requests being handled: each holds a clone. A semaphore would need a lock twice per request.
+    /// Counts in-flight requests: each holds a clone of this `Arc`. A semaphore would need a lock twice per request.
     tasks: Arc<()>,
     /// Whether only peers may use this connection, because it uses a slot reserved for peers or clients are
     /// being disconnected.
@@ -330,7 +330,7 @@ impl ConnectionTask {
                 connection.send_command(ConnectionCommand::CheckAuthState);
             }
         }));
-        // The state may have changed before the task began to wait.
+        // The authentication state may have changed before the watcher task started, so check it once now.
         self.connection.send_command(ConnectionCommand::CheckAuthState);
     }
 }

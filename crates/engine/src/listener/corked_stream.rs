@@ -31,7 +31,7 @@ pub(super) struct CorkedStream<S>(Arc<Mutex<BufferedStream<S>>>);
 #[derive(Debug)]
 struct BufferedStream<S> {
     stream: S,
-    /// Has no allocation while it is empty, because most connections are idle.
+    /// The write buffer. It is not allocated while empty, because most connections are idle.
     buffer: BytesMut,
 }
 

@@ -47,8 +47,8 @@ impl NodeAddress {
 }
 
 impl LocalNode {
-    /// Finds the node of a data directory. A node that is starting concurrently waits for the lock, which is released
-    /// immediately.
+    /// Detects whether a node is running on a data directory by probing its lock. The lock is released immediately, so
+    /// a node that is starting concurrently waits only briefly.
     pub fn from_data_dir(directory: &Path) -> LocalNode {
         let lock = storage::Paths {
             root: directory.to_owned(),

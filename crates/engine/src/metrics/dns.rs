@@ -27,7 +27,7 @@ pub enum DnsOutcome {
     Shed,
 }
 
-/// Label values of the outcomes, in variant order.
+/// Metric label values of the DNS outcomes, in the order of the enum variants.
 const OUTCOME_LABELS: [&str; 9] = [
     "answered",
     "empty",

@@ -142,7 +142,7 @@ impl GrpcMetrics {
     }
 
     fn used_request_types(&self) -> impl Iterator<Item = &RequestTypeMetrics> {
-        // The first type is always listed, so that these metrics exist from the start.
+        // The first request type is always exported, so that these metrics exist before the first request.
         let is_used = |(at, request): &(usize, &RequestTypeMetrics)| {
             *at == 0 || request.succeeded.load(Relaxed) + request.failed.load(Relaxed) > 0
         };

@@ -70,7 +70,7 @@ impl RenameWatcher {
             Ok(_) => {}
             Err(error) => return Err(error.into()),
         }
-        // The caller inspects the directory itself, so the content of the event does not matter.
+        // Discard the inotify events: they only signal that the directory must be checked again.
         let mut report = [0; 4_096];
         while rustix::io::read(&self.0, &mut report).is_ok_and(|bytes| bytes > 0) {}
         Ok(())

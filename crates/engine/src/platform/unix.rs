@@ -167,7 +167,8 @@ pub fn set_executable(path: &Path, is_executable: bool) -> io::Result<()> {
         return Ok(());
     }
     match fs::set_permissions(path, fs::Permissions::from_mode(mode)) {
-        // Windows volumes show all files as executable, and do not allow changing that.
+        // Ignore a failure to clear the executable bit: mounted Windows volumes show all files as executable and do not
+        // allow changing that.
         Err(_) if !is_executable => Ok(()),
         set => set,
     }

@@ -34,13 +34,13 @@ impl Default for AddressGuard {
 }
 
 impl AddressGuard {
-    /// Creates a guard that additionally allows these networks, and allows only these ports.
+    /// Creates a guard that allows these networks in addition to the defaults, and only these ports.
     pub fn new(allowed: Vec<Subnet>, ports: Vec<RangeInclusive<u16>>) -> AddressGuard {
         AddressGuard { allowed, ports }
     }
 
-    /// True if a check may contact this address. Names must be resolved first; the address checked here must be the one
-    /// that is connected to.
+    /// True if a health check may contact this address. Resolve host names first, and connect to exactly the address
+    /// that was checked here.
     pub fn allows_address(&self, address: IpAddr, port: u16) -> bool {
         let address = address.to_canonical();
         if port == 0 || !self.ports.iter().any(|ports| ports.contains(&port)) {

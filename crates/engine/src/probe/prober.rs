@@ -25,7 +25,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 const LOOKUPS_MAX: usize = 8;
 /// Maximum number of response bytes read. Only the status line is needed.
 const RESPONSE_BYTES_MAX: usize = 512;
-/// Identifies this server to the checked instances.
+/// The `User-Agent` header of HTTP health checks.
 const USER_AGENT: &str = concat!("rnacos-check/", env!("CARGO_PKG_VERSION"));
 
 /// Runs health checks of instances, at the addresses that the [`AddressGuard`] allows.

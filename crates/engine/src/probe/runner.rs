@@ -186,7 +186,8 @@ impl ProbeRunner {
         }
     }
 
-    /// Starts the health checks that are due, up to the concurrency limit. Returns the time of the next call.
+    /// Starts the health checks that are due, up to the concurrency limit. Returns when this function must be called
+    /// again.
     fn start_due_checks(&self, work: &mut ProbeTasks) -> Instant {
         let mut plan = self.lock();
         let now_ms = self.now_ms();
@@ -264,7 +265,7 @@ impl ProbeRunner {
     }
 }
 
-/// Waits for the health report in progress. Never completes if there is none.
+/// Waits for the in-flight raft proposal of health changes. Never completes if there is none.
 async fn wait_for_health_report(reporting: &mut Option<Pin<Box<dyn Future<Output = ()> + Send>>>) {
     match reporting {
         Some(reporting) => reporting.await,

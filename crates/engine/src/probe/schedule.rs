@@ -14,7 +14,8 @@ const INITIAL_DELAY_MS: u64 = 2_000;
 /// Range of the jitter, in milliseconds. It depends on a hash of the instance, so that the first checks after startup
 /// are spread over time.
 const INITIAL_JITTER_MS: u64 = 5_000;
-/// Interval at which an instance is reconsidered while another node is responsible for it, in milliseconds.
+/// Interval for rechecking whether this node has become responsible for an instance that another node checks, in
+/// milliseconds.
 const OWNERSHIP_RECHECK_MS: u64 = 5_000;
 
 /// Identifies an instance.
@@ -78,7 +79,7 @@ pub struct Probe {
     pub port: u16,
     /// Type and settings of the health check.
     pub checker: Arc<Checker>,
-    /// Distinguishes this check from others of the same instance.
+    /// Sequence number that distinguishes this health check from others of the same instance.
     pub number: u64,
 }
 
@@ -89,7 +90,7 @@ pub struct ProbeSchedule {
     instances: BTreeMap<InstanceKey, CheckedInstance>,
     /// Checks by due time and sequence number. An entry is stale if its instance has a different sequence number.
     due: BTreeMap<(u64, u64), InstanceKey>,
-    /// The last sequence number assigned.
+    /// The last sequence number assigned to a health check.
     newest: u64,
     /// Number of clusters seen so far with a checker of type MYSQL, which is not supported.
     pub mysql_seen: u64,
@@ -108,8 +109,8 @@ struct CheckedInstance {
     healthy: bool,
     /// The last result, and how many consecutive checks had it.
     consecutive_results: (bool, u8),
-    /// Moving average of the response time clamped to the interval range of the check type, in milliseconds. It is
-    /// also the interval between checks.
+    /// Interval between health checks, in milliseconds: the moving average of the response time, clamped to the bounds
+    /// for the check type.
     average_response_ms: u64,
     /// Sequence number of the check that is due or in progress.
     number: u64,
@@ -242,7 +243,8 @@ impl ProbeSchedule {
         self.clusters.insert(place, cluster);
     }
 
-    /// Schedules checks after the settings of a cluster have changed, for instances that had none before.
+    /// Schedules health checks for a cluster's previously unchecked instances after the cluster's settings have
+    /// changed.
     fn schedule_cluster_checks(&mut self, now_ms: u64, service: &ServiceKey, cluster: &Arc<str>) {
         let first = Endpoint {
             ip: "".into(),
@@ -267,7 +269,8 @@ impl ProbeSchedule {
         self.schedule_check(now_ms + INITIAL_DELAY_MS + hash % INITIAL_JITTER_MS, place);
     }
 
-    /// Schedules the next check of an instance if its cluster has checks. This invalidates any other check of it.
+    /// Schedules the next health check of an instance, if its cluster has a checker. This invalidates any other pending
+    /// check of the instance.
     fn schedule_check(&mut self, at_ms: u64, place: InstanceKey) {
         let checker = self.checker_and_port(&place).0;
         let Some(checked) = self.instances.get_mut(&place) else {
@@ -364,8 +367,7 @@ impl ProbeSchedule {
         let is_change = sure && asked && checked.healthy != well;
         let at_ms = now_ms + checked.average_response_ms;
         self.schedule_check(at_ms, probe.instance.clone());
-        // The change is returned with every later result until the replicated state has changed, because a
-        // proposal may fail.
+        // Keep returning the health change after every check until it is committed, because a raft proposal may fail.
         is_change.then_some((probe.instance, well))
     }
 

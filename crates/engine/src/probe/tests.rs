@@ -98,8 +98,8 @@ async fn http_server(status: Arc<AtomicU16>, asked: Arc<AtomicUsize>, shutdown: 
     port
 }
 
-/// Virtual time jumps from timer to timer while the kernel passes a byte from one end of a connection to the other.
-/// This timeout is long enough not to expire because of that.
+/// A timeout that does not expire spuriously. Virtual time jumps from timer to timer while real socket I/O is pending,
+/// so a shorter one would.
 const TEN_YEAR_TIMEOUT: Duration = Duration::from_secs(10 * 365 * 86_400);
 
 /// Waits for the next health report; fails after many years of virtual time.

@@ -65,10 +65,10 @@ pub(super) struct ConfigListeners {
 struct PendingConfigChange {
     /// Time of the first change.
     since: Instant,
-    /// The config before and after the change if there was exactly one; `None` after several.
+    /// The config's MD5s before and after the change if there was exactly one; `None` after several.
     ///
-    /// NOTE: several changes must not be merged into "before the first, after the last". If the content changes from 1
-    /// to 2 and back to 1, nothing seems to have changed. A client that has read 2 in between would then keep it.
+    /// NOTE: several changes must not be merged into one. If the content changes from 1 to 2 and back to 1, the merged
+    /// change would be a no-op, and a client that has read 2 in between would keep it.
     single_change: Option<Box<(ConfigVersionMd5s, ConfigVersionMd5s)>>,
 }
 
@@ -247,7 +247,7 @@ impl ConfigPush {
     /// Registers a client that is expected to listen to configs in a namespace but has not specified them yet.
     /// `namespace` may be any alias of the namespace.
     pub fn register_new_client(self: &Arc<Self>, namespace: &str) -> ClientWithoutListeners {
-        // Subscribe first, so that no change in between is missed.
+        // Subscribe to config changes first, so that none is missed while the client is being registered.
         let last_change = self.last_change_sequence.subscribe();
         ClientWithoutListeners::new(
             Arc::clone(self),
@@ -278,7 +278,7 @@ impl ConfigPush {
         Ok(watch)
     }
 
-    /// Addresses of the clients that listen to a config, and the version that each has.
+    /// Addresses of the clients that listen to a config, each with the config MD5 that it has.
     pub fn listener_addresses(&self, key: &ConfigKey) -> BTreeMap<String, ClientConfigVersion> {
         let shared = self.lock();
         let found = shared.listeners.watches_of_key(key);
@@ -287,7 +287,7 @@ impl ConfigPush {
             .collect()
     }
 
-    /// The clients that listen to a config, and the version that each has.
+    /// The clients that listen to a config, each with the config MD5 that it has.
     pub fn listening_clients(&self, key: &ConfigKey) -> Vec<(Arc<ConfigWatcher>, ClientConfigVersion)> {
         let shared = self.lock();
         let found = shared.listeners.watches_of_key(key);
@@ -309,7 +309,7 @@ impl ConfigPush {
         (all, matching)
     }
 
-    /// The configs that clients at an address listen to, and the version that they have.
+    /// The configs that clients at an address listen to, each with the MD5 that the client has.
     pub fn configs_by_address(&self, ip: &str) -> BTreeMap<ConfigKey, ClientConfigVersion> {
         let shared = self.lock();
         let watchers = shared

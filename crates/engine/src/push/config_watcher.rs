@@ -83,7 +83,8 @@ impl ConfigWatcher {
         };
     }
 
-    /// The MD5 of the config content that the client has, given the MD5 in its last listen request.
+    /// Returns the MD5 of the content that the client has: the MD5 it last fetched if one is recorded, otherwise the
+    /// one `reported` in its last listen request.
     pub(super) fn effective_version(&self, slot: Slot, reported: ClientConfigVersion) -> ClientConfigVersion {
         self.lock_fetched_md5s()
             .get(&slot)

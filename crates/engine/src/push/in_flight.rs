@@ -48,7 +48,7 @@ impl<K: Unpin> InFlightPushes<K> {
                 }
             }
             if self.0.is_empty() {
-                // Most clients are idle for a long time after a push.
+                // Free the buffer, because most clients are idle for a long time after a push.
                 self.0 = Vec::new();
             }
             if ended.is_empty() {

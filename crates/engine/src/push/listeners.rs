@@ -49,7 +49,7 @@ impl WatchedName for ServiceKey {
     const FIRST_WATCH_BYTES: usize = 256;
 }
 
-/// A single client may use at most the remaining memory budget for watches divided by this number.
+/// A single client may use at most 1/N of the remaining memory budget for watches, where N is this value.
 const WATCHER_QUOTA_DIVISOR: usize = 4;
 
 /// Identifies a registered watcher. The ID may be reused after the watcher was removed.
@@ -77,13 +77,13 @@ pub struct WatchIndex<K, S, T> {
 
 #[derive(Debug)]
 struct WatchedKey<K> {
-    /// The watched name, stored once for all its watchers.
+    /// The key of the watched config or service, stored once for all its watchers.
     name: K,
-    /// The watches of this name. Never empty: a key without watchers is removed.
+    /// The watches of this config or service. Never empty: a key without watchers is removed.
     watches: Vec<WatchBackRef>,
 }
 
-/// Reference from a key to a watch.
+/// Back reference from a watched config or service to one of its watches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct WatchBackRef {
     watcher: u32,
@@ -99,7 +99,8 @@ impl WatchBackRef {
     }
 }
 
-/// Narrows an index to halve its memory usage. Four billion names or watchers would need terabytes.
+/// Converts an index to `u32` to halve its memory usage. This cannot overflow: four billion keys or watchers would need
+/// terabytes.
 fn index_to_u32(index: usize) -> u32 {
     u32::try_from(index).expect("the index fits in a u32")
 }
@@ -113,11 +114,11 @@ struct Watcher<S, T> {
     cost_bytes: usize,
 }
 
-/// Reference from a watcher to a key.
+/// A client's watch, which refers to the watched config or service.
 #[derive(Debug)]
 struct Watch<S> {
     key: u32,
-    /// Index in the key's `watches`.
+    /// Position of this watch in the `watches` list of the watched config or service.
     position: u32,
     seen: S,
 }
@@ -173,7 +174,7 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
         let of_watcher = &mut self.watchers[watcher.0];
         let count = of_watcher.watches.len();
         if count == of_watcher.watches.capacity() {
-            // Doubling the capacity would leave up to half of the memory unused.
+            // Grow by a quarter, because doubling the capacity would leave up to half of the memory unused.
             of_watcher.watches.reserve_exact(count / 4 + 4);
         }
         let slot = Slot(of_watcher.watches.insert(Watch {
@@ -253,8 +254,8 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
         (&watcher.owner, Slot(slot), &watcher.watches[slot].seen)
     }
 
-    /// Returns a page of a name's watches: at most `max`, before position `below`. Also returns the position
-    /// for the next call, which is 0 after the last page.
+    /// Returns a page of the watches of a config or service: at most `max`, before position `below`. Also returns the
+    /// position for the next call, which is 0 after the last page.
     pub fn watches_before_position(
         &self,
         name: &K,

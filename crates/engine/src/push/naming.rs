@@ -1,9 +1,9 @@
 //! Notifies clients of changes of the services that they subscribe to.
 //!
 //! ```text
-//!  under the registry's lock      pusher task                          a client's task
-//!  on_events ──▶ Pacing ────────▶ marks, a few at a time ────────────▶ Marks ──▶ renders, sends, waits
-//!   (record)    (schedule)         (once per subscriber)                           for its acknowledgement
+//!  under the registry's lock      push task                            a client's task
+//!  on_events ──▶ PushPacer ─────▶ sets dirty flags in batches ───────▶ DirtySet ──▶ renders, sends, waits
+//!   (record)    (schedule)         (once per subscriber)                              for the acknowledgement
 //! ```
 
 use std::collections::HashMap;
@@ -123,8 +123,8 @@ impl NamingPush {
         }
     }
 
-    /// Called when the registry was restarted: clients with fuzzy watches compare all names. Subscribers need no
-    /// action, because their connections are closed.
+    /// Called when the registry was restarted: all fuzzy watch matches must be recomputed. Subscribers need no action,
+    /// because their connections are closed.
     pub fn on_reload(&self) {
         self.fuzzy.on_reload();
     }
@@ -160,8 +160,8 @@ impl NamingPush {
         }
     }
 
-    /// Flags a service as changed for all its subscribers and returns their number. They are visited as in the
-    /// config push.
+    /// Flags a service as changed for all its subscribers and returns their number. As for config listeners, only a few
+    /// are visited per lock acquisition.
     async fn notify_subscribers(&self, service: &ServiceKey, since: Instant, marked: &mut usize) -> usize {
         let (mut below, mut subscribers) = (usize::MAX, 0);
         while below > 0 {
@@ -185,7 +185,7 @@ impl NamingPush {
         subscribers
     }
 
-    /// During a subscription storm, the time until which a client's pushes should be batched.
+    /// Returns the time until which pushes should be batched; `None` unless there is a subscription storm.
     pub fn batch_deadline(&self) -> Option<Instant> {
         let now = clock::now();
         self.lock().storm.storm_end(now)

@@ -87,7 +87,7 @@ struct PendingPush {
 enum DeliveryState {
     Ready,
     Sent {
-        /// Time of the first change since the push was sent.
+        /// Time of the first change to the config or service since the push was sent.
         marked: Option<Instant>,
     },
     Backoff {

@@ -33,10 +33,10 @@ const WINDOW_MIN: Duration = Duration::from_millis(10);
 const COST_PER_SUBSCRIBER_NS: u64 = 20_000;
 /// Cost of sending a byte: copying it into a frame and through TLS or the kernel.
 const COST_PER_BYTE_NS: u64 = 2;
-/// Pushes of one service may use at most one CPU divided by this number.
+/// Pushes for one service may use at most 1/N of a CPU core, where N is this value.
 const CPU_BUDGET_DIVISOR: u64 = 10;
 
-/// How long later changes of a service must wait after a push of `bytes` to each of this many subscribers.
+/// Returns how long later changes of a service are coalesced after a push of `bytes` to each of `subscribers` clients.
 pub fn coalescing_window(subscribers: usize, bytes: usize) -> Duration {
     let (subscribers, bytes) = (subscribers as u64, bytes as u64);
     let each_ns = bytes

@@ -16,7 +16,8 @@ pub const MATCHES_MAX: usize = 500;
 /// Maximum number of distinct patterns on a node. Additional ones are rejected.
 const PATTERNS_MAX: usize = 10_000;
 
-/// Maximum length of a pattern in bytes. It is more than the longest names need; a longer pattern is invalid.
+/// Maximum length of a fuzzy watch pattern in bytes; a longer one is invalid. It leaves room for the longest valid
+/// names.
 const PATTERN_BYTES_MAX: usize = 1_024;
 
 /// Maximum number of configs or services created or deleted during a search for pattern matches. Above it the
@@ -93,7 +94,7 @@ impl FuzzyPattern {
         &self.namespace
     }
 
-    /// True if the name matches.
+    /// True if the config or service key matches this pattern.
     pub fn matches(&self, key: &impl GroupedKey) -> bool {
         self.namespace.as_str() == key.namespace()
             && self.group.matches(key.group())
@@ -248,7 +249,7 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
         if *search != started {
             return;
         }
-        // With more results than the limit, the search was not complete.
+        // The match list is truncated if the search returned more results than the limit.
         watched.is_truncated = keys.len() > MATCHES_MAX;
         watched.matched = keys.into_iter().collect();
         for (key, exists) in std::mem::take(touched) {
@@ -317,8 +318,8 @@ impl<K: GroupedKey, T: Clone> WatchedPattern<K, T> {
             return;
         }
         match &mut self.match_state {
-            // NOTE: changes are not recorded without a search in progress, because the next search may not happen for a
-            // long time.
+            // NOTE: changes are recorded only during a search for matches. Otherwise they could accumulate for a long
+            // time before the next search.
             MatchState::None => {}
             MatchState::Searching { touched, .. } => {
                 touched.insert(key.clone(), exists);

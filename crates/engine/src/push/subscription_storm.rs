@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Time in which one subscription drains from the leaky bucket. A subscription storm thus needs more than 1,000
+/// Leak rate of the leaky bucket: one subscription per this interval. A subscription storm thus needs more than 1,000
 /// subscriptions per second.
 const DRAIN_INTERVAL: Duration = Duration::from_millis(1);
 /// Leaky bucket level above which a subscription storm is detected. It allows a burst of 1,000 subscriptions.

@@ -7,7 +7,7 @@ use super::external_auth::{self, Company};
 use super::{Secret, Sources, value};
 use domain::access::{PasswordHash, TokenKeys};
 
-/// Token lifetime in seconds, as in Nacos.
+/// Default lifetime of a login token in seconds, as in Nacos.
 const TOKEN_TTL_S: u64 = 18_000;
 
 /// The server identity used in every Nacos tutorial. Accepting it would grant full access to anyone who has
@@ -20,11 +20,11 @@ const ADMIN_PASSWORD_SETTING: &str = "RNACOS_INIT_ADMIN_PASSWORD";
 /// Authentication and authorization settings.
 #[derive(Clone, Debug)]
 pub struct Access {
-    /// Authentication of application APIs: configs, services, locks. They are served without a login unless this is
-    /// [`Guarded::Always`]. With [`Guarded::FromFirstAdministrator`], the callers that would be rejected are only
-    /// recorded. `None`: the cluster-wide switch decides; it is initially off, which also only records them.
+    /// When the application APIs (configs, services, locks) require a login. Only [`Guarded::Always`] enforces it; with
+    /// [`Guarded::FromFirstAdministrator`], requests that would be rejected are only recorded. With `None`, the
+    /// cluster-wide switch decides; it is initially off, which also only records such requests.
     pub applications: Option<Guarded>,
-    /// Authentication of administration APIs: namespaces, cluster, switches.
+    /// When the administration APIs (namespaces, cluster, switches) require a login.
     pub administration: Guarded,
     /// Whether managing users, roles and permissions requires a login.
     pub access: bool,
@@ -41,7 +41,8 @@ pub struct Access {
     pub console_ttl_s: u32,
     /// SSO and LDAP settings.
     pub company: Company,
-    /// Number of failed logins per user and address within a minute, after which no more attempts are checked.
+    /// Maximum number of failed logins per user and address within a minute. Further attempts are rejected without
+    /// checking the password.
     pub failures_per_minute: u32,
     /// Audit log retention in days.
     pub audit_days: u32,
@@ -167,7 +168,8 @@ fn read_first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
             "the first administrator requires a password",
         );
     }
-    // A node that has already run with a password of invalid length still starts, and ignores the password.
+    // An invalid password length is an error only on a new node. A node with existing data still starts, and ignores
+    // the password.
     let is_new = !sources.existing_data().has_data;
     let password =
         sources.read_secret(

@@ -278,7 +278,7 @@ mod tests {
         }
     }
 
-    /// The same file, as different programs save it.
+    /// Parses the same env file in the encodings and line endings of different editors.
     #[test]
     fn common_encodings_and_line_endings_are_parsed() {
         let text = "# 端口\nA=1\n\n  # d\nB=\"名\"\n";

@@ -17,9 +17,9 @@ const PASSWORD_LOGIN: &str = "RNACOS_PASSWORD_LOGIN";
 /// How users and applications log in with external accounts (SSO and LDAP).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Company {
-    /// The LDAP directory.
+    /// LDAP settings; `None` if LDAP is not configured.
     pub ldap: Option<Ldap>,
-    /// The identity provider.
+    /// SSO (OIDC or OAuth 2) settings; `None` if SSO is not configured.
     pub oidc: Option<Oidc>,
     /// Whether users may log in to the console with a password. Local administrators always may.
     pub with_passwords: bool,

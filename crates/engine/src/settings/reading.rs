@@ -256,7 +256,8 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
     });
     let is_own = |other: &str| address::same_host_and_port(other, &node_address);
     let join_address = sources.read_optional("RNACOS_RAFT_JOIN_ADDR", value::parse_host_port);
-    // The r-nacos Helm chart gives every pod the address of the first pod, which bootstraps the cluster.
+    // The r-nacos Helm chart sets the join address of every pod to the first pod, so node 1 must bootstrap the cluster
+    // instead of joining itself.
     let is_founder = node_id == 1 && join_address.as_deref().is_none_or(is_own);
     let members = sources.read_optional("RNACOS_RAFT_MEMBERS", value::parse_addresses);
     let members = members.into_iter().flatten();

@@ -237,18 +237,18 @@ impl Sources {
         Some(secret.with_quoted_form(self.quoted_value(name)))
     }
 
-    /// The value with its quotes, if this node has data. The node was running with that value, so it may keep using it
-    /// even if the unquoted value is invalid.
+    /// Returns the value including its quotes, if this node has existing data. An earlier version ran with that value,
+    /// so it stays usable even if the unquoted value is invalid.
     pub(super) fn legacy_quoted_value(&self, name: &str) -> Option<String> {
         self.quoted_value(name).filter(|_| self.stored.has_data)
     }
 
-    /// The effective value, if one was set. The name need not be that of a setting.
+    /// Returns the effective value of a variable, if it was set. The variable need not be a known setting.
     pub(super) fn value(&self, name: &str) -> Option<String> {
         self.look_up(name).map(|(value, _)| value)
     }
 
-    /// The value with the quotes in which it was given; `None` without quotes.
+    /// Returns the value including its surrounding quotes; `None` if it was not quoted.
     pub(super) fn quoted_value(&self, name: &str) -> Option<String> {
         let (text, source) = self.raw_value(name)?;
         let is_quoted = !matches!(source, ValueSource::File(_)) && env_file::strip_quotes(text).is_some();
@@ -431,7 +431,7 @@ fn without_empty_values(mut values: BTreeMap<String, String>) -> BTreeMap<String
     values
 }
 
-/// The setting whose name is at most three edits away.
+/// Returns the setting with the most similar name, if its edit distance is at most three.
 fn closest_setting(name: &str) -> Option<&'static str> {
     domain::model::nearest_name(name, SETTINGS.iter().map(|setting| setting.name), 3)
 }

@@ -9,7 +9,7 @@ use domain::model::Subnet;
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret {
     text: String,
-    /// The secret with the quotes in which it was given.
+    /// The secret including its surrounding quotes, if it was quoted.
     quoted: Option<String>,
 }
 
@@ -29,13 +29,13 @@ impl Secret {
         &self.text
     }
 
-    /// The secret with the quotes in which it was given; `None` without quotes. Earlier versions treated the quotes as
-    /// part of the secret, so other nodes, scripts and stored data may still have it in this form.
+    /// Returns the secret including its surrounding quotes; `None` if it was not quoted. Earlier versions treated the
+    /// quotes as part of the secret, so other nodes, scripts and stored data may still have it in this form.
     pub fn expose_quoted(&self) -> Option<&str> {
         self.quoted.as_deref()
     }
 
-    /// The secret without quotes and, if it was quoted, with them, as earlier versions read it.
+    /// Returns the unquoted secret and, if it was quoted, also the quoted form that earlier versions used.
     pub fn forms(&self) -> impl Iterator<Item = &str> {
         std::iter::once(self.expose()).chain(self.expose_quoted())
     }
@@ -53,7 +53,7 @@ pub(super) fn parse_string(value: &str) -> ParseResult<String> {
     Ok(value.to_owned())
 }
 
-/// Maximum length of a cluster name in characters: the console shows it in the narrow menu.
+/// Maximum length of a cluster name in characters, so that it fits in the console's menu.
 const CLUSTER_NAME_CHARS_MAX: usize = 40;
 
 /// Parses a display name.

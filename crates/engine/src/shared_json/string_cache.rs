@@ -29,7 +29,7 @@ struct CachedStrings {
 
 #[derive(Debug)]
 struct CachedString {
-    /// Retained so that no other string gets the same address.
+    /// The original string, retained so that no other string is allocated at the same address.
     plain: Bytes,
     /// Set to `None` if the string is not valid UTF-8.
     json: Arc<OnceCell<Option<SharedJson>>>,

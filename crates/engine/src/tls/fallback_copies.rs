@@ -23,8 +23,8 @@ const COPY_HEADER: &[u8] = b"rnacos certificate 1";
 /// Contents of a file, with its name.
 pub(super) type NamedFileContent = (PathBuf, Vec<u8>);
 
-/// Saves a fallback copy of the TLS files that only the server's user can read. A failure is only logged, since it
-/// merely loses the fallback for the next start.
+/// Saves a fallback copy of the TLS files, readable only by the server's user. A failure is only logged, since it
+/// merely loses the fallback for the next startup.
 pub(super) fn store(copy: &Path, contents: &[NamedFileContent]) {
     let encoded = encode(contents);
     if std::fs::read(copy).is_ok_and(|present| present == encoded) {

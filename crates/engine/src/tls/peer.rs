@@ -119,12 +119,13 @@ fn build_client_config(own: Option<Arc<CertificateKeyPair>>) -> io::Result<Clien
         }
     };
     config.alpn_protocols = vec![b"h2".to_vec()];
-    // All nodes use the same server name, so a session of one node could be offered to another.
+    // Disable TLS session resumption: all nodes use the same server name, so one node's session could be offered to
+    // another.
     config.resumption = Resumption::disabled();
     Ok(config)
 }
 
-/// Accepts any certificate whose owner has the key.
+/// Accepts any server certificate, provided that the server holds its private key.
 #[derive(Debug)]
 struct AcceptAnyServerCertificate(Arc<CryptoProvider>);
 
@@ -170,7 +171,7 @@ impl ServerCertVerifier for AcceptAnyServerCertificate {
     }
 }
 
-/// Requests a certificate in the same way as for clients, but accepts any, or none.
+/// Requests a client certificate like the regular verifier, but accepts any certificate, or none.
 #[derive(Debug)]
 pub(super) struct AcceptAnyClientCertificate(Arc<dyn ClientCertVerifier>);
 

@@ -22,7 +22,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// delay, before anything is logged.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Number of file checks after which the error about invalid files is logged again.
+/// Number of file checks between repeated error logs while the files stay invalid.
 const CHECKS_PER_REPEATED_LOG: u32 = 24 * 3_600 / CHECK_INTERVAL.as_secs() as u32;
 
 /// Loads the value from the files. The error says what is wrong with which file.
@@ -33,7 +33,7 @@ pub struct Reloadable<T> {
     files: Vec<PathBuf>,
     read: Box<LoadValueFn<T>>,
     current: ArcSwap<T>,
-    /// Metadata of the files from before they were first read, for detecting changes.
+    /// File metadata taken before the files were first read, for detecting changes.
     stamps: Vec<Option<FileTimestamp>>,
     /// The error in the current files, if they are invalid.
     failure: Mutex<Option<String>>,

@@ -14,8 +14,8 @@ const RESPONSE_BYTES_RATE: Rate = Rate {
     per_second: 32_000,
     burst: 64_000,
 };
-/// Rate limit for queries under overload. One address is often the resolver of an entire site, so only a rate that
-/// itself loads the node is limited. This rate takes a few percent of a CPU.
+/// Per-address query rate limit while the node is overloaded. It is high because one address is often the resolver of
+/// an entire site; queries at this rate take a few percent of a CPU.
 const QUERY_RATE: Rate = Rate {
     per_second: 2_000,
     burst: 2_000,
@@ -64,7 +64,7 @@ struct Rate {
 #[derive(Debug)]
 struct TokenBuckets {
     hashing: RandomState,
-    /// For each bucket, the time at which it is full again, measured in the tokens accrued since time 0.
+    /// For each bucket, the time at which it is full again, expressed as the number of tokens accrued since time 0.
     full_at: Box<[u64]>,
 }
 
@@ -79,7 +79,7 @@ impl Default for TokenBuckets {
 
 impl TokenBuckets {
     fn try_take_tokens(&mut self, rate: Rate, now_ms: u64, requester: IpAddr, tokens: u64) -> bool {
-        // A single machine may receive traffic for an entire /64 network.
+        // Rate-limit IPv6 clients per /64 network, because a single machine may own an entire one.
         let requester = match requester.to_canonical() {
             IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),
             address => address,

@@ -67,7 +67,8 @@ impl<'a> Reply<'a> {
         name.clear();
         let name_end = self.records_at - 4;
         let mut rest = self.bytes.get(HEADER_BYTES..name_end).unwrap_or_default();
-        // A label's length byte is below the code of any letter, so it is compared exactly.
+        // The case-insensitive comparison cannot confuse label length bytes, because they are below the ASCII code of
+        // any letter.
         while !rest.eq_ignore_ascii_case(zone) {
             let split = rest.split_first();
             let Some((label, after)) =

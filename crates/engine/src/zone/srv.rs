@@ -26,8 +26,8 @@ struct SelectedRecord {
     target_index: usize,
     /// The address that this record adds to the additional section.
     address: Option<IpAddr>,
-    /// Offset of the record's target once it is written, if it is certain to be reachable by a compression
-    /// pointer.
+    /// Offset at which the SRV record's target name was written; `None` unless a compression pointer is guaranteed to
+    /// reach it.
     target_at: Option<usize>,
 }
 
@@ -41,8 +41,8 @@ impl SrvSelectionBuffers {
         reply: &mut Reply<'_>,
     ) -> bool {
         let near = self.select_records(zone, targets, requester, reply);
-        // The records that compression pointers can reach stay in front. Otherwise the size of the message
-        // would depend on the order.
+        // Shuffle the records within compression pointer range separately from the rest, so that the message size does
+        // not depend on the order.
         let (front, back) = self.chosen.split_at_mut(near);
         front.shuffle(&mut rand::rng());
         back.shuffle(&mut rand::rng());

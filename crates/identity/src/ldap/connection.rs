@@ -41,8 +41,8 @@ impl Connection {
         let host = url.host.trim_matches(['[', ']']);
         let (mut settings, mut named) = (LdapConnSettings::new().set_starttls(starttls), url.clone());
         match (tls, host.parse::<Ipv6Addr>()) {
-            // The LDAP library would treat IPv6 brackets as part of the TLS server name, so it gets a
-            // placeholder host, to which it never connects.
+            // The LDAP library would treat IPv6 brackets as part of the TLS server name, so pass it a placeholder host,
+            // to which it never connects.
             (Some(tls), Ok(address)) => {
                 "0.0.0.0".clone_into(&mut named.host);
                 settings = settings.set_config(tls.config_for_ip(IpAddr::V6(address)));
@@ -62,7 +62,7 @@ impl Connection {
         let (connection, ldap) = connected
             .map_err(|_| format!("connection timed out after {} s", CONNECT_TIMEOUT.as_secs()))??;
         let driver = tokio::task::spawn(async move {
-            // The error is also reported by the query in progress.
+            // A connection error can be ignored here, because the query in progress also reports it.
             let _ended = connection.drive().await;
         });
         Ok(Connection {

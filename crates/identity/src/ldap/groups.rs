@@ -103,7 +103,8 @@ impl ConfiguredGroups {
             None if has_member_of_attribute(entry) => {
                 self.query_active_directory_groups(connection, entry).await?
             }
-            // The entry has no groups, or the service account may only read the members of groups.
+            // Without `memberOf`, the user either has no groups or the attribute is hidden from the service account, so
+            // search the groups by `member`.
             None => {
                 let domain = domain_components(&entry.0.dn);
                 let search = (domain.as_deref().unwrap_or(base), "(member=%s)");
@@ -118,7 +119,7 @@ impl ConfiguredGroups {
         Ok(found)
     }
 
-    /// Queries Active Directory for many groups at a time, and bisects each set that contains a group of the user.
+    /// Queries Active Directory for membership in many groups at a time, and bisects each set that matches.
     async fn query_active_directory_groups(
         &self,
         connection: &mut Connection,
@@ -206,7 +207,8 @@ impl ConfiguredGroups {
         Ok(groups)
     }
 
-    /// Warns once if the group search base does not exist. Nothing else would explain why no user has a role.
+    /// Warns once if the group search base does not exist, which would otherwise silently leave all users without
+    /// roles.
     async fn warn_if_base_missing(&self, connection: &mut Connection) -> LdapCallResult<()> {
         if let Some(base) = &self.base
             && !self.is_base_checked.swap(true, Ordering::Relaxed)
@@ -260,7 +262,8 @@ async fn search_distinguished_names(
     let result = found.finish().await;
     match result.rc {
         0 | 10 | 32 | 34 => Ok(names),
-        // A server limit was reached. The roles of the remaining groups are missing, so the reason must be logged.
+        // The LDAP server hit a limit and omitted some groups. Log a warning, because the user loses the roles of those
+        // groups.
         3 | 4 | 11 => {
             tracing::warn!(
                 "LDAP server returned an incomplete group list (count: {}; {})",

@@ -32,8 +32,8 @@ const QUERIES_MAX: usize = 16;
 /// LDAP result codes for a server that cannot respond now, or not over this connection.
 const UNAVAILABLE_CODES: [u32; 8] = [1, 2, 3, 8, 13, 51, 52, 80];
 
-/// The subset of [`UNAVAILABLE_CODES`] that a single entry can cause, for example if another service checks
-/// its password.
+/// The subset of [`UNAVAILABLE_CODES`] that may be specific to one user's entry, for example if another service
+/// verifies that user's password.
 const PER_ENTRY_CODES: [u32; 2] = [1, 80];
 
 /// LDAP result codes for exceeding the size limit, and for an invalid attribute value.
@@ -172,7 +172,7 @@ impl LdapClient {
             });
         }
         let (at, response) = first_success(attempts, share).await.map_err(|mut failures| {
-            // Each distinct message is logged, so the order of the failures must not depend on timing.
+            // Sort the failures, so that the error message is stable: each distinct message is logged.
             failures.sort_unstable();
             failures.join("; ")
         })?;
@@ -266,8 +266,8 @@ impl LdapClient {
         Ok(rejected)
     }
 
-    /// The result for a user name without an LDAP entry. Its account may only have been renamed, so it is looked up
-    /// by ID.
+    /// Determines the result for a user name that has no LDAP entry. The account is looked up by ID, because it may
+    /// have been renamed rather than deleted.
     async fn resolve_unknown_user(
         &self,
         connection: &mut Connection,
@@ -286,7 +286,7 @@ impl LdapClient {
                 .map(|pair| format!("\\{}", String::from_utf8_lossy(pair)));
             by_id = format!("(|{by_id}({OBJECT_GUID}={}))", bytes.collect::<String>());
         }
-        // The configured filter may exclude disabled accounts.
+        // Also apply the configured user filter, because it may exclude disabled accounts.
         let filter = format!("(&{by_id}{})", wildcard_user_filter(filter));
         let search = connection.ldap.search(
             &self.settings.user_base,

@@ -210,7 +210,7 @@ async fn name_must_match_exactly_one_entry() {
 async fn identical_logins_query_once() {
     let directory = MockDirectory::start_with_entries(&[user_entry("shop", "1", &[])]).await;
     let logins = Arc::new(test_authenticator(&directory, &[]));
-    // The first login without a role also looks up the group search base.
+    // The expected query counts include a lookup of the group search base, made on the first login that yields no role.
     for (password, expected, queries) in [
         ("password of 1", LdapOutcome::Authenticated("1".into()), (3, 2)),
         ("an old one", LdapOutcome::Refused, (5, 3)),

@@ -11,8 +11,8 @@ use engine::clock;
 /// Time after which the provider's metadata or key set is fetched again.
 const CACHE_TTL: Duration = Duration::from_hours(1);
 
-/// Minimum interval between fetches caused by an item missing from the cached value. Any client can send tokens with
-/// unknown keys.
+/// Minimum interval between refetches caused by a cache miss, such as an unknown signing key. Any client can trigger
+/// one by sending a token.
 const REFETCH_INTERVAL_MIN: Duration = Duration::from_mins(1);
 
 /// Time after which an unresponsive provider is queried again. Otherwise each login would wait for it.
@@ -32,7 +32,7 @@ struct CacheState<T> {
     fetched_at: Option<Instant>,
     /// When the provider was last queried.
     requested_at: Option<Instant>,
-    /// When a fetched document last did not contain a required item, such as a signing key.
+    /// Last time that a fetched document was missing a required item, such as a signing key.
     last_miss_at: Option<Instant>,
     /// Why the last request failed.
     failure: Option<String>,
@@ -129,7 +129,7 @@ impl<T> CachedDocument<T> {
 }
 
 impl<T> CacheState<T> {
-    /// The result that is available without a request; `None` if the provider must be queried.
+    /// Returns the cached result; `None` if the provider must be queried.
     fn cached_outcome(&self, suffices: impl Fn(&T) -> bool) -> Option<ProviderResult<Arc<T>>> {
         let does_suffice = self.newest.as_deref().is_some_and(&suffices);
         let is_within = |since: Option<Instant>, time| since.is_some_and(|since| clock::now() < since + time);

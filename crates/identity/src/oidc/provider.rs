@@ -93,7 +93,8 @@ impl Provider {
         let text = self.get(&url).await?;
         let description: ProviderMetadata = serde_json::from_slice(&text)
             .map_err(|error| format!("{url} is not a valid OIDC discovery document: {error}"))?;
-        // Another issuer could sign tokens for any user (OpenID Connect Discovery 1.0, section 4.3).
+        // The issuer must match the configured one; otherwise another issuer could sign tokens for any user (OpenID
+        // Connect Discovery 1.0, section 4.3).
         if description.issuer != issuer {
             return Err(format!(
                 "RNACOS_OIDC_ISSUER is {issuer}, but the provider reports the issuer {}; set exactly that value",
@@ -206,8 +207,8 @@ impl Provider {
         let request = Request::get(path_and_query(url)?).header(AUTHORIZATION, format!("Bearer {token}"));
         let text = match self.transport.send(url, request, Bytes::new()).await? {
             (200..=299, text) => text,
-            // AD FS and Entra ID reject a token that was issued for another audience. A transient failure is different:
-            // continuing would remove the user's roles.
+            // AD FS and Entra ID reject a token issued for another audience, so continue without user info. Other
+            // failures may be transient and abort the login, because continuing would remove the user's roles.
             (status @ (400 | 401 | 403 | 404 | 405), _) => {
                 tracing::warn!(
                     "UserInfo endpoint {url} returned HTTP {status}; using only the ID token claims"
@@ -216,7 +217,8 @@ impl Provider {
             }
             (status, _) => return Err(format!("{url} returned HTTP {status}")),
         };
-        // A signed response is not JSON. Such providers also put the claims into the ID token.
+        // A signed user info response is not JSON and is ignored. Providers that sign it also put the claims into the
+        // ID token.
         let info: Option<Value> = serde_json::from_slice(&text).ok();
         Ok(info.filter(Value::is_object))
     }

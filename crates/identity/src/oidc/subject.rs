@@ -40,7 +40,7 @@ pub(super) fn is_client_credentials_token(claims: &Value, client: &str, names_us
     // Keycloak called the claim `clientId` before version 21.
     let repeats_client =
         claims["azp"] == client && (claims["client_id"] == client || claims["clientId"] == client);
-    // A Keycloak service account token also has a `sid` if the client gets refresh tokens.
+    // A Keycloak service account token also has a `sid` claim if the client is issued refresh tokens.
     let service_account = format!("service-account-{}", client.to_lowercase());
     if repeats_client && claims["preferred_username"] == service_account {
         return true;

@@ -71,7 +71,8 @@ impl ServerReader<'_> {
         let variants = variants.unwrap_or_default();
         let count = variants.len();
         for mut it in variants {
-            // Some server versions do not return the MD5 of a gray version, which would show whether it was decrypted.
+            // Some servers omit a gray version's MD5, which would show whether it was decrypted. So assume that it was
+            // if the stable version was.
             if it.config.is_decrypted || was_decrypted {
                 let what = format!("variant {} of {name}", it.name);
                 if !self.decrypts {

@@ -107,7 +107,7 @@ impl DatabaseReader<'_> {
                         place.changes.push(number_column(&row, "nid"))
                     }
                     Some(place) => place.dropped += 1,
-                    // The config was deleted.
+                    // Skip the history rows of a deleted config.
                     None => {}
                 }
                 found

@@ -5,7 +5,7 @@ use std::io::{self, BufRead, Read as _};
 
 use prost::Message;
 
-/// Maximum size of a message: a config with its hundred latest versions.
+/// Maximum size of a message, which must fit a config with its 100 latest versions.
 const MESSAGE_BYTES_MAX: u64 = 1 << 30;
 
 /// Header of an r-nacos export file.

@@ -147,8 +147,8 @@ fn convert_config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()>
     }))))
 }
 
-/// Converts config versions into history entries. r-nacos stores versions, each with its author. Nacos and
-/// rnacos store changes, which pair the author of an update with the previous content.
+/// Converts r-nacos config versions into history entries. r-nacos stores each version with its author. Nacos and rnacos
+/// store each update with its author and the content before the update.
 fn versions_to_history(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
     let mut changes = Vec::with_capacity(versions.len());
     let mut before: Option<String> = None;

@@ -267,8 +267,8 @@ fn config_versions(config: &item::Config, now_ms: u64) -> Vec<Version> {
             (Operation::Insert, _) => &change.content,
             (Operation::Delete, _) => continue,
             (Operation::Update, None) => &config.content,
-            // The next history entry has the content even if it is an insert, because an import republishes
-            // the newest version.
+            // This also applies if the next history entry is an insert, because an import republishes the newest
+            // version.
             (Operation::Update, Some(next)) => &next.content,
         };
         add(published, change.at_ms, &change.user);

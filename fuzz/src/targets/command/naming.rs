@@ -22,8 +22,8 @@ impl NamesInCommand<'_> {
     /// Whether all names are valid in a storage key, and the service name can be parsed back from that key.
     pub(super) fn is_storable(&self) -> bool {
         let NamesInCommand(service, names) = self;
-        // If a group ends with half of a separator, the key would be read as another service. Such a key cannot be
-        // stored.
+        // If a group name ends with half of the `@@` separator, the key would be parsed as a different service, so it
+        // cannot be stored.
         let whole = ServiceKey::from_bytes(service.as_bytes());
         let same = whole.is_some_and(|whole| whole.group() == service.group());
         assert_eq!(same, service.is_storable(), "{service}");

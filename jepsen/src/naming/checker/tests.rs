@@ -1,4 +1,4 @@
-//! Tests the naming checker with valid histories, and with the same histories made invalid by one change.
+//! Tests the naming checker with valid histories, and with invalid ones that differ from them in a single event.
 
 use super::super::record::RegistrationEnd;
 use super::*;
@@ -14,7 +14,7 @@ impl RecordBuilder {
         Self(RunRecord::default())
     }
 
-    /// Node 0 registers instance 7, and acknowledges this within a millisecond.
+    /// Adds a registration of instance 7, which node 0 acknowledges within a millisecond.
     fn with_registration(mut self, keeper: u32, way: ClientProtocol, at: u64) -> Self {
         let life = Registration {
             keeper,
@@ -62,7 +62,8 @@ impl RecordBuilder {
         self
     }
 
-    /// The node returns this list every 100 ms: instance 7 with this registration, or an empty list.
+    /// Adds an instance list from the node every 100 ms. Each list has instance 7 with this registration ID, or is
+    /// empty.
     fn with_lists(mut self, node: usize, keeper: Option<u32>, from: u64, to: u64) -> Self {
         for at in (from..to).step_by(100) {
             self.0.seen.push(ObservedList {
@@ -130,8 +131,7 @@ fn live_instance_missing_from_list_is_violation() {
     // A missing instance is a violation even if a link is cut or another node crashed.
     lost(RecordBuilder::new().with_outage(Outage::Cut(0, 1), 3000, 4050)).assert_fails("missing instance");
     lost(RecordBuilder::new().with_outage(Outage::Dead(0), 3000, 4050)).assert_fails("missing instance");
-    // A missing instance is allowed if the node itself crashed. The node may be missing the instance until the links
-    // are healed.
+    // An instance may be missing if the queried node itself crashed, until the node's links are healed.
     lost(RecordBuilder::new().with_outage(Outage::Dead(1), 3000, 3990)).assert_passes();
 }
 
@@ -164,7 +164,7 @@ fn instance_without_heartbeats_may_expire() {
             .with_lists(1, None, 20_000, 20_500)
     };
     made(20_000).assert_fails("missing instance");
-    // No heartbeat was acknowledged for ten seconds.
+    // The instance may be missing, because no heartbeat was acknowledged for ten seconds.
     made(9000).assert_passes();
 }
 
@@ -234,7 +234,7 @@ fn instance_must_stay_listed_if_its_node_died() {
     };
     made(true).assert_fails("missing instance");
     made(false).assert_passes();
-    // The client tried to remove the instance afterwards.
+    // The instance may be missing, because the client later tried to remove it.
     made(true)
         .with_registration(2, ClientProtocol::Grpc, 4100)
         .with_registration_end(2, EndReason::Died, 4200)
@@ -255,20 +255,20 @@ fn reappearing_deregistered_instance_is_violation() {
     ghost(RecordBuilder::new()).assert_fails("stale instance");
     // A request with an unknown outcome may have registered the instance again.
     ghost(RecordBuilder::new().with_unknown_request(1500)).assert_passes();
-    // Another node acknowledged a heartbeat shortly before. If the two nodes are disconnected, its record may have the
-    // higher timestamp.
+    // Another node acknowledged a heartbeat shortly before the deregistration. If the two nodes are disconnected, that
+    // heartbeat may have the higher timestamp.
     ghost(RecordBuilder::new())
         .with_heartbeats(1, 1980, 1990)
         .assert_passes();
     ghost(RecordBuilder::new())
         .with_heartbeats(1, 1900, 1910)
         .assert_fails("stale instance");
-    // The client may be registering again.
+    // The instance may reappear, because the client is registering it again.
     ghost(RecordBuilder::new())
         .with_registration(2, ClientProtocol::Http, 2950)
         .assert_passes();
-    // The node may have started with records from a node that missed the deregistration, or the tombstone was lost with
-    // its node.
+    // The restarted node may have loaded instances from a node that missed the deregistration, or the tombstone was
+    // lost when its node crashed.
     ghost(RecordBuilder::new().with_outage(Outage::Dead(1), 2950, 2990)).assert_passes();
     ghost(RecordBuilder::new().with_outage(Outage::Dead(0), 2500, 2990)).assert_passes();
 }
@@ -313,7 +313,7 @@ fn instance_listed_past_removal_deadline_is_violation() {
     };
     late(RecordBuilder::new(), 7000).assert_passes();
     late(RecordBuilder::new(), 20_000).assert_fails("stale instance");
-    // After a fault the instance may stay for its timeout and the grace period.
+    // After a fault, the instance may stay listed for its heartbeat timeout plus the grace period.
     late(
         RecordBuilder::new().with_outage(Outage::Cut(0, 1), 1500, 9000),
         20_000,
@@ -324,7 +324,7 @@ fn instance_listed_past_removal_deadline_is_violation() {
         100_000,
     )
     .assert_fails("stale instance");
-    // The instance may also stay listed while the records of a node that died earlier are still kept.
+    // The instance may also stay listed while the other nodes still retain the instances of a node that died earlier.
     let kept = |to| {
         RecordBuilder::new()
             .with_registration(1, ClientProtocol::Grpc, 200)

@@ -39,7 +39,7 @@ fn conflict_with_committed_entry_is_reported() {
         (node.status().last, node.status().committed),
         (Index(2), Index(2))
     );
-    // Before the compaction point, only the order of terms reveals a conflict.
+    // Before the compaction point, a conflict can only be detected from terms that are out of order.
     let mut node = node_with_two_committed_entries();
     node.cluster.step(OWN_ID, Input::Compact(Index(2)));
     assert_eq!(node.status().base, Index(2));
@@ -195,7 +195,7 @@ fn follower_missing_acknowledged_entry_reports_data_loss() {
         (10, entry_id(2, 3), true),
         (10, entry_id(0, 3), true),
         (10, entry_id(1, 2), true),
-        // Acknowledged by another incarnation (data directory ID) of this node ID.
+        // The entry was acknowledged by another incarnation (data directory ID) with this node ID.
         (11, entry_id(2, 3), false),
     ] {
         let mut node = NodeUnderTest::new();

@@ -124,7 +124,7 @@ fn member_with_full_disk_is_not_flooded_with_queries() {
     assert_eq!(questions(&mut node), 1);
 }
 
-/// A correct leader never sends terms that decrease along the log, in any part of a message.
+/// Messages in which terms decrease along the log are ignored, since a correct leader never sends them.
 #[test]
 fn decreasing_terms_are_ignored() {
     let mut node = NodeUnderTest::new();
@@ -525,7 +525,7 @@ fn proposals_are_rejected_when_quorum_is_low_on_space() {
     );
 }
 
-/// Settings whose in-flight limits are too small for an entry of the maximum size are rejected.
+/// Settings are rejected if their in-flight limits are too small for two entries of the maximum size.
 #[test]
 fn byte_limits_must_fit_two_maximum_size_entries() {
     let mut config = Config {

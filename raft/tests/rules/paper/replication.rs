@@ -41,8 +41,8 @@ fn three_nodes_elect_replicate_and_apply() {
     }
 }
 
-/// Raft paper §5.3: an append is rejected if the previous entry does not match. The response lets the leader skip
-/// entire terms.
+/// Raft paper §5.3: an AppendEntries request is rejected if the previous entry does not match. The response lets the
+/// leader skip entire terms.
 #[test]
 fn append_after_gap_or_term_mismatch_is_rejected() {
     let mut node = NodeUnderTest::new();
@@ -87,7 +87,7 @@ fn conflicting_entries_are_replaced() {
     assert_eq!((terms, node.status().committed), (vec![1, 1, 2], Index(2)));
 }
 
-/// A delayed or duplicated append removes no entries. See `Bug::R12`.
+/// A delayed or duplicated AppendEntries request removes no entries. See `Bug::R12`.
 #[test]
 fn stale_append_does_not_truncate() {
     let mut node = NodeUnderTest::new();
@@ -102,7 +102,7 @@ fn stale_append_does_not_truncate() {
     );
 }
 
-/// An append from before a compaction has no effect, and triggers no request for compacted entries. See
+/// An AppendEntries request sent before a compaction has no effect, and triggers no request for compacted entries. See
 /// `Bug::R12`.
 #[test]
 fn append_before_compaction_point_is_harmless() {
@@ -120,7 +120,7 @@ fn append_before_compaction_point_is_harmless() {
     assert_eq!((node.status().base, node.status().last), (Index(3), Index(5)));
 }
 
-/// An append is acknowledged only after the write that contains it is synced. See `Bug::R2`.
+/// Appended entries are acknowledged only after the write that contains them is synced. See `Bug::R2`.
 #[test]
 fn follower_acks_only_after_sync() {
     let mut node = NodeUnderTest::new();
@@ -206,8 +206,8 @@ fn older_terms_commit_only_with_current_term_entry() {
     assert_eq!(node.status().committed, Index(3));
 }
 
-/// Raft thesis §10.2.2: appends are pipelined up to the window size, and resume when the window has space again (see
-/// `Bug::R14`).
+/// Raft thesis §10.2.2: AppendEntries requests are pipelined up to the window size, and resume when the window has
+/// space again (see `Bug::R14`).
 #[test]
 fn appends_are_pipelined_within_window() {
     let mut node = NodeUnderTest::new_leader();
@@ -235,7 +235,7 @@ fn appends_are_pipelined_within_window() {
     );
 }
 
-/// The last appends of a pipeline are lost silently. The response to a later heartbeat reveals the loss. See
+/// The last pipelined AppendEntries requests are lost silently. The response to a later heartbeat reveals the loss. See
 /// `Bug::R14`.
 #[test]
 fn lost_append_is_detected_by_next_heartbeat() {
@@ -283,8 +283,8 @@ fn commit_index_is_announced_immediately() {
     );
 }
 
-/// A follower does not respond to a commit announcement. It does respond to a retransmitted append, because
-/// the leader is then missing the acknowledgement.
+/// A follower does not respond to a commit index announcement. It does respond to retransmitted entries, because the
+/// leader is then missing their acknowledgement.
 #[test]
 fn commit_announcement_is_not_acknowledged() {
     let mut node = NodeUnderTest::new();

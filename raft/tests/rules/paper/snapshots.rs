@@ -41,7 +41,7 @@ fn compaction_waits_for_pending_snapshot() {
     cluster.deliver_all_messages();
     let status = cluster.node(3).raft.status();
     assert_eq!((status.base, status.last), (Index(4), Index(7)));
-    // No member needs the entries any more.
+    // The log can now be compacted, since no member needs these entries any more.
     cluster.step(1, Input::Compact(Index(7)));
     assert_eq!(cluster.node(1).raft.status().base, Index(7));
 }
@@ -257,7 +257,7 @@ fn transfer_over_slow_link(ticks_per_chunk: u32, is_receiver_old: bool) -> (u64,
     (needed, link.chunks)
 }
 
-/// On a slow link, a chunk takes longer than an election timeout. It must not be retransmitted for that reason.
+/// On a slow link, a snapshot chunk takes longer than an election timeout. This delay must not cause a retransmission.
 #[test]
 fn slow_link_transfers_each_chunk_once() {
     let Config { election_ticks, .. } = small_config();

@@ -6,8 +6,8 @@ use raft::{Configuration, Term};
 use super::no_vote_after_data_loss::VoteGrants;
 use super::{CheckResult, MemberRegistry, MemberUid, Violation};
 
-/// Checks that a pre-vote or a leadership transfer justifies a campaign in `term`. `asked` is the term that results
-/// from a leader's `TimeoutNow`.
+/// Checks that a pre-vote or a leadership transfer justifies a campaign in `term`. `asked` is the term in which a
+/// leader's `TimeoutNow` told the node to campaign.
 pub(crate) fn check_campaign(
     roll: &MemberRegistry,
     configuration: &Configuration,

@@ -36,7 +36,7 @@ impl Memberships {
         self.entries.last().map_or(Index(0), |(index, _)| *index)
     }
 
-    /// The newest memberships, newest first.
+    /// The three newest memberships, newest first.
     pub(crate) fn newest(&self) -> impl Iterator<Item = &Configuration> {
         self.entries
             .iter()
@@ -66,7 +66,7 @@ impl Memberships {
         self.entries = vec![(meta.last.index, Arc::new(meta.configuration.clone()))];
     }
 
-    /// Records an appended membership entry. Returns the index of the previous one.
+    /// Records an appended membership entry. Returns the index of the previous membership entry.
     pub(crate) fn append(&mut self, entry: &Entry) -> Result<Index, Violation> {
         let next = decode_configuration(&entry.payload);
         let before = self.index();

@@ -1,4 +1,4 @@
-//! A tick that the Raft core reports as deferrable has no effect. So callers may deliver it later, or together with
+//! A tick that the Raft core reports as deferrable has no effect, so the driver may deliver it later, or together with
 //! other ticks.
 
 use raft::Effects;

@@ -22,7 +22,7 @@ pub(crate) fn check(from: NodeId, to: NodeId, message: &Message, disk: &Disk) ->
             vote.term > reply.term || (vote.term == reply.term && vote.vote == Some(to))
         }
         Body::AppendReply(AppendReply::Accepted { matched }) => {
-            // A later term may have truncated entries that were acknowledged in an earlier one.
+            // The leader of a later term may have truncated entries that were acknowledged in an earlier term.
             let term = disk.durable_vote().term;
             term > message.term || (term == message.term && is_durable_up_to(disk, *matched))
         }

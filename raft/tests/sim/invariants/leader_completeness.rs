@@ -7,8 +7,8 @@ use raft::{Index, LogBase, Term};
 use super::state_machine_safety::History;
 use super::{CheckResult, Violation};
 
-/// Checks that the new leader of `term` has all committed entries. `held(index)` looks up its log, including the base.
-/// Entries up to `base` exist only in its state machine.
+/// Checks that the new leader of `term` has all committed entries. `held(index)` looks up an entry in its log,
+/// including the compaction point `base`. Entries up to `base` exist only in its state machine.
 pub(crate) fn check(
     history: &History,
     term: Term,

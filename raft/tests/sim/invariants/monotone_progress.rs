@@ -6,7 +6,7 @@ use raft::{Entry, Index, Term, Token};
 use super::super::disk::Disk;
 use super::{CheckResult, Violation};
 
-/// The term, write token and commit index of one run of a process, which must never decrease.
+/// The term, disk write sequence number and commit index of a running process, which must never decrease.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct MonotonicCounters {
     term: Term,

@@ -31,7 +31,7 @@ use domain::model::ConfigKey;
 use engine::cluster::BoxFuture;
 use engine::error::Error;
 
-/// Timeout for the acknowledgement of a notification. When it expires, the notification counts as lost
+/// Timeout for the acknowledgement of a config change notification, after which the notification counts as lost
 /// (nacos-protocol.md, "Pushes").
 const ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -70,7 +70,8 @@ async fn find_changed_configs(
         }
         return Ok(Vec::new());
     }
-    // The Python SDK repeats its listen request every 5 s, and sends no health checks while it does.
+    // Check for a pending redirect here too: the Python SDK repeats its listen request every 5 s instead of sending
+    // health checks.
     call.check_not_asked_to_reconnect()?;
     let permissions = call.client_permissions();
     if !permissions.is_authenticated() {
@@ -143,13 +144,13 @@ pub(super) fn record_received_version(call: &Call, key: &ConfigKey, reading: &Se
 pub(in crate::grpc) fn notify_all_until_first_listen(client: &Arc<Client>, gateway: &Gateway) {
     if listener_info(client, None).delays_listen_requests() {
         let tag = client.setup.label(TAG_HEADER).filter(|tag| !tag.is_empty());
-        // `None` if the client has already disconnected.
+        // The result is ignored: it is `None` only if the client has already disconnected.
         drop(ConfigListenerState::get_or_create(client, gateway, tag));
     }
 }
 
-/// Called immediately before the client's stream ends. Some SDKs would take seconds to notice that. They are sent a
-/// config notification, so that they send a request and thereby connect to another node immediately.
+/// Sends a config notification just before the client's stream ends. Some SDKs take seconds to notice a closed stream;
+/// the notification makes them send a request, and so reconnect to another node immediately.
 pub(in crate::grpc) fn trigger_reconnect(client: &Client) {
     let Some(listening) = client.find_extension::<ConfigListenerState>() else {
         return;
@@ -211,7 +212,7 @@ struct ConfigListenerState {
     clients: Arc<Clients>,
     /// The address that the client reports.
     ip: Box<str>,
-    /// Dropping this ends the task that sends notifications.
+    /// Dropping this sender stops the notification task.
     _alive: oneshot::Sender<Infallible>,
 }
 

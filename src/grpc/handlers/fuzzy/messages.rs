@@ -126,7 +126,7 @@ impl SyncBatch<'_> {
                 },
                 pattern,
                 contexts,
-                // A fuzzy watch sync has at most 1,500 names.
+                // Cannot overflow: a fuzzy watch sync has at most 1,500 names.
                 total: i32::try_from(*total).unwrap_or(i32::MAX),
                 current: i32::try_from(*current).unwrap_or(i32::MAX),
             },

@@ -1,4 +1,4 @@
-//! State of a client in the registry. Dropped together with its connection.
+//! Per-connection state of a naming client. Dropped when the connection closes.
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -34,7 +34,7 @@ pub(in crate::grpc::handlers) struct NamingClientState {
     /// The tracker of proxied clients and the proxy's address, if the connection comes from a configured
     /// proxy.
     proxy: Option<(Arc<ProxiedClients>, IpAddr)>,
-    /// Dropping this ends the task that serves the client.
+    /// Dropping this sender stops the task that serves the client.
     _alive: oneshot::Sender<Infallible>,
 }
 
@@ -134,7 +134,7 @@ impl NamingPusher for NamingStreamPusher {
     }
 }
 
-/// A [`NotifySubscriberRequest`] without the service, whose JSON is inserted separately.
+/// A [`NotifySubscriberRequest`] without its `serviceInfo` field, whose pre-rendered JSON is inserted separately.
 #[derive(Serialize)]
 struct Notification {
     module: &'static str,

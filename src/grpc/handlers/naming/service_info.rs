@@ -1,4 +1,5 @@
-//! Responses and pushes that contain a service. Its JSON is rendered once for all clients and inserted unchanged.
+//! Responses and pushes that contain a service's instance list. The list's JSON is rendered once for all clients and
+//! inserted unchanged.
 
 use bytes::Bytes;
 use proto::nacos::naming::{
@@ -17,8 +18,8 @@ use domain::naming::Filter;
 use engine::cluster::BoxFuture;
 use engine::shared_json::SharedJson;
 
-/// Timestamp of the service in an error response. It is lower than all real timestamps, so that no SDK replaces its
-/// data. SDKs ignore 0.
+/// Timestamp of the empty instance list in an error response. It is lower than all real timestamps, so that no SDK
+/// replaces its cached list. It is not 0, which SDKs ignore.
 const STALE_TIMESTAMP: i64 = 1;
 
 /// Error responses contain a service without hosts: SDKs cannot parse these response types without a service, and treat
@@ -154,8 +155,8 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
             if !call.compress(&json).await {
                 return Ok(json);
             }
-            // IMPORTANT: a newer list may have been pushed in the meantime, and SDKs keep the last one that they
-            // receive, so the response is rebuilt. If the service has changed, it is sent uncompressed instead of
+            // IMPORTANT: rebuild the response after compression, because a newer instance list may have been pushed
+            // meanwhile, and SDKs keep the last list that they receive. A changed list is sent uncompressed, to avoid
             // waiting again.
             return Ok(connected.client.subscribe_response(&key, &filter));
         }
@@ -215,7 +216,7 @@ fn suspend_denied_subscription(
     false
 }
 
-/// The requested service as written by the client.
+/// The service name exactly as the client sent it.
 struct RequestedService<'r> {
     name: &'r str,
     group: &'r str,

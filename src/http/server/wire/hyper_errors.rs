@@ -6,7 +6,8 @@
 pub(super) fn add_error_explanation(written: &[u8]) -> Option<Vec<u8>> {
     let status = written.strip_prefix(b"HTTP/1.1 4")?;
     let head = std::str::from_utf8(written).ok()?;
-    // All responses of this server have this header, and hyper's own errors have no body.
+    // Only replace hyper's own errors: they have no body and no `x-content-type-options` header, which this server
+    // always sets.
     if head.contains("x-content-type-options") || !head.ends_with("\r\n\r\n") {
         return None;
     }

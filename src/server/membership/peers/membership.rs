@@ -42,9 +42,9 @@ impl PeerHandler {
             return CallReply::rejection(CallRejectionReason::NotAllowed, sentence);
         }
         let change = match status.raft.configuration.members.get(&member.id) {
-            // The member may have been added by a change that is not committed yet. A node that gets a
-            // success response does not retry, so the change is proposed anyway: the Raft core returns the
-            // pending change, and its commit is awaited.
+            // The member may have been added by a change that is not committed yet, and the joining node does not retry
+            // after a success response. So propose the change anyway: the Raft core returns the pending change, and the
+            // response waits for its commit.
             Some(known) if *known == member => Change::Add(member),
             Some(known) if known.incarnation == member.incarnation => Change::Readdress(member),
             Some(_) => {
@@ -114,10 +114,9 @@ impl PeerHandler {
         };
         let applied = handle.wait_applied(at.index, clock::now() + CHANGE_TIMEOUT).await;
         let obstacle = match applied {
-            // The applied entry is the change of this node only if it still leads in the term in which the entry was
-            // appended (or if the change was made before its term). Otherwise another leader may have written a
-            // different entry at this index. Since this node may have lost and regained leadership, the membership must
-            // contain the change as well.
+            // The applied entry is the proposed change only if this node is still the leader in the entry's term, or
+            // the change predates its term. Otherwise another leader may have overwritten that index. Because this node
+            // may have lost and regained leadership, also check that the membership contains the change.
             Ok(())
                 if has_led_since_entry(&handle.status(), at)
                     && membership_includes_change(&handle.status(), &change) =>
@@ -179,7 +178,7 @@ fn membership_includes_change(status: &NodeStatus, change: &Change) -> bool {
         Change::Add(member) | Change::Readdress(member) => {
             configuration.members.get(&member.id) == Some(member)
         }
-        // During the joint phase the member is still listed, but only votes in the old set.
+        // During joint consensus, a removed member is still listed, but votes only in the old configuration.
         Change::Remove(id) => !configuration.voters.contains(id) && !configuration.is_learner(*id),
     }
 }

@@ -31,8 +31,8 @@ struct Warning {
     message: String,
     /// Time at which the warning was last raised.
     seen: Instant,
-    /// The warning ends when the node has connected with a higher boot number (the count of process starts) than this
-    /// one.
+    /// The warning is cleared once the node connects with a boot number (the count of process starts) higher than this
+    /// value.
     until_after: Option<Boot>,
 }
 

@@ -13,7 +13,7 @@ use domain::access::{ADMINISTRATOR_ROLE, AccessDenied, Action, Directory, Kind, 
 use domain::state::{Command, NamingCommand};
 use engine::error::{Error, Result};
 
-/// When an area of the API requires a login.
+/// The condition under which an API area requires a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LoginRequirement {
     /// A login is never required.

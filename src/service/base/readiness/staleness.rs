@@ -45,7 +45,7 @@ pub(crate) struct PeerObservation {
 #[derive(Debug, Default)]
 pub(crate) struct StalenessDetector {
     staleness: Staleness,
-    /// Applied index of the previous observation.
+    /// This node's applied index at the previous observation.
     applied: Index,
     /// A peer's applied index when this node last stalled. This node is up to date again once it reaches that
     /// index.
@@ -74,7 +74,7 @@ impl StalenessDetector {
         if is_stuck {
             self.target = ahead.unwrap_or_default();
         } else if ahead.is_none() && seen.best_peer.is_some() {
-            // After a restore or a forced recovery, the cluster may never reach the target index.
+            // Reset the target index: after a restore or a forced recovery, the cluster may never reach it.
             self.target = Index(0);
         }
         self.staleness = match (seen.applied < self.target, self.staleness) {

@@ -42,7 +42,7 @@ struct MemberPair {
 struct StateMismatch {
     /// The first log entry after which the two members are known to differ.
     since: Index,
-    /// The members count as equal again if they agree at this log entry or a later one. 0 once either of them was
+    /// The mismatch is resolved if the two members agree at this log index or a later one. 0 once either member has
     /// restarted.
     newest: Index,
     /// Number of comparison rounds that have found the state mismatch.

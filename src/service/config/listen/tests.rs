@@ -52,7 +52,7 @@ impl ScriptedNode {
         })
     }
 
-    /// Applies a publish: first readers see it, then waiting clients are notified.
+    /// Applies a publish: makes it visible to readers first, and then notifies waiting clients.
     pub(in crate::service) fn publish(&self, name: &str, content: &str) {
         let versions = |formal| ConfigVersionMd5s {
             formal,
@@ -224,8 +224,9 @@ async fn lagging_node_does_not_report_older_version() {
     );
 }
 
-/// The MD5s are equal although the client is ahead: the content changed from 1 to 2 and back to 1, the client has the
-/// last version and this node the first. The next version applied here is older than the client's.
+/// The MD5s are equal although the client is ahead: the content changed from 1 to 2 and back to 1. The client has the
+/// last of these versions and this node the first, so the next version that this node applies is older than the
+/// client's.
 #[tokio::test(start_paused = true)]
 async fn change_on_lagging_node_also_requires_read_index() {
     let node = ScriptedNode::new(&[("a", "1")]);

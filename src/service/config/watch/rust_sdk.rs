@@ -51,8 +51,8 @@ pub struct ListenerInfo<'a> {
 }
 
 impl ListenerInfo<'_> {
-    /// True if the client may listen to configs without sending a listen request for them for a while after
-    /// it has connected.
+    /// True if, for a while after connecting, the client may listen to configs for which it has not sent a listen
+    /// request.
     pub fn delays_listen_requests(&self) -> bool {
         self.ignores_listen_response() && self.module.is_none_or(|module| module == "config")
     }
@@ -87,8 +87,8 @@ impl UnreportedListens {
         })
     }
 
-    /// The namespace ID, as the client sent it, for a speculative notification about this config. `None` if
-    /// it cannot listen to this config, or has reported all its configs by now.
+    /// The client's spelling of the namespace ID, for a speculative notification about this config. `None` if the
+    /// client cannot be listening to this config, or has reported all its configs by now.
     pub(super) fn client_namespace_id(&self, key: &ConfigKey) -> Option<&str> {
         let may_listen = self.is_in_client_namespace(key) && clock::now() < self.until;
         may_listen.then_some(&*self.spelling)
@@ -138,8 +138,8 @@ impl SpeculativeChanges {
     }
 }
 
-/// Queues speculative notifications for configs that the client may be listening to. Configs that it has reported are
-/// handled elsewhere.
+/// Queues speculative notifications for configs that the client may be listening to. Configs that it has reported get
+/// regular notifications instead.
 pub(super) fn enqueue_speculative(
     watch: &ConfigWatch,
     changed: Vec<ConfigKey>,

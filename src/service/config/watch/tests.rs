@@ -189,8 +189,8 @@ async fn change_right_after_comparison_notifies() {
     .await;
 }
 
-/// The Go and Python SDKs send a listen request only seconds after a notification. The client has version 2, but has
-/// last reported 1.
+/// The Go and Python SDKs send their next listen request several seconds after a notification. Here the client has
+/// version 2, but last reported version 1.
 #[tokio::test(start_paused = true)]
 async fn revert_to_last_reported_content_notifies() {
     let node = ScriptedNode::new(&[("a", "1")]);
@@ -528,8 +528,8 @@ async fn snapshot_install_notifies_possibly_stale_configs() {
         wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["c"]);
         node.state.lock().unwrap().insert(key("b"), md5("2"));
-        // The reported version of `c` is current again, but the client was notified in the meantime and may have read
-        // another.
+        // Config `c` returns to the version that the client reported. The client is notified anyway, because it may
+        // have read another version after the previous notification.
         node.state.lock().unwrap().insert(key("c"), md5("1"));
         node.push.on_change(vec![Event::Reloaded { index: Index(7) }]);
         wait_for_notification_delay().await;

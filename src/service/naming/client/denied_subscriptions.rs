@@ -54,7 +54,7 @@ impl NamingClient {
             if self.subscribe_deferred(&service, &filter).is_ok() {
                 reviewed.resumed += 1;
             } else {
-                // This node has too many subscriptions. The next check of the permissions tries again.
+                // This node has reached its subscription limit. The next permission check retries the subscription.
                 self.lock_denied_subscriptions().insert(service, filter);
             }
         }

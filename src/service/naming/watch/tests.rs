@@ -33,7 +33,7 @@ struct TestNode {
     push: Arc<NamingPush>,
     stopping: Shutdown,
     dir: TempDir,
-    /// The task of the registry.
+    /// The background task that runs the service registry.
     running: tokio::task::JoinHandle<()>,
 }
 
@@ -123,7 +123,7 @@ fn ports(bytes: &[u8]) -> Vec<u16> {
         .collect()
 }
 
-/// Delivers pushes as the test directs.
+/// A fake pusher whose delivery behaviour is controlled by the test.
 #[derive(Clone, Default)]
 struct FakePusher(Arc<Mutex<PushLog>>);
 
@@ -394,7 +394,7 @@ async fn nothing_is_pushed_before_registry_is_ready() {
     assert_eq!(pusher.take(), [[1]]);
 }
 
-/// Another node, which has received all changes of this one, deregisters the instance.
+/// Simulates a deregistration on another node that has received all changes from this node.
 fn deregister_on_other_node(world: &TestNode, node: u64) {
     let origin = Origin { node, boot: 1 };
     let mut other = Registry::new(origin, TimestampClock::new(1, 0));

@@ -59,8 +59,8 @@ impl PublishPlan {
         self.batches().len()
     }
 
-    /// Applies the changes, in several batches with one release ID if there are many. Returns `None` without changing
-    /// anything if the server does not support this.
+    /// Applies the changes, split into several batches with one release ID if there are many. Returns `None` without
+    /// changing anything if the server does not support atomic changes.
     pub(super) async fn publish_in_batches(
         &self,
         context: &mut Context,
@@ -154,7 +154,7 @@ impl ReleaseBatch<'_> {
         if released.is_some() || *route != ReleaseOptions::default() || !is_alone || changes.len() < 2 {
             return Ok(released);
         }
-        // Version 0.3 has no release API, but can change several configs atomically.
+        // rnacos 0.3 has no release API, but can change several configs atomically.
         let is_done = context
             .client
             .change_atomically(namespace, &changes, message)

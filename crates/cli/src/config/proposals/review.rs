@@ -18,8 +18,8 @@ impl Review {
         self.proposal["revision"].as_u64().unwrap_or_default()
     }
 
-    /// Renders the review. Most of the text comes from the author, so it is escaped: it cannot move the cursor or forge
-    /// a line.
+    /// Renders the proposal for review. Most of the text comes from the proposal's author, so it is escaped to prevent
+    /// terminal escape sequences and forged lines.
     pub(super) fn render(&self) -> String {
         let proposal = &self.proposal;
         let (author, reason) = (
@@ -100,7 +100,7 @@ fn render_change(config: &Value, proposed: &Value, has_ended: bool) -> String {
 
 fn render_attributes(proposed: &Value) -> String {
     let Some(changes) = proposed["changedAttributes"].as_array() else {
-        // Version 0.3 servers return only the new values.
+        // rnacos 0.3 returns only the new attribute values.
         let (kind, others) = (&proposed["type"], &proposed["attributes"]);
         return escape(&format!("type: {kind}; all other attributes: {others}")) + "\n";
     };

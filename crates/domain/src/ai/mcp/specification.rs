@@ -39,7 +39,8 @@ pub fn generated_service(namespace: &NamespaceId, name: &str, version: &str) -> 
     }
 }
 
-/// The address of [`generated_service`], if the MCP server version was released with a direct address.
+/// The instance address to register in [`generated_service`], if the MCP server version was released with a direct
+/// address.
 pub fn direct_address(server: &Object) -> Option<Address> {
     parse_address(server.get(DIRECT_ENDPOINT_FIELD)?.as_object()?)
 }

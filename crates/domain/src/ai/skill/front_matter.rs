@@ -59,8 +59,8 @@ fn split_front_matter(main: &str) -> Option<(&str, &str)> {
     None
 }
 
-/// Whether two files differ at most in the `version:` line of the front matter. Nacos and rnacos 0.3 write
-/// that line.
+/// Whether two `SKILL.md` files differ at most in the `version:` line of the front matter. Nacos and rnacos 0.3 write
+/// that line when they store a skill.
 pub(super) fn differ_only_in_version(one: &[u8], other: &[u8]) -> bool {
     fn without_version(main: &[u8]) -> Option<(Vec<&str>, &str)> {
         let (yaml, rest) = split_front_matter(std::str::from_utf8(main).ok()?)?;

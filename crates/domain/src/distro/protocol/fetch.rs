@@ -9,7 +9,8 @@ use super::{Distro, VERIFY_INTERVAL_MS};
 use crate::distro::GRACE_PERIOD_MS;
 use crate::distro::message::{Message, OriginDigest};
 
-/// Maximum number of service buckets per request. One page of each fits into the peer's queue.
+/// Maximum number of service buckets per request, chosen so that one page of each bucket fits into the peer's message
+/// queue.
 const BUCKETS_PER_REQUEST: usize = 16;
 
 /// Buckets of one origin node that are being fetched from a peer.
@@ -36,8 +37,8 @@ impl Distro {
     ) {
         let living: BTreeSet<Origin> = self.peers.values().filter_map(|peer| peer.origin).collect();
         let me = self.local_origin.node;
-        // Records of an earlier run of this node are ordinary replicas: they are kept for the grace period, and this
-        // run does not adopt them as its own.
+        // Instance records from an earlier boot of this node are ordinary replicas: they are kept for the grace period,
+        // and the node does not adopt them as its own.
         let own = self.local_origin;
         let others = heard.into_iter().filter(|heard| {
             heard.origin.node != me || (heard.origin.boot < own.boot && !is_bug_enabled(Bug::OwnBootIgnored))
@@ -67,9 +68,9 @@ impl Distro {
                 if absent_ms.is_some() && given_up {
                     continue;
                 }
-                // A connected origin is the better source of its own instance records. Of two nodes that know
-                // the same revision, only one fetches from the other. The exception is a record received
-                // ahead of its batch, which only one of them may have; an extra request is then harmless.
+                // If the origin node is connected, fetch its instance records from it rather than from this peer. If
+                // two nodes have the same revision, only one of them fetches from the other. The exception is a record
+                // received ahead of its batch, which only one node may have; an extra request is then harmless.
                 let has_early_record = newest > known || registry.newest_origin_revision(origin) > ours;
                 let gives_way = from < me || has_early_record;
                 !living.contains(&origin) && (known > ours || (known == ours && gives_way))
@@ -117,9 +118,9 @@ impl Distro {
             let since = now_ms.saturating_sub(absent_ms);
             let known = self.absent.entry(origin).or_insert(since);
             *known = since.min(*known);
-            // Track the most recent contact reported by any node. Ignore reports that reflect no real
-            // contact: from a node about its own earlier runs, and from a node that is only retrying to drop
-            // the remaining records.
+            // Track the most recent contact with the origin node that any node reports. Ignore reports that reflect no
+            // real contact: those from a node about its own earlier boots, and those from a node that is only retrying
+            // to drop the origin's remaining records.
             let is_hearing = origin.node != from && absent_ms < GRACE_PERIOD_MS - VERIFY_INTERVAL_MS;
             let heard_ms = self.last_contact_ms.get_mut(&origin).filter(|_| is_hearing);
             if let Some(heard_ms) = heard_ms {

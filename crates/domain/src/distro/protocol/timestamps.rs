@@ -11,10 +11,10 @@ use crate::distro::message::Message;
 
 /// Maximum number of timestamps in a message.
 const TIMESTAMPS_PER_MESSAGE_MAX: usize = 1_024;
-/// Interval at which timestamps are sent, in milliseconds. A constantly changing service is sent once per
-/// interval.
+/// Interval at which service timestamps are sent, in milliseconds. The timestamp of a constantly changing service is
+/// sent once per interval.
 const TIMESTAMP_SEND_INTERVAL_MS: u64 = 1_000;
-/// After this many milliseconds, a message has either arrived or its stream was closed.
+/// Upper bound on message delivery time, in milliseconds: by then, a message has arrived or its stream was closed.
 const DELIVERY_TIMEOUT_MS: u64 = 3 * PEER_TIMEOUT_MS;
 /// Maximum number of timestamps resent at a time to members that were disconnected when the timestamps
 /// changed.
@@ -83,8 +83,8 @@ impl ServiceTimestampOutbox {
 }
 
 impl Distro {
-    /// Sends new timestamps to all peers, so that no other node shows a later change of a service with a
-    /// lower timestamp.
+    /// Sends new service timestamps to all peers, so that no other node assigns a lower timestamp to a later change of
+    /// the same service.
     pub(super) fn send_timestamps(&mut self, now_ms: u64, registry: &mut Registry) {
         let all_hear = self.live_members().count() == self.members.len();
         let stamps = self.stamps.take_due_timestamps(now_ms, registry, all_hear);

@@ -171,7 +171,7 @@ fn only_full_cluster_restart_waits_for_clients() {
         });
     }
     nodes.advance_time(1_000);
-    // One client has registered again; the others may still follow.
+    // One client has re-registered; other clients may still do so later.
     nodes.register(1, &Owner::Connection("c".into()), 1);
     nodes.advance_time(1_000);
     for id in 1..=3 {
@@ -346,8 +346,8 @@ fn timestamps_exceed_intermediate_timestamps_of_other_nodes() {
     assert!(stamp(&mut nodes, 2) >= highest);
 }
 
-/// Two nodes are not connected, and one of them was restarted, so that its logical clock for instance lists is a minute
-/// ahead.
+/// Two nodes are disconnected from each other. One of them was restarted, so its logical clock for instance lists is a
+/// minute ahead.
 #[test]
 fn deregistration_wins_despite_peer_clock_ahead() {
     let mut nodes = DistroTestCluster::with_node_count(2);

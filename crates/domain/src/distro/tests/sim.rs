@@ -30,7 +30,7 @@ use crate::distro::{
 const NODES: u64 = 3;
 const SERVICES: u64 = 6;
 const STEP_MS: u64 = 100;
-/// How far the logical clock for instance lists of a restarted node starts ahead of its previous run, in milliseconds.
+/// Amount by which a node's logical clock for instance lists jumps ahead on restart, in milliseconds.
 const CLOCK_RESERVATION_MS: u64 = 60_000;
 /// Faults and client changes are injected until this time.
 const FAULT_PHASE_MS: u64 = 120_000;
@@ -87,7 +87,7 @@ struct DistroSimulation {
     /// Pairs of nodes with an open stream.
     streams: BTreeSet<(u64, u64)>,
     connections: u64,
-    /// For each instance list of a service, the highest timestamp with which any node has shown it.
+    /// For each distinct instance list of a service, the highest timestamp with which any node has served it.
     highest_timestamps: BTreeMap<ServiceKey, BTreeMap<HealthByPort, Timestamp>>,
     /// The state of a service that each node showed at the last check.
     last_views: BTreeMap<(u64, ServiceKey), Option<(Timestamp, Timestamp)>>,
@@ -264,7 +264,7 @@ impl DistroSimulation {
         }
         let other = id % NODES + 1;
         if self.random_chance(6) {
-            // Shorter than the grace period, so no instance records may be dropped.
+            // The partition is shorter than the grace period, so no instance records may be dropped.
             let until = self.now_ms + self.random.random_range(100..12_000);
             self.trace(|| format!("cut {id} {other} until {until}"));
             self.cut.entry(ordered_node_pair(id, other)).or_insert(until);
@@ -499,8 +499,8 @@ impl DistroSimulation {
         if chosen == id || serves { chosen } else { id }
     }
 
-    /// Delivers the new record to the forwarding node before all others. Returns false if that node does not know the
-    /// record's origin.
+    /// Replicates a new instance record to the node that forwarded the write, ahead of all other nodes. Returns false
+    /// if that node does not know the record's origin node.
     fn deliver_to_forwarder(
         &mut self,
         asked: u64,
@@ -612,7 +612,7 @@ impl DistroSimulation {
             node.registry.disconnect(there, &connection);
         }
         let client = &mut self.clients[place];
-        // Other nodes may learn of the end of the old connection before or after they learn of the new one.
+        // Other nodes may see the old connection close before or after they see the new one open.
         let held = matches!(client.transport, ClientTransport::Connected { to: Some(_), .. });
         client.known_since = held.then_some(now);
     }
@@ -878,7 +878,8 @@ fn injected_bugs_are_detected() {
         .into_iter()
         .filter(|bug| {
             let found = PRIORITY_SEEDS.into_iter().chain(0..SEEDS).find(|seed| {
-                // A separate thread, so that a panic leaves no thread-local state to the next seed.
+                // Run each seed on a separate thread, so that a panic leaves no thread-local state behind for the next
+                // seed.
                 let (bug, seed) = (*bug, *seed);
                 let run = std::thread::spawn(move || {
                     set_enabled_bug(Some(bug));

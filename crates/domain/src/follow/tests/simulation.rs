@@ -234,8 +234,8 @@ impl MigrationSimulation {
                 )
             })
         });
-        // If both registries change concurrently, the local side wins. For a new leader, all changes since
-        // the previous leader are concurrent.
+        // If both registries change concurrently, the local side wins. After a failover, the new leader treats all
+        // changes since the previous leader's last sync as concurrent.
         let is_alike = there == here
             && (now_ms >= self.fault_end_ms || one.touched_ms + CONVERGENCE_MS < self.fault_start_ms);
         let side = [Side::Remote, Side::Local][self.random.random_range(0..2)];

@@ -14,7 +14,7 @@ use super::super::service_table::{SeededHashBuilder, ServiceTable};
 use super::super::view::Filter;
 use super::targets::DnsService;
 
-/// The longest suffix that expands a short name to a full name.
+/// The longest suffix that is appended to expand a short DNS name to a full name.
 const DEFAULT_SUFFIX: &str = ".default_group.public";
 /// The map releases memory when it uses less than this fraction (1/4) of its capacity.
 const SHRINK_FACTOR: usize = 4;
@@ -36,8 +36,8 @@ struct DnsNameNode {
     descendant_count: usize,
     /// Services with this full name, sorted. There is almost always at most one.
     services: Vec<ServiceKey>,
-    /// Cached lookup results, valid until one of the services changes. The second entry is for [`DnsNameFormat::Service`], which
-    /// only services of the default group have.
+    /// Cached DNS lookup results, valid until one of the services changes. The second element caches the result for
+    /// [`DnsNameFormat::Service`], a form that only services in the default group have.
     cached: [Option<Resolution>; 2],
 }
 
@@ -244,9 +244,9 @@ impl DnsNameFormat {
 /// The DNS name matches several services, and none takes precedence.
 struct AmbiguousName;
 
-/// Selects among services with the same full name. For `a.b.c`, service `a` in group `b.c` takes precedence over
-/// service `a.b` in group `c`. The remaining candidates differ only in case. The winner is the one that is lower case
-/// at every position where they differ, so `DEFAULT_GROUP` does not disqualify it.
+/// Selects among services with the same full DNS name. For `a.b.c`, service `a` in group `b.c` takes precedence over
+/// service `a.b` in group `c`. The remaining candidates differ only in case, and the one that is lower case at every
+/// differing position wins. Upper case that all candidates share, as in `DEFAULT_GROUP`, is ignored.
 fn select_preferred_service(
     services: &[ServiceKey],
     form: DnsNameFormat,

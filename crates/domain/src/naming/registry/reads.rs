@@ -22,9 +22,8 @@ impl Registry {
         Some(self.services.get(service)?.snapshot())
     }
 
-    /// Returns the timestamp of the last visible change of a service, and its current timestamp; `None` if
-    /// the service is unknown. The instance list changes only together with the former. The current timestamp
-    /// may advance without a change.
+    /// Returns two timestamps of a service: that of its last visible change, and the current one; `None` if the service
+    /// is unknown. The first changes whenever the instance list does; the second may advance without any change.
     pub fn service_timestamps(&self, service: &ServiceKey) -> Option<(Timestamp, Timestamp)> {
         let service = self.services.get(service)?;
         Some((service.content_timestamp, service.stamp))
@@ -62,8 +61,8 @@ impl Registry {
         self.clocks.records.observe(now_ms, asked);
     }
 
-    /// Raises the timestamp of a service for a new subscriber, which may have received a higher one from
-    /// another node.
+    /// Raises the timestamp of a service for a new subscriber, because the subscriber may already have received a
+    /// higher timestamp from another node.
     pub fn raise_timestamp(&mut self, now_ms: u64, service: &ServiceKey) -> Timestamp {
         match self.services.get_mut(service) {
             Some(service) => {
@@ -142,8 +141,8 @@ impl Registry {
         })
     }
 
-    /// Returns whether a listed service is ephemeral or persistent; an empty service has the kind of its last
-    /// instance. `None` for any other service.
+    /// Returns whether a service in the service list is ephemeral or persistent; an empty service has the kind of its
+    /// last instance. Returns `None` for any other service.
     pub fn listed_service_kind(&self, service: &ServiceKey) -> Option<Kind> {
         self.service_kind(service)
             .or_else(|| self.services.get(service).and_then(|service| service.last_kind))

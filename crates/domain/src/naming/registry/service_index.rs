@@ -1,5 +1,5 @@
-//! Index of the services that appear in lists, and the instance count. It is updated on every change, so the cost of a
-//! page depends only on the page.
+//! Index of the services that appear in service lists, and the total instance count. It is updated on every change, so
+//! the cost of reading a page does not depend on the total number of services.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

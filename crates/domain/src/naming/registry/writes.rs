@@ -81,8 +81,8 @@ impl Registry {
         self.write_local_record(now_ms, service, endpoint, owner, stamp, body);
     }
 
-    /// Changes the entry of an instance and emits events if readers see a difference. The new timestamp of
-    /// the service is then at least `stamp`.
+    /// Modifies the registry entry of an instance and emits events if the change is visible to readers. The service's
+    /// new timestamp is then at least `stamp`.
     pub(in crate::naming) fn edit_entry(
         &mut self,
         now_ms: u64,
@@ -148,7 +148,8 @@ pub(in crate::naming) struct ViewUpdater<'a> {
 }
 
 impl ViewUpdater<'_> {
-    /// Changes the entry of an instance and emits events if readers see a difference; see [`Registry::edit_entry`].
+    /// Modifies the registry entry of an instance and emits events if the change is visible to readers; see
+    /// [`Registry::edit_entry`].
     pub(in crate::naming) fn edit_entry(
         &mut self,
         now_ms: u64,

@@ -39,7 +39,7 @@ fn peer_recovering_while_its_records_are_dropped_is_resynced() {
         b.drop_records_of_origin(2, LOCAL_ORIGIN),
         ReplicaRemovalProgress::More
     );
-    // The changes are sent as to a peer that has no instance records yet.
+    // The changes are replicated in the same way as to a new peer without instance records.
     assert!(replicate_changes(3, &a, &mut b));
     assert_eq!(b.instance_count(), 3_000);
     while b.drop_records_of_origin(4, LOCAL_ORIGIN) == ReplicaRemovalProgress::More {}

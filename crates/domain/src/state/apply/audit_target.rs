@@ -1,4 +1,4 @@
-//! Looks up audit row details that are in the state but not in the command.
+//! Looks up the details of an audit row that the command does not contain in the state machine.
 
 use super::{ApplyError, PendingChanges};
 use crate::ai::change::VersionChange;
@@ -8,9 +8,9 @@ use crate::state::audit::{Record, describe_client_limit, webhook_name};
 use crate::state::command::{Author, Command, NamingCommand};
 use crate::state::row_codec::{follow, naming, resource};
 
-/// Looks up the audit target in the state if the command does not contain it: a webhook or limit that is
-/// removed, or the synced registry. Must be called before the command is executed, because a removed object
-/// has no name afterwards.
+/// Looks up the audit target in the state machine if the command does not name it: a removed webhook or client limit,
+/// or the synced registry. Must be called before the command is executed, because the name of a removed object is lost
+/// afterwards.
 pub(super) fn audit_target(
     pending: &mut PendingChanges,
     command: &Command,

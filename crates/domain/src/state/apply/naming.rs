@@ -65,8 +65,7 @@ impl RowCache {
         }
         for row in tables.scan(table, prefix) {
             let place = (table, row?.0.to_vec());
-            // A cached key at this point is a pending deletion, because cached keys that still exist were
-            // handled above.
+            // If the key is cached, its deletion is pending: cached keys that still exist were handled above.
             if !self.0.contains_key(&place) {
                 return Ok(true);
             }
@@ -320,7 +319,7 @@ impl State {
         Ok(Outcome::NamingDone)
     }
 
-    /// Updates all of the given overrides, or none if one is rejected.
+    /// Updates the overrides of all given instances, or of none if any update is rejected.
     fn put_overrides(
         &self,
         pending: &mut PendingChanges,
@@ -373,7 +372,7 @@ impl State {
                 continue;
             };
             if set.awaits_instances {
-                // The service row gets a new log index, so a retry of this command does not remove it.
+                // The service row gets a new log index, so that a retry of this command does not remove the service.
                 set.awaits_instances = false;
                 write_service(pending, service, set, index)?;
             } else if !self.has_instances(pending, &service)? {
@@ -518,8 +517,8 @@ fn write_override(
     Ok(())
 }
 
-/// Whether an instance could stay offline without an override. An instance synced from a remote registry inherits
-/// operator changes.
+/// Whether an instance could stay offline after its override is removed: it is a disabled persistent instance, or is
+/// mirrored from a remote registry, whose operators may have disabled it.
 fn may_stay_offline_without_override(
     pending: &mut PendingChanges,
     service: &ServiceKey,

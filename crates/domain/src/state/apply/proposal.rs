@@ -31,7 +31,7 @@ pub(super) enum Approval {
 }
 
 impl Rules {
-    /// Whether a command would change an object that an approval rule protects.
+    /// Whether a command would change an object that is protected by an approval rule.
     pub fn command_requires_approval(&self, command: &Command) -> bool {
         match command {
             Command::ConfigPut(publish) => self.required_approvals(&publish.key) > 0,
@@ -212,8 +212,8 @@ impl State {
             proposal.phase == ProposalStatus::Open,
         );
         let has_texts = !configs.is_empty();
-        // Save the scheduled changes, on which later proposals are based. Revising a proposal requires only
-        // read permission, so it must not affect those proposals.
+        // Save the scheduled changes before the edit, because later proposals are based on them. Revising a proposal
+        // requires only read permission, so a revision must not affect those later proposals.
         let timed_configs = due_ms.map(|_| proposal.configs.clone()).unwrap_or_default();
         let changed = match edit {
             Edit::Publish { revision, is_due, .. } => {
@@ -325,10 +325,9 @@ impl State {
         self.write_proposal(pending, &proposal)
     }
 
-    /// Called when a proposal is no longer scheduled. Rebases the proposals that are scheduled later for the
-    /// same configs onto its contents, so they can be published if it was published, and are outdated
-    /// otherwise. If `earlier` was not published, proposals last revised before it was opened are left
-    /// unchanged.
+    /// Called when the proposal `earlier` is no longer scheduled. Rebases later scheduled proposals for the same
+    /// configs onto its contents: they can be published if `earlier` was published, and are outdated otherwise. If
+    /// `earlier` was not published, proposals last revised before it was opened are left unchanged.
     fn rebase_later_proposals(
         &mut self,
         pending: &mut PendingChanges,
@@ -446,7 +445,7 @@ impl State {
         let are_rules_changed = |wanted: &ProposedRules| {
             self.rules.for_namespace(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
         };
-        // A proposal whose scheduled time was cancelled has no schedule.
+        // Reject a scheduled publish if the schedule has been cancelled, and a rule change if the rules have changed.
         if is_due && proposal.schedule.is_none() || proposal.rules.as_ref().is_some_and(are_rules_changed) {
             return Err(ProposalError::Superseded);
         }
@@ -488,7 +487,8 @@ fn read_proposal(pending: &mut PendingChanges, id: u64) -> Result<Option<Proposa
     Ok(row.map(rows::read_proposal).transpose()?)
 }
 
-/// The audit reason for creating an administrator, who could help to relax an approval rule.
+/// Reason recorded in the audit log when an administrator is created, since that user could help to relax an approval
+/// rule.
 pub(super) const NEW_ADMINISTRATOR_REASON: &str = "administrator created while approval rules exist";
 
 pub(super) fn creates_administrator(command: &Command) -> bool {
@@ -569,7 +569,7 @@ fn apply_proposal_edit(
         }
         // The contents of an open proposal cannot be dropped.
         Edit::DropTexts { .. } => return Err(ProposalError::Superseded),
-        // These edits are handled by the caller.
+        // These proposal edits affect other state too, and are applied separately.
         Edit::Open { .. }
         | Edit::Revise { .. }
         | Edit::Approve { .. }

@@ -36,8 +36,8 @@ impl State {
             revision: index.0,
             ..resource
         });
-        // Contents are not read during apply, and the metadata row of the prompt or skill contains their
-        // MD5s. So they bypass the cache and the digest, which would read all of them on every start.
+        // The contents of prompts and skills bypass the row cache and the state digest, which would otherwise read all
+        // of them at every startup. This is safe: apply never reads them, and the metadata row contains their MD5s.
         if after.is_none() {
             for stored in before.iter().flat_map(|before| &before.versions) {
                 pending.batch.delete(

@@ -41,9 +41,9 @@ impl State {
         removed.or_else(|fault| self.stop_trim_on_corruption(fault))
     }
 
-    /// In a single-voter cluster, stops a trim at a corrupt table, because the node would otherwise fail on
-    /// this entry at every start. A member of a larger cluster must remove the same rows as its peers, and
-    /// can be repaired from them.
+    /// In a single-voter cluster, stops trimming when a table is corrupt, because the node would otherwise fail on this
+    /// log entry at every startup. A member of a larger cluster must remove the same rows as its peers, and can be
+    /// repaired from them.
     fn stop_trim_on_corruption(&self, fault: ApplyError) -> Result<Outcome, ApplyError> {
         if is_sole_voter(self.membership.as_ref())
             && matches!(fault, ApplyError::Storage(_))
@@ -88,7 +88,8 @@ impl State {
                     break;
                 }
                 if let Some(retained) = retained.filter(|retained| oldest.id >= retained.id) {
-                    // A later trim finds this config again when the retained row has expired.
+                    // Index the config under a later day, so that it is trimmed again once the retained row has
+                    // expired.
                     let day = retained.day.max(end_day);
                     pending.batch.put(
                         row_codec::HISTORY_DAYS,

@@ -10,7 +10,7 @@ use crate::access::{
 };
 use crate::kinds::StoredKind;
 
-/// Returns whether the change requires feature level 3.
+/// Returns whether the edit requires feature level 3, as changes to external accounts, token secrets and user locks do.
 pub(super) fn uses_external_accounts(edit: &DirectoryEdit) -> bool {
     matches!(
         edit,

@@ -1,4 +1,4 @@
-//! Encoding of the naming commands. The rows in the tables use the same encodings for their parts.
+//! Log encoding of the naming commands. Table rows reuse these encodings for their fields.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -64,10 +64,10 @@ pub enum NamingCommand {
         cluster: Arc<str>,
         /// Settings of the cluster.
         settings: ClusterMetadata,
-        /// Kind of instances for a service that has no settings yet.
+        /// Whether the service is ephemeral. Used only if the service has no settings yet.
         ephemeral: bool,
     },
-    /// Overrides fields that clients have registered for instances.
+    /// Overrides instance fields, such as the weight, that clients have registered.
     OverridePut {
         /// The service of the instances.
         service: ServiceKey,
@@ -79,9 +79,10 @@ pub enum NamingCommand {
     /// Removes the settings of services and instances that no longer exist, at most [`NAMING_BATCH_MAX`] of each. Items
     /// changed after the given index are kept, as are services with persistent instances.
     Sweep {
-        /// Services that have been empty for long enough, with the index of their newest change.
+        /// Services that have been empty past the retention period, each with the log index of its latest change.
         services: Vec<(ServiceKey, Index)>,
-        /// Instances with overrides that have been gone for long enough, with the index of the newest change.
+        /// Instances with overrides that have been unregistered past the retention period, each with the log index of
+        /// the latest change.
         overrides: Vec<(ServiceKey, Endpoint, Index)>,
     },
     /// Sets a naming switch on all nodes, or a [document](crate::kinds::document). The state stores the value without interpreting it.
@@ -223,7 +224,7 @@ impl NamingCommand {
     }
 }
 
-/// Converts each item of a list, which must not exceed the limit of a batch.
+/// Converts each item of a list. Fails if the list exceeds the batch size limit.
 fn convert_batch<W, T>(
     list: Vec<W>,
     one: impl Fn(W) -> Result<T, CommandError>,

@@ -57,8 +57,9 @@ impl ProposalEdit {
             || matches!(self.edit, Edit::Close { .. } | Edit::DropTexts { .. })
     }
 
-    /// Whether the edit is accepted when the disk is nearly full: it closes a proposal, cancels a schedule, or leads to
-    /// a removal. An approval is accepted too, because it does not identify the change and adds only a name.
+    /// Whether the edit is accepted when the disk is nearly full: it closes a proposal, cancels a schedule, or only
+    /// proposes or publishes removals. Approvals are accepted too, because they do not identify the proposed change and
+    /// add only a user name.
     pub(super) fn is_allowed_on_full_disk(&self) -> bool {
         let is_removal = |step: &Step| matches!(step.change, StepChange::Remove(_));
         match &self.edit {

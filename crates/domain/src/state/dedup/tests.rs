@@ -161,7 +161,7 @@ fn changes_include_every_dirty_row() {
         changes.blocks,
         BTreeSet::from([(NodeId(1), 0), (NodeId(1), 1), (NodeId(1), 3)])
     );
-    // Raising the low watermark discards the first block of command outcomes and leaves all others complete.
+    // Raising the low watermark discards the first block of command outcomes and leaves the other blocks intact.
     assert_eq!(
         sessions.check_duplicate(operation(1, 5, 1, 201), 3),
         DedupResult::Fresh

@@ -10,7 +10,7 @@ use crate::model::{Endpoint, ServiceKey};
 use crate::naming::{InstanceOverride, ReplicatedNamingValue, ServiceMetadata, StoredInstance};
 use crate::state::row_codec::{follow, naming as rows};
 
-/// An instance override, with the data that the leader needs to maintain it.
+/// An instance override, with the log index and expiry time that the leader needs to clean it up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OverrideInfo {
     /// The service of the instance.
@@ -137,8 +137,8 @@ impl Reader {
         self.check_not_reloading(found)
     }
 
-    /// Services that have settings, each with the log index of its newest change, and whether it was imported
-    /// and has had no instance yet.
+    /// Returns the services that have settings. Each comes with the log index of its latest change, and a flag that is
+    /// set if it was imported and has had no instance yet.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -152,7 +152,8 @@ impl Reader {
         self.check_not_reloading(found)
     }
 
-    /// Instances that have an override, whether they are registered or not, with the log index of its newest change.
+    /// Returns all instance overrides, including those of unregistered instances, each with the log index of its latest
+    /// change.
     ///
     /// # Errors
     /// See [`ReadError`].

@@ -71,7 +71,7 @@ impl Reader {
             .collect()
     }
 
-    /// Proposals with their approvals at this time, and whether they are outdated.
+    /// Returns the proposals with their approval status at `now_ms`, and whether each is outdated.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -86,7 +86,7 @@ impl Reader {
             self.scheduled_proposals()?,
         );
         let show = |proposal: Proposal| -> Result<ProposalView, ReadError> {
-            // Rules and permissions may have changed since the proposal ended.
+            // A finished proposal shows its recorded approvals, because rules and permissions may have changed since.
             let (mut approvals, mut is_outdated) = (Approvals::for_finished_proposal(&proposal), false);
             if proposal.phase == ProposalStatus::Open {
                 approvals = proposal.current_approvals(&rules, self.approval_context(&directory, now_ms));
@@ -108,8 +108,8 @@ impl Reader {
         proposals.into_iter().map(show).collect()
     }
 
-    /// Returns the edits that close proposals that have remained outdated, and that drop the contents of proposals that
-    /// ended long ago.
+    /// Returns the cleanup edits, which close proposals that have stayed outdated and drop the contents of proposals
+    /// that ended long ago.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -199,7 +199,8 @@ impl Reader {
         let (steps, timed) = (rows::read_contents(row)?, self.scheduled_proposals()?);
         let mut texts = Vec::new();
         for (step, one) in steps.iter().zip(&proposal.configs) {
-            // Permissions were checked for the configs of `proposal`, and it may have been revised since.
+            // Stop if the proposal was revised since it was read: permissions were checked only for the configs in
+            // `proposal`.
             if !ProposedChange::from_batch_step(step).has_same_target(one) {
                 break;
             }
@@ -209,7 +210,8 @@ impl Reader {
             text.is_outdated = self.is_change_outdated(proposal, one, &timed)?;
             if let Some(md5) = Md5::from_hex(&one.old_md5) {
                 let base = match live.filter(|live| live.md5 == md5) {
-                    // The content may still equal the base if only the attributes have changed.
+                    // If only the attributes have changed, the proposal is outdated but the published content still
+                    // equals its base version.
                     Some(live) => Some(live.content).filter(|_| text.is_outdated),
                     None => self.history_content(step.key(), md5)?,
                 };
@@ -266,7 +268,7 @@ impl Reader {
         }))
     }
 
-    /// Returns warnings about the problems that block a proposal, each with a remedy.
+    /// Returns warnings about the problems that block a proposal, each with a suggested fix.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -398,7 +400,7 @@ impl Reader {
         self.rules.store(Arc::new(rules.clone()));
     }
 
-    /// Authors and times of all proposals, from memory.
+    /// Returns the in-memory index of all proposals, with their authors and timestamps.
     pub fn proposal_index(&self) -> Arc<ProposalIndex> {
         self.proposal_index.load_full()
     }

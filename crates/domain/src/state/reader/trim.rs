@@ -8,12 +8,12 @@ use super::{ReadError, Reader};
 use crate::state::apply::{day_end_ms, epoch_day};
 use crate::state::{HistoryRetentionBoundary, row_codec};
 
-/// The oldest rows of the history, in the order in which a trim removes them.
+/// An estimate of the oldest history rows that a trim would remove.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HistoryTrimEstimate {
     /// Number of selected history rows.
     pub rows: u64,
-    /// End of the day of the newest row, as Unix time in milliseconds.
+    /// End of the day on which the newest selected row was written, as Unix time in milliseconds.
     pub before_ms: i64,
 }
 
@@ -88,7 +88,7 @@ impl Reader {
                 all_bytes += row.map(|(key, value)| (key.len() + value.len()) as u64)?;
             }
         }
-        // The tables are compressed, so a history row frees less than its size.
+        // The tables are compressed, so removing a history row frees less disk space than the row's size.
         let shrunk = (all_bytes as f64 / self.stored_bytes().max(1) as f64).max(1.0);
         let (mut left, mut rows) = ((bytes as f64 * shrunk) as u64, 0);
         for (day, (day_rows, day_bytes)) in days {

@@ -21,7 +21,7 @@ pub(in crate::state) const TABLES: [Table; 5] = [USERS, ROLES, PERMISSIONS, AUTH
 
 const INITIALIZED_KEY: &str = "begun";
 const CLUSTER_SECRET_KEY: &str = "secret";
-/// Token signing secrets other than the cluster secret. Since feature level 3.
+/// Key of the row with the token signing secrets other than the cluster secret. Since feature level 3.
 const OTHER_SECRETS_KEY: &str = "secrets";
 const AUTH_REQUIRED_KEY: &str = "logins";
 /// Key of the row with the log index of the last user or permission change. Since feature level 5.
@@ -134,7 +134,7 @@ fn read_user(row: Bytes) -> Result<User, RowError> {
     })
 }
 
-/// The row of a user without the hash of the password.
+/// Removes the password hash from a user row.
 pub(in crate::state) fn strip_password(row: Bytes) -> Result<Bytes, RowError> {
     let mut row = wire::UserRow::decode(row).map_err(row_error("users"))?;
     row.password.clear();

@@ -38,8 +38,7 @@ pub(in crate::state) fn encode_contents(steps: &[Step], resource: Option<&AiReso
     let Some(put) = resource else {
         return batch_to_wire(steps).encode_to_vec().into();
     };
-    // A `ConfigBatch` has no protobuf field with the tag of `resource`, so the row reads as a batch without
-    // steps.
+    // `ConfigBatch` does not use the protobuf tag of `resource`, so this row decodes as an empty batch.
     let row = wire::ProposalEdit {
         resource: Some(put_to_wire(put)),
         ..wire::ProposalEdit::default()

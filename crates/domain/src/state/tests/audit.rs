@@ -129,7 +129,7 @@ fn instance_audit_row_describes_change() {
         ..OverridePatch::default()
     };
     assert_eq!(target(3, other), " (weight 0.5, metadata)");
-    // Nodes of earlier versions write the same row.
+    // At feature level 2 the audit target has no details, to match the row that older server versions write.
     assert_eq!(target(2, enable(false, None)), "");
 }
 

@@ -23,7 +23,7 @@ fn publish_all(node: &mut Node, log: &mut Log, day: i64) {
     apply(node, log, (0..CONFIG_COUNT).map(publish));
 }
 
-/// A node with stored histories of two days. Every third config is removed.
+/// Creates a node whose config histories span two days. Every third config is deleted.
 fn node_with_histories(voters: &[u64]) -> (Node, Log) {
     let (mut node, mut log) = Node::with_session();
     let members = log.append_entry(EntryKind::Configuration, support::members(voters).encode());
@@ -42,8 +42,8 @@ fn node_with_histories(voters: &[u64]) -> (Node, Log) {
     (node, log)
 }
 
-/// Flips a bit in the middle of the history row ranges table. Some of its keys are stored in full and start
-/// with the table ID.
+/// Flips a bit in the middle of the table of history row ranges. The position is found by searching the files for
+/// uncompressed keys, which start with the table ID.
 fn corrupt_history_range_table(node: &Node) {
     let any = key("x");
     let start = [

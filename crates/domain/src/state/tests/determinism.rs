@@ -1,5 +1,4 @@
-//! The same log gives the same state and the same outcomes, however it is split into ranges and wherever a restart
-//! interrupts it.
+//! Tests that the same log produces the same state and outcomes, regardless of batch boundaries and restarts.
 
 use std::collections::HashMap;
 
@@ -14,7 +13,8 @@ use crate::state::{AppliedCommand, Event, history_ranges, row_codec};
 const SEEDS: u64 = 12;
 const ENTRY_COUNT: usize = 400;
 
-/// Applies all entries in ranges of random length; with `restart_once_in`, the node is restarted after some of them.
+/// Applies all log entries in batches of random length. If `restart_once_in` is set, the node is randomly restarted
+/// between batches.
 fn apply_in_random_ranges(
     seed: u64,
     cut_seed: u64,

@@ -141,7 +141,7 @@ fn random_lock_edit(random: &mut Random, index: u64) -> lock::LockEdit {
 
 /// Generates a gray version with attributes that are stored only since feature level 3.
 fn gray_version_by_label(random: &mut Random) -> Publish {
-    // Level 2 servers propose the last rule kind without supporting it, and reject it during apply.
+    // Servers at feature level 2 propose `tagv2` rules without supporting them, and reject them during apply.
     let kinds = [
         RuleKind::Label,
         RuleKind::Label,

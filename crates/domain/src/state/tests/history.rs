@@ -105,14 +105,14 @@ fn rows_store_previous_content_and_outlive_config() {
     assert_eq!(newest.map(|row| row.operation), Some(Operation::Delete));
 }
 
-/// The first content of a config is stored once, and its history row shows it at every later stage.
+/// The initial content of a config is stored only once, and its history row still returns it after every later change.
 #[test]
 fn insert_row_resolves_content_without_storing_it() {
     let (mut node, mut log) = Node::with_session();
     let inserted = "inserted ".repeat(100);
     let insert_shows = |node: &Node, content: &str| {
         let rows = history(node);
-        // The oldest row. The row for the creation of the gray version is newer.
+        // Check the oldest history row; the row that records the creation of the gray version is newer.
         let (operation, shown, _) = rows.last().expect("a row");
         assert_eq!((*operation, shown.as_str()), (Operation::Insert, content));
     };

@@ -1,5 +1,5 @@
-//! Tests of behavior driven by the catalog of object kinds: conditional document writes, audit rows, and a
-//! full disk.
+//! Tests of behavior that depends on the catalog of object kinds: conditional document writes, audit rows, and writes
+//! on a full disk.
 
 use super::run_command;
 use super::support::{Log, Node, publish_command};

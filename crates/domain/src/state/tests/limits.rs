@@ -94,7 +94,7 @@ pub(super) enum ExpectedOutcome {
 
 const MALFORMED: ExpectedOutcome = Is(Outcome::Refused(InvalidCommand::Malformed));
 
-/// Pairs of commands: one at a limit, one beyond it.
+/// Returns pairs of commands: one exactly at a limit, and one that exceeds it.
 pub(super) fn boundary_cases() -> Vec<(Command, ExpectedOutcome)> {
     let mut commands = history_cases();
     commands.extend(gray_version_cases());

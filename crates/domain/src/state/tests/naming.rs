@@ -430,7 +430,7 @@ fn random_commands_match_model_and_registry() {
         }
         node = node.restart(&log);
         assert_eq!(rows(&node), model.rows(), "seed {seed} after a restart");
-        // A registry loaded from an earlier state catches up with the current one.
+        // A registry that was loaded from a different state must match the up-to-date registry after a reload.
         let mut older = registry();
         let (mut other, mut other_log) = Node::with_session();
         workload::apply_random_commands(&mut other, &mut other_log, seed, 100);

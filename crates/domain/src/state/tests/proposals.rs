@@ -343,7 +343,7 @@ fn approver_needs_write_permission_and_preexisting_account() {
         run_proposal_edit(one, two, &user_author("bob"), approve(), vec![]),
         Outcome::ProposalRefused(ProposalError::NoWritePermission)
     );
-    // Ann also has an external account. It gets linked to a user who could approve.
+    // Link Ann's external account to another user, who is allowed to approve.
     let link = AccessEdit::Link {
         user: "cat".into(),
         account: Account {

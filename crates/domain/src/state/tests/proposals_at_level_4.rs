@@ -130,8 +130,8 @@ fn recreated_account_inherits_no_approvals_or_authorship() {
         cluster.recreate_user("ann");
         cluster.recreate_user("bob");
         assert_eq!(approval_counts(&cluster.0, id), counts);
-        // Once the feature level is raised, a recreated account inherits no rights to this older proposal
-        // either.
+        // After the feature level is raised, a recreated account also loses its rights to proposals opened before the
+        // upgrade.
         let _raised = run_command(&mut cluster.0, &mut cluster.1, Command::RaiseFeatureLevel(4));
         assert_eq!(approval_counts(&cluster.0, id), (2, 0));
         let reader = cluster.0.reader();

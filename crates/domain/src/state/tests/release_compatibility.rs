@@ -26,7 +26,7 @@ use crate::proposal::{Proposal, ProposalStatus};
 use crate::state::command::Envelope;
 use crate::state::{Command, Outcome};
 
-/// Number of kinds of commands up to a feature level.
+/// Number of command types available at a feature level.
 fn command_kind_count(level: u32) -> usize {
     match level {
         1 => 19,
@@ -63,8 +63,8 @@ fn replaying_released_log_reproduces_tables() {
     );
 }
 
-/// Needs a released binary, so it is a test only with the feature that `tests/fixtures/released/compare` enables. It is
-/// always compiled, so that every build checks it and its helpers.
+/// Needs a released binary, so it runs as a test only with the Cargo feature that `tests/fixtures/released/compare`
+/// enables. It is always compiled, so that every build type-checks it and its helpers.
 #[cfg_attr(feature = "released-binary-test", test)]
 #[cfg_attr(
     not(feature = "released-binary-test"),
@@ -98,7 +98,7 @@ fn released_binary_produces_same_tables_from_new_log() {
 /// Summary of a replayed log.
 #[derive(Debug)]
 struct ReplaySummary {
-    /// Number of kinds of commands.
+    /// Number of distinct command types in the log.
     kinds: usize,
     /// Index of the last entry.
     applied: Index,

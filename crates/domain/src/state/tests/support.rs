@@ -85,7 +85,7 @@ pub(super) fn session(node: u64, boot: u64) -> OperationId {
     }
 }
 
-/// An append-only test log, and the session that proposes to it.
+/// An append-only test log, and the deduplication session of its proposer.
 pub(super) struct Log {
     pub(super) entries: Vec<Entry>,
     pub(super) session: OperationId,
@@ -135,7 +135,8 @@ impl Log {
         self.append_entry(EntryKind::Command, command.encode(operation, low_watermark))
     }
 
-    /// Appends an envelope that no proposer of this version would create: a put, modified by `change`.
+    /// Appends a config publish command whose envelope is modified by `change`, to simulate input that this server
+    /// version never produces.
     pub(super) fn modified_envelope_entry(&mut self, change: impl FnOnce(&mut wire::Envelope)) -> Entry {
         self.session.counter += 1;
         let bytes = publish_command("raw", "raw", 1).encode(self.session, self.low_watermark);
@@ -232,7 +233,7 @@ impl Node {
 
     fn start(opened: OpenedStorage, dir: Arc<TempDir>) -> Node {
         let (completed, completions) = mpsc::channel();
-        // The receiver is dropped only when the test ends.
+        // The send result is ignored, because the receiver is dropped only when the test ends.
         let writer = opened
             .writer
             .start(move |completion| drop(completed.send(completion)))
@@ -334,7 +335,7 @@ impl Node {
         node
     }
 
-    /// Receives a snapshot in chunks and starts the log after it.
+    /// Receives a snapshot in chunks and resets the log to continue after the snapshot's last entry.
     pub(super) fn receive_snapshot(&mut self, from: &Snapshots, meta: &SnapshotMeta) {
         const CHUNK_BYTES: usize = 10_000;
         let mut offset = 0;

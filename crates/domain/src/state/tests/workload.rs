@@ -122,8 +122,8 @@ impl Workload {
         }
     }
 
-    /// The next entry: a command of one of three nodes, a repeated one, an `OpenSession`, a change of the membership,
-    /// or an empty entry.
+    /// Generates the next log entry: a command from one of three nodes, a duplicate command, an `OpenSession`, a
+    /// membership change, or an empty entry.
     pub(super) fn random_log_entry(&mut self, log: &mut Log, sessions: &mut Sessions) -> Entry {
         let node = 1 + self.random.random_index(3);
         match self.random.random_index(24) {

@@ -42,7 +42,8 @@ enum NodeContext {
     Flow,
 }
 
-/// A key in the form used for duplicate detection. Keys that are equal in this form are equal for applications.
+/// A mapping key, normalized for duplicate detection. Applications treat keys with equal normalized forms as
+/// duplicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum MappingKey<'a> {
     Text(&'a [char]),
@@ -56,7 +57,8 @@ enum MappingKey<'a> {
 #[derive(Debug, Default)]
 struct Mapping<'a> {
     keys: HashSet<MappingKey<'a>>,
-    /// Whether the value of the key `<<` comes next or is being read. Its keys are not compared, as in SnakeYAML.
+    /// Whether the parser is at or inside the value of a merge key (`<<`). Merged keys are not checked for duplicates,
+    /// as in SnakeYAML.
     is_merging: bool,
 }
 

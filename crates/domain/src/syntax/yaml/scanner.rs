@@ -601,7 +601,7 @@ impl<'a> Scanner<'a> {
             return Err(self.error("expected a tag name"));
         }
         let mut escapes = self.span_chars(uri).split(|found| *found == '%').skip(1);
-        // A sign is accepted in place of the first digit.
+        // In a percent escape, a `+` or `-` is accepted in place of the first hex digit.
         let is_escape = |text: &[char]| match text {
             [first, second, ..] => {
                 (first.is_ascii_hexdigit() || matches!(first, '+' | '-')) && second.is_ascii_hexdigit()

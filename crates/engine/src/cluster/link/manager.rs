@@ -160,7 +160,7 @@ impl Links {
             .collect()
     }
 
-    /// Handles a member's request to open a link.
+    /// Handles a member's request to open a bidirectional stream (link).
     pub(in crate::cluster) async fn accept(
         self,
         from: Arc<PeerIdentity>,
@@ -168,8 +168,8 @@ impl Links {
         (request, mut respond): PeerRequestExchange,
     ) {
         let hub = &*self.0;
-        // The reset count (epoch) and the peer state are read before responding, because the caller sends nothing
-        // until it has the response.
+        // Read the reset count (epoch) and the peer state before responding, because the peer sends no frames until it
+        // has the response.
         let epoch = hub.reset_count(kind);
         let Some(peer) = hub.calling_member(&from) else {
             return reject_link(respond);
@@ -235,7 +235,8 @@ impl LinkManager {
         }
     }
 
-    /// The member that requests a link, if its incarnation is current and it has the lower node ID.
+    /// Returns the member that is opening a link; `None` unless its incarnation is current and its node ID is lower
+    /// than this node's.
     fn calling_member(&self, from: &PeerIdentity) -> Option<Arc<Peer>> {
         let peer = self.transport.member(from.identity.node_id)?;
         let is_it = peer.incarnation() == from.identity.incarnation && peer.id() < self.transport.own_id();
@@ -281,8 +282,8 @@ impl LinkManager {
         }
     }
 
-    /// Establishes the link, after an older one of the same peer and kind has ended. `None` if there is a newer link,
-    /// or if this one was reset.
+    /// Closes any older link of the same peer and kind, then establishes this one. Returns `None` if a newer link
+    /// exists or this link was reset.
     async fn establish(&self, link: &Link) -> Option<EstablishedLink<'_>> {
         while let Some(older) = self.try_register(link)? {
             older.close();
@@ -306,7 +307,7 @@ impl LinkManager {
     fn try_register(&self, link: &Link) -> Option<Option<Link>> {
         let place = (link.kind(), link.peer());
         let mut open = self.lock_open_links();
-        // Checked under the lock: any later reset will find the link among the open ones.
+        // Check the reset count under the lock, so that any later reset finds this link among the open links.
         if self.reset_count(link.kind()) != link.0.epoch {
             return None;
         }

@@ -39,7 +39,7 @@ async fn redial_loop(hub: &LinkManager, peer: &Peer, kind: LinkKind) {
         )
         .await
         {
-            // The raft connections to the same peer already log the reason.
+            // Logged at debug level only, because the raft connections to the same peer already log the error.
             Err(error) => debug!(peer = peer.id().0, ?kind, "failed to open peer link: {error}"),
             Ok(dialled) => run_outbound_link(hub, peer.id(), kind, epoch, dialled, &mut renewal).await,
         }

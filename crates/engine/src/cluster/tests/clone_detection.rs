@@ -91,8 +91,8 @@ async fn restarted_node_is_accepted_and_stale_data_directory_is_rejected() {
     assert_eq!(handshake_rejection(&node, &process_identity(7, 0xd)).await, None);
 }
 
-/// A node that runs on a copy of its data directory from before the other members joined does not know them, so it only
-/// learns of the problem when they connect to it.
+/// A node restored from a copy of its data directory that predates the other members does not know them. It only
+/// detects the stale directory when they connect to it.
 #[tokio::test]
 async fn node_with_stale_data_directory_is_notified_by_callers() {
     let (member, mut setup) = (TestNode::start(1), TestNodeConfig::new(2));

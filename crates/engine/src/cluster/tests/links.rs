@@ -239,7 +239,7 @@ async fn reset_discards_buffered_frames() {
             sender[&Forward].send("waits".into()).unwrap();
         }
         assert_eq!(receiver.receive_frames(&link[&Forward], 1).await, ["handed on"]);
-        // The first frame is being handled by the service, and the others are waiting.
+        // Reset while the service is blocked on the first frame and the other frames are still buffered.
         of.links().reset(Forward);
         assert_eq!(link[&Forward].send(Bytes::new()), Err(FrameRejected));
         receiver.recorder.block_frames(None);
@@ -247,7 +247,7 @@ async fn reset_discards_buffered_frames() {
             LinkEvent::Closed(Forward, _, id) => assert_eq!(id, link[&Forward].id()),
             other => panic!("{other:?}"),
         }
-        // The other side may have noticed first that the link has closed.
+        // The node that did not reset must also see the link close; it may have noticed first.
         match resetting {
             1 => pair.second.wait_until_closed(&pair.second_links[&Forward]).await,
             _ => pair.first.wait_until_closed(&pair.first_links[&Forward]).await,
@@ -315,7 +315,7 @@ async fn link_opened_before_reset_is_not_established() {
         .send_data(Bytes::from_static(b"\0\0\0\x02ok"), false)
         .unwrap();
     assert_eq!(node.receive_frames(&older, 1).await, ["ok"]);
-    // The service is blocked while the older link closes, so the newer link has to wait.
+    // The service is blocked, so the older link cannot finish closing and the newer link has to wait.
     let (newer, mut stream) = request_link(&node, &test_identity(1), FORWARD_PATH).await;
     stream
         .send_data(Bytes::from_static(b"\0\0\0\x02no"), false)
@@ -390,8 +390,8 @@ async fn links_track_membership_and_address_changes() {
     first.wait_until_closed(&first_links[&Distro]).await;
     second.set_members(&membership(&[first_member.clone(), second_member.clone()]));
     let first_links = first.wait_until_opened(Distro, second.node.id).await;
-    // The node returns at another address. The first node still lists the old address and learns the new one when the
-    // node connects to it.
+    // Restart the second node at another address. The first node still lists the old address, and learns the new one
+    // from the incoming connection.
     second.node.stop().await;
     first.wait_until_closed(&first_links).await;
     let moved = LinkTestNode::start(2);

@@ -18,7 +18,7 @@ use crate::cluster::server::{CALL_PATH, HANDSHAKE_PATH, RAFT_PATH};
 use crate::cluster::stream::next_frame;
 use crate::cluster::*;
 
-/// For a caller without the token, responses on peer paths are indistinguishable from those on unknown paths.
+/// For a client without the cluster token, responses on peer paths are indistinguishable from those on unknown paths.
 #[tokio::test]
 async fn peer_paths_look_unknown_to_unauthenticated_caller() {
     let node = TestNode::start(1);

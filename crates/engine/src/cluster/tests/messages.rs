@@ -247,7 +247,7 @@ async fn moved_member_is_reached_at_new_host_and_port() {
     assert_eq!(moved.receive_messages(first.id, 1).await, [first.heartbeat(1)]);
 }
 
-/// A new member gets messages from a leader that is not in the membership it knows, and must respond to them.
+/// A new member must respond to the leader even though the leader is not yet in its local membership.
 #[tokio::test]
 async fn caller_outside_known_membership_gets_responses() {
     let (leader, learner) = (TestNode::start(1), TestNode::start(2));

@@ -1,4 +1,4 @@
-//! Which callers are rejected, and the reasons reported to each side.
+//! Tests of rejected peer handshakes, and of the reasons reported to both nodes.
 
 use super::support::*;
 use crate::cluster::*;
@@ -134,8 +134,8 @@ async fn different_node_at_member_address_gets_no_messages() {
     );
 }
 
-/// A member of an existing cluster calls a node with an empty disk, which thereby learns that it is listed there and
-/// must not bootstrap another cluster.
+/// When a member of an existing cluster connects to a node with an empty disk, that node learns that it is already a
+/// member and must not bootstrap another cluster.
 #[tokio::test]
 async fn bootstrapping_node_detects_it_is_member_of_existing_cluster() {
     let member = TestNode::start(1);

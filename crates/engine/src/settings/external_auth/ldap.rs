@@ -91,7 +91,8 @@ impl Ldap {
     pub(super) fn identity_rules(&self) -> String {
         let login = match &self.login {
             LdapLogin::Search { filter, .. } => ("", Some(filter)),
-            // Nodes of version 0.3 have only `cn=…` as their default, and must produce the same string.
+            // Use only the first DN template in sort order, to produce the same string as version 0.3 nodes, whose only
+            // default is `cn=…`.
             LdapLogin::Direct { dns, filter } => {
                 (dns.iter().min().map_or("", String::as_str), filter.as_ref())
             }
@@ -160,8 +161,8 @@ impl RawLdapSettings {
         texts
     }
 
-    /// Returns a setting that has no effect without the LDAP URL. The r-nacos variables do not count: they
-    /// have no effect in r-nacos either.
+    /// Returns the name of a configured setting that requires the LDAP URL, if any. The r-nacos variables are ignored,
+    /// because without the URL they have no effect in r-nacos either.
     fn setting_requiring_url(&self) -> Option<&'static str> {
         let given = [
             (BIND_DN, self.bind_dn.is_some()),

@@ -64,7 +64,7 @@ pub enum Provider {
 }
 
 impl Provider {
-    /// The URL that identifies the provider as the source of its accounts.
+    /// The provider URL that is recorded as the identity source of its accounts.
     pub fn source(&self) -> &str {
         match self {
             Provider::Issuer(issuer) => issuer,

@@ -138,7 +138,7 @@ fn r_nacos_variables_keep_their_meaning() {
     off[0].1 = "false";
     off[3].1 = "nonsense";
     assert!(!external_auth_settings(&off).unwrap().is_used());
-    // Without the LDAP URL, the r-nacos variables have no effect in r-nacos either.
+    // Without the LDAP URL, the r-nacos variables are ignored, as in r-nacos.
     assert!(!external_auth_settings(&theirs[4..]).unwrap().is_used());
     assert_eq!(setting_errors(&theirs[..1]).0, ["RNACOS_LDAP_URL"]);
 }

@@ -150,7 +150,7 @@ fn divergence_ends_only_with_later_agreement() {
     ];
     comparison.evaluate_round(&members(3), &output.into());
     assert_eq!(comparison.divergences(&members(3)), []);
-    // A new incarnation of the node ID, or a removed member, is not compared with the old results.
+    // Earlier comparison results are discarded when a member is removed or replaced by a new incarnation.
     let mut comparison = differ();
     comparison.evaluate_round(&members(1), &BTreeMap::new());
     assert_eq!(comparison.divergences(&members(1)), []);

@@ -52,7 +52,7 @@ async fn notification_is_not_resent_after_refresh() {
         let mut notified = client.notified_data_ids();
         notified.sort();
         assert_eq!(notified, ["a", "b", "c"]);
-        // One client listens again, one reads the config, and one stops listening.
+        // The client listens to `a` again, reads `b`, and stops listening to `c`.
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
             ok_with_data_ids(&["a"])

@@ -50,7 +50,7 @@ async fn change_between_read_and_listen_notifies() {
         );
         wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), [""; 0]);
-        // A client that never sends a request is notified too, as soon as there is a leader.
+        // A client whose listen request failed and is never repeated is still notified as soon as there is a leader.
         node.leader.send_replace(false);
         assert!(send_listen_request(&node, &watch, &[("a", "0")]).await.is_err());
         sleep_seconds(20).await;

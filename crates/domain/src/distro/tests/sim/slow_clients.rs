@@ -6,7 +6,7 @@ use crate::distro::GRACE_PERIOD_MS;
 
 use super::*;
 
-/// Numbers of clients that die with the nodes, return immediately, and return late.
+/// Numbers of clients that crash together with the nodes, that re-register immediately, and that re-register late.
 const DEAD_CLIENTS: usize = 4;
 const IMMEDIATE_CLIENTS: usize = 4;
 const LATE_CLIENTS: usize = 4;

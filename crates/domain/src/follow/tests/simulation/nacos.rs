@@ -167,7 +167,7 @@ impl Nacos {
         self.now_ms <= record.registered_ms + LIST_DELAY_MS
     }
 
-    /// Whether an operator edit expires at about this time although its instance is registered.
+    /// Whether an operator override is close to its expiry time, although its instance is still registered.
     pub(super) fn is_override_expiring(&self, endpoint: &Endpoint) -> bool {
         let since_ms = self.duplicate_removed_ms.get(endpoint).map(|ms| self.now_ms - ms);
         since_ms.is_some_and(|ms| (EDIT_EXPIRY_MS - 6_000..EDIT_EXPIRY_MS + 10_000).contains(&ms))

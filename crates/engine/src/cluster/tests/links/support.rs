@@ -213,7 +213,7 @@ impl LinkTestNode {
     }
 }
 
-/// Two nodes and the link between them as seen by each.
+/// Two connected test nodes, each with its end of the links between them.
 pub(super) struct ConnectedNodePair {
     pub(super) first: LinkTestNode,
     pub(super) second: LinkTestNode,
