@@ -271,7 +271,7 @@ impl Server {
     /// # Errors
     /// The directory cannot be opened.
     pub async fn repair(self) -> anyhow::Result<()> {
-        tracing::warn!("this node has a corrupt table; restarting to repair it");
+        tracing::warn!("this node has a corrupt database table; restarting to repair it");
         let settings = self.settings.clone();
         self.shut_down_components().await;
         start::data_dir::open(start::data_dir::reacquire_lock(&settings).await?, &settings, true)

@@ -27,7 +27,7 @@ pub enum Refusal {
     #[error("another membership change is in progress")]
     ChangeInProgress,
     /// The first entry of the leader's term is not committed yet.
-    #[error("the leader has not committed an entry of its term yet")]
+    #[error("the leader has not committed an entry in its current term yet")]
     TermNotCommitted,
     /// The node is not a member.
     #[error("node {0} is not a member")]

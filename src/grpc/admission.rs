@@ -75,7 +75,8 @@ pub(super) async fn admit_and_run(
 }
 
 /// Error message for requests that exceed the node's concurrency limit.
-pub(super) const TOO_MANY_REQUESTS_MESSAGE: &str = "too many concurrent requests, nothing was done";
+pub(super) const TOO_MANY_REQUESTS_MESSAGE: &str =
+    "too many concurrent requests; the request was not processed";
 
 /// Identifies the client that admission control charges a request to.
 pub(super) fn admission_client_key(call: &Call) -> Client {

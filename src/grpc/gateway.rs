@@ -112,7 +112,9 @@ impl Gateway {
         match &self.services {
             Some(services) => services,
             None => {
-                unreachable!("handlers that need services are registered only on a server that has services")
+                unreachable!(
+                    "this gRPC handler needs the service layer, but the server was started without it"
+                )
             }
         }
     }

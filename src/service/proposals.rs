@@ -199,7 +199,7 @@ impl Proposals {
         {
             let id = known.id;
             return Err(Error::Invalid(format!(
-                "proposal {id} has too many comments; the remaining comment slots are reserved for other users"
+                "proposal {id} has reached the comment limit for your account"
             )));
         }
         Ok(())
@@ -263,8 +263,8 @@ impl Proposals {
         }
         if matches!(caller.identity, Identity::OidcClient(_)) {
             return Err(Error::Invalid(
-                "the permissions of this client cannot be verified at the scheduled time: schedule the proposal as a \
-                 user or with an API token"
+                "the permissions of an OIDC client cannot be verified at the scheduled time: schedule the proposal as \
+                 a user or with an API token"
                     .to_owned(),
             ));
         }

@@ -70,7 +70,7 @@ pub enum StorageError {
     InsufficientSpace(#[from] InsufficientSpace),
     /// The data directory is no longer at the path at which it was opened.
     #[error(
-        "the data directory {folder} was deleted, moved or replaced while this node was running: later writes are \
+        "the data directory {folder} was deleted, moved or replaced while this node was running: writes since then are \
          lost; move the directory back, or start this node on an empty one and let it rejoin its cluster"
     )]
     DirectoryMissing {
@@ -201,7 +201,8 @@ pub enum OpenError {
     },
     /// The cluster membership was not found in any file of the data directory.
     #[error(
-        "no cluster member was found in the log, the file `members` or the state in {folder}; restore a backup"
+        "no cluster membership was found in {folder} (checked the Raft log, the file `members` and the state tables); \
+         restore a backup"
     )]
     NoMembership {
         /// The data directory.
@@ -332,8 +333,8 @@ pub enum OpenError {
 /// Reason why entries or a snapshot chunk could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The log entry was compacted or does not exist yet.
-    #[error("entry {asked} is not in the log (it starts at {first})")]
+    /// The entry was compacted or does not exist yet.
+    #[error("entry {asked} is not in the Raft log, which starts at index {first}")]
     Compacted {
         /// First index of the requested range.
         asked: Index,

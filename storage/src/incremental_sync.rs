@@ -81,7 +81,8 @@ pub(crate) fn sync_new_tables<T>(tables: &Path, merge: impl FnOnce() -> T) -> T 
             }
         });
         if let Err(error) = started {
-            tracing::warn!(%error, "failed to start the incremental sync thread: this compaction syncs each table in one step");
+            tracing::warn!(%error, "failed to start the incremental sync thread: this compaction will fsync each table \
+                file only after it is fully written");
         }
         let merged = merge();
         drop(end);

@@ -197,8 +197,8 @@ impl OpenContext {
         let reason = self.reason.clone();
         let reason = reason.unwrap_or_else(|| {
             format!(
-                "data loss was detected at start count {since} of this node, and no operator has accepted the loss \
-                 yet"
+                "data loss was detected at startup (start count {since}), and `rnacos recover accept-loss` has not \
+                 been run yet"
             )
         });
         Err(OpenError::SingleNodeSuspect {

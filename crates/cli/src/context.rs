@@ -56,7 +56,7 @@ impl Context {
             .get("RNACOS_URL")
             .is_some_and(|own| Some(own) != url.as_ref())
         {
-            warn("the profile's server is overridden by --url or RNACOS_URL");
+            warn("--url or RNACOS_URL overrides the server URL in the profile");
         }
         let grpc_port = url.is_none().then_some(settings.network.grpc_port);
         let login = match login {

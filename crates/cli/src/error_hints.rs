@@ -36,7 +36,7 @@ pub(crate) fn error_with_hint(error: &ClientError) -> String {
         // Different credentials would not help, because the change requires approvals.
         ClientError::NotAllowed(_) if has("others must approve") || has(APPROVAL_REQUIRED_MESSAGE) => "",
         ClientError::NotAllowed(_) if has("no administrator") => {
-            "; on a node's host, commands without --url do not require a login"
+            "; to run the command without a login, run it on a node's host without --url"
         }
         ClientError::NotAllowed(_) if has("authorization failed") => {
             "; the user or token does not have the required permission"

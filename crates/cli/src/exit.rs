@@ -30,8 +30,8 @@ const EXIT_CODE_DESCRIPTIONS: &[(Exit, &str)] = &[
     (Exit::InvalidArguments, "invalid arguments"),
     (
         Exit::Unknown,
-        "`cluster`: outcome unknown, and it is safe to run the command again; `user`, `role`, `permission`: the node \
-         has not responded, and executes the command as soon as it can",
+        "outcome unknown. A `cluster` command is safe to retry; a `user`, `role` or `permission` command stays queued \
+         until the node can execute it",
     ),
     (
         Exit::NeedsAttention,

@@ -55,7 +55,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             send_action(&mut context, "pause").await?;
             Ok(Output::success(
                 context.json,
-                "sync paused: it stops within a second, and data that is already synced is kept",
+                "paused registry sync (takes effect within a second); data that is already synced is kept",
             ))
         }
         FollowCommand::Resume { remove, server } => {
@@ -287,16 +287,16 @@ fn sync_problems(status: &Value) -> Vec<(&'static str, String)> {
         ));
     }
     if status.get("isRestored").and_then(Value::as_bool) == Some(true) {
-        let reason = "the remote site is now a different cluster, probably restored from a backup. This site may have the \
-             only copy of newer data; save it with `rnacos export`. `rnacos follow resume` then overwrites it with \
-             the remote data";
+        let reason = "the remote cluster has a new cluster ID, probably because it was restored from a backup. This \
+             cluster may have the only copy of newer data; save it with `rnacos export` before `rnacos follow resume` \
+             overwrites it with the remote data";
         lines.push(("paused because", reason.to_owned()));
     }
     let other = field_to_string(status, "displacedBy");
     if !other.is_empty() {
         lines.push((
             "paused because",
-            format!("cluster {other} now syncs with the remote registry"),
+            format!("cluster {other} has taken over the sync with the remote registry"),
         ));
     }
     if status.get("isStale").and_then(Value::as_bool) == Some(true) {

@@ -167,7 +167,7 @@ impl Import {
         if !self.stores_base {
             print_error(
                 "warning: the cluster is below feature level 5 and does not record what was imported; repeat the \
-                 import after the upgrade, or `rnacos follow` cannot detect which side has changed",
+                 import after the upgrade; otherwise `rnacos follow` cannot detect which side has changed",
             );
         }
         Ok(report)
@@ -186,7 +186,7 @@ impl Import {
         let (read, taken) = tokio::join!(Box::pin(origin.read(&wanted, sender)), Box::pin(taking));
         // If the server rejects the import, the task that reads the source only sees a closed channel, so the server's
         // error is checked first.
-        let advice = "import before adding an approval rule, or relax the rule first";
+        let advice = "relax the approval rule first, and restore it after the import";
         finish_report(
             read,
             taken.map_err(|failure| crate::error_hints::replace_propose_hint(failure, advice))?,

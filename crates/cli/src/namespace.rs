@@ -172,8 +172,8 @@ async fn set_approvals(
     }
     if count == 0 && rules.len() == before.len() && !rules.is_empty() {
         return Err(Failure::Failed(format!(
-            "nothing was changed: no rule has exactly this group and Data ID; {}. Select a rule with --of-group and \
-             --of-name",
+            "nothing was changed: no approval rule has exactly this group and Data ID; {}. Select a rule with \
+             --of-group and --of-name",
             describe_rules(id, &rules)
         )));
     }
@@ -313,7 +313,7 @@ async fn set_syntax_check(mut context: Context, id: &str, mode: &str, except: &[
         Ok(json!({"dataId": pattern, "mode": mode}))
     });
     let patterns = patterns.collect::<Result<Vec<_>, Failure>>()?;
-    context.confirm_write(&format!("set the syntax check of {id} to {mode}"))?;
+    context.confirm_write(&format!("set the syntax check mode of namespace {id} to {mode}"))?;
     let patterns = json!(patterns).to_string();
     let params = [("namespaceId", id), ("mode", mode), ("patterns", &patterns)];
     context
@@ -322,6 +322,6 @@ async fn set_syntax_check(mut context: Context, id: &str, mode: &str, except: &[
         .await?;
     Ok(Output::success(
         context.json,
-        format!("set the syntax check of {id} to {mode}"),
+        format!("set the syntax check mode of namespace {id} to {mode}"),
     ))
 }

@@ -54,7 +54,7 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
     {
         return Ok(Output::success(
             json,
-            "no data is missing, so there is no loss to accept; start the node normally",
+            "no data is missing, so accept-loss is not needed; start the node normally",
         ));
     }
     show("\n")?;
@@ -87,7 +87,7 @@ fn repair(command: RecoverCommand, dir: &Path) -> Result<String, OpenError> {
             if let Some(log) = with_log {
                 let last = recover::append_log(dir, &log, LAYOUT)?.index;
                 report = format!(
-                    "after appending the log {}, this node's last log index is {last}\n",
+                    "appended the entries of the Raft log in {}; this node's last log index is now {last}\n",
                     log.display()
                 );
             }

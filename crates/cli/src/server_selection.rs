@@ -106,7 +106,7 @@ impl ServerSelection {
         self.reject_if_set_by_flag(
             &[&DATA_DIR_SETTINGS[..], &HTTP_PORT_SETTINGS].concat(),
             &reason,
-            "remove either --data-dir and --http-port, or --url, RNACOS_URL and --profile",
+            "select either a local node (--data-dir, --http-port) or a URL (--url, RNACOS_URL, --profile), not both",
         )
     }
 
@@ -200,13 +200,13 @@ impl ServerSelection {
         for name in ["RNACOS_URL", "RNACOS_PROFILE", "RNACOS_NAMESPACE"] {
             if file.contains_key(name) && !self.environment.contains_key(name) {
                 warn(format_args!(
-                    "{name} in {} is ignored: commands read it from the environment or a profile",
+                    "{name} in {} is ignored: set it as an environment variable or in a CLI profile",
                     path.display()
                 ));
             }
         }
         if contains_any_key(&self.environment, &["RNACOS_PROTECTED"]) {
-            warn("RNACOS_PROTECTED is ignored in the environment: set it in a profile");
+            warn("environment variable RNACOS_PROTECTED is ignored: set it in a CLI profile instead");
         }
         let is_unknown =
             |name: &&String| settings::find(name).is_none() && !CLI_VARIABLES.contains(&name.as_str());

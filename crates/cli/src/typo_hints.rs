@@ -18,7 +18,7 @@ const GROUPS_MAX: usize = 5;
 pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(), Failure> {
     // In Nacos, an empty ID means the default namespace, but in a script it usually comes from an unset variable.
     if id.trim().is_empty() {
-        warn("the namespace ID is empty, which selects the namespace public");
+        warn("the namespace ID is empty; using the namespace public");
     }
     if matches!(id.trim(), "" | "public") {
         return Ok(());
@@ -151,7 +151,9 @@ pub(crate) fn warn_of_new_group<'a>(
         .map(|(group, _)| group);
     let similar = nearest_name(group, groups, (group.chars().count() / 4).min(2));
     if let Some(meant) = similar.or_else(|| nearest_name(group, with_name, usize::MAX)) {
-        warn(format_args!("group {group} is new; did you mean {meant}?"));
+        warn(format_args!(
+            "group {group} does not exist yet; did you mean {meant}?"
+        ));
     }
 }
 

@@ -190,7 +190,10 @@ fn send_local_command(request: &LocalCommand, dir: &Path) -> Result<Option<Local
         match local_command::try_lock(dir).map_err(failed)? {
             Some(reserved) => break reserved,
             None if started.elapsed() >= RESPONSE_TIMEOUT => {
-                return Err("other commands are already waiting for this node; try again later".to_owned());
+                return Err(
+                    "another `rnacos` command is still waiting for a response from this node; try again later"
+                        .to_owned(),
+                );
             }
             None => std::thread::sleep(POLL_INTERVAL),
         }

@@ -236,7 +236,9 @@ impl Client {
         while let Some(part) = lines.next_chunk().await? {
             bytes += part.len();
             if bytes > COMPACT_LIST_BYTES_MAX {
-                return Err(ClientError::Refused("the list of configs is too long".to_owned()));
+                return Err(ClientError::Refused(
+                    "the config list from the server exceeds the size limit".to_owned(),
+                ));
             }
             received.extend_from_slice(&part);
             let whole_lines = memchr::memrchr(b'\n', &received).map_or(0, |at| at + 1);

@@ -241,7 +241,8 @@ impl HttpClient {
         let mut literal = HttpClient::new(route)?;
         let response = Box::pin(literal.send(request)).await?;
         if response.status() != PROXY_LOGIN_REJECTED {
-            let warning = "the proxy accepts its credentials only without percent-decoding; write each % in them as %25";
+            let warning =
+                "the credentials in the proxy URL are not percent-encoded; replace each % in them with %25";
             match tracing::dispatcher::has_been_set() {
                 true => tracing::warn!("{warning}"),
                 false => drop(writeln!(std::io::stderr(), "warning: {warning}")),

@@ -103,7 +103,7 @@ impl Limits {
         let length = message.chars().count();
         match self.message {
             Some(max) if length > max => Err(format!(
-                "the message is {length} characters long, which exceeds the server's limit of {max}"
+                "the change message is {length} characters long, which exceeds the server's limit of {max}"
             )),
             _ => Ok(()),
         }

@@ -214,7 +214,9 @@ impl LastSyncedJson {
             .iter()
             .any(|text| text.contains('\0') || text.len() > NAME_BYTES_MAX)
         {
-            return Err("a name in the entry is too long or contains a null character");
+            return Err(
+                "a namespace, group, Data ID, service, IP or cluster name is too long or contains a null character",
+            );
         }
         let registry = RegistryId::from_hex(&self.registry).ok_or("the registry ID is invalid")?;
         let Some([remote, local]) = &self.md5s else {

@@ -285,19 +285,17 @@ impl ServerReader<'_> {
             SourceProduct::Nacos if may_have_mysql(about) => &[
                 (
                     "config history",
-                    "this data is not listed by the Nacos API; use `rnacos import mysql`, unless you have \
-                     already run it",
+                    "not available through the Nacos API; run `rnacos import mysql` if you have not done so yet",
                 ),
                 (
                     UNLISTED_GRAY_VERSIONS,
-                    "this data is not listed by the Nacos API; use `rnacos import mysql`, unless you have \
-                     already run it",
+                    "not available through the Nacos API; run `rnacos import mysql` if you have not done so yet",
                 ),
             ][..],
             SourceProduct::Nacos => &[
                 (
                     "config history",
-                    "the source's API returns only one version per request",
+                    "the source's API cannot export the history in bulk (only one version per request)",
                 ),
                 (
                     UNLISTED_GRAY_VERSIONS,

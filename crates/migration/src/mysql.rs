@@ -77,7 +77,7 @@ pub async fn read(
     reader
         .emit(SkippedItem::skip_event(
             "services",
-            "Nacos does not store services in its database; import them from the Nacos URL",
+            "Nacos does not store services in its database; import them with `rnacos import nacos URL`",
         ))
         .await?;
     // Errors while disconnecting are ignored.
@@ -171,7 +171,10 @@ impl DatabaseReader<'_> {
                 ["type", "namespace_id", "name"].map(|column| string_column(&row, column));
             let what = format!("{kind} {}/{name}", namespace_or_public(&namespace));
             let reason = match domain::ai::resource::Kind::parse(&kind) {
-                Some(_) => "the database table does not contain the content; import it from the Nacos URL",
+                Some(_) => {
+                    "Nacos does not store the content of prompts and skills in its database; import them with \
+                    `rnacos import nacos URL`"
+                }
                 None => "rnacos does not import this resource type from table ai_resource",
             };
             self.emit(SkippedItem::skip_event(what, reason)).await?;

@@ -92,7 +92,8 @@ fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
     let force = call.params.flag("force")?.unwrap_or(false);
     if call.services.access.is_auth_set_locally() {
         return Err(Error::Invalid(
-            "RNACOS_ENABLE_OPEN_API_AUTH is set on this node and overrides this switch: unset it first"
+            "RNACOS_ENABLE_OPEN_API_AUTH is set on this node and overrides the cluster-wide authentication setting: \
+             unset the variable first"
                 .to_owned(),
         ));
     }

@@ -91,7 +91,8 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Links a user to an external account, which replaces the password.
     Put "/v3/console/rnacos/access/users/link" linkUser {
         Required "username": String, "The user.";
-        Required "source": String, "The login source of the external account, from `listUnlinkedAccounts`.";
+        Required "source": String, "The LDAP server or identity provider of the account, as returned by \
+            `listUnlinkedAccounts`.";
         Required "id": String, "The ID of the account at the identity provider.";
         Optional "name": String, "The name of the account at the identity provider.";
     } => v3_json::<String>();
@@ -108,7 +109,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Sets whether applications must authenticate.
     Put "/v3/console/rnacos/access/required" setAuthRequirement {
         Required "required": bool, "Whether applications must authenticate.";
-        Optional "force": bool, "Requires authentication even if recent requests would have been rejected.";
+        Optional "force": bool, "Enables client authentication even if it would have rejected recent client requests.";
     } => v3_json::<AuthSwitchJson>();
 
     /// Lists API tokens.

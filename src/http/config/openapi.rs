@@ -68,7 +68,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Sets the syntax check rules of a namespace.
     Put "/v3/console/rnacos/syntax" setSyntaxRules [NAMESPACE] {
-        Required "mode": syntax::Mode, "How publishing handles config content with a syntax error.";
+        Required "mode": syntax::Mode, "What to do when a config with a syntax error is published.";
         Optional "patterns": JsonEncoded<Vec<syntax::Rule>>,
             "A JSON array of Data ID patterns that override the syntax check mode.";
     } => v3_json::<bool>();

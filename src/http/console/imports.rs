@@ -90,8 +90,8 @@ fn parse_import_options(call: &Call<'_>, message: &str, source: Option<&str>) ->
     let caller = call.caller_with_release_options()?;
     if caller.release_options.proposal.is_some() {
         return Err(Error::Invalid(
-            "a proposal cannot contain users or services: import into another namespace, then open a proposal to \
-             promote it"
+            "an import cannot be submitted as a proposal: import into another namespace, then open a proposal to \
+             promote its configs"
                 .to_owned(),
         ));
     }

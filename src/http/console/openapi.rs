@@ -102,7 +102,8 @@ const SYNC: &[Parameter] = parameters! {
     Optional "readOnly": bool, "Replicates the namespaces of another rnacos cluster as read-only.";
     Optional "takeOver": bool,
         "Starts the sync even if another cluster already syncs with the remote registry.";
-    Optional "ignoreBase": bool, "Ignores the checksums recorded by earlier imports, exports and syncs.";
+    Optional "ignoreBase": bool, "Ignores the last-synced state, which is used to detect which registry changed an \
+        item.";
     Hidden "username": String, "Alias of `remoteUser`, for compatibility with version 0.3.";
     Hidden "password": String, "Alias of `remotePassword`, for compatibility with version 0.3.";
 };
@@ -111,7 +112,8 @@ const SYNC: &[Parameter] = parameters! {
 const IMPORT_OPTIONS: &[Parameter] = parameters! {
     Optional "policy": String, "How to import items that already exist: `SKIP` (the default) or `OVERWRITE`.";
     Optional "dryRun": bool, "Reports what would be imported without writing anything.";
-    Optional "ignoreBase": bool, "Ignores the checksums recorded by earlier imports, exports and syncs.";
+    Optional "ignoreBase": bool, "Ignores the last-synced state, which is used to detect which registry changed an \
+        item.";
     Optional "reason": String, "The reason for the release.";
     Optional "emergencyReason": String, "The reason for writing without the required approvals.";
     Optional "partOf": u64, "ID of an earlier release to which these changes are added.";
@@ -164,7 +166,8 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "name": String, "Returns only configs whose name contains this text.";
         Optional "state": String,
             "Filters by comparison result: `same`, `differs`, `missing`, `unequal` or `unknown`.";
-        Optional "overlapping": bool, "Whether a config that is missing from some namespaces can also count as different.";
+        Optional "overlapping": bool, "Makes `state=differs` also match configs that are missing from some namespaces \
+            and differ among the others.";
         Optional "withText": bool, "Includes the contents of configs that differ between the namespaces.";
     } => v3_json::<EnvironmentsJson<'_, Page<EnvironmentRowJson<'_>>>>();
 
@@ -175,7 +178,8 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Lists the listeners of a config, and whether they have the newest version.
     Get "/v3/console/rnacos/configs/listeners" listConfigListeners [CONFIG] {
-        Optional "first": u32, "Maximum number of listeners in the list. Outdated ones come first.";
+        Optional "first": u32, "Maximum number of listeners to return. Listeners with an outdated config version come \
+            first.";
     } => v3_json::<ClusterDeliveryStatus>();
 
     /// Notifies the listeners that do not have the latest version of a config.
@@ -354,7 +358,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     Post "/v3/console/rnacos/import" importItems (Vec<Item>) [IMPORT_OPTIONS] {
         Optional "message": String, "The change message recorded in the config history.";
         Optional "source": String,
-            "Address of the source registry, under which the checksums of imported items are recorded.";
+            "Address of the source registry. The last-synced state of the imported items is stored for this address.";
     } => v3_json::<ImportResultsJson>();
 
     /// Returns the running or latest import job, or null if there was none.
@@ -394,7 +398,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Ends the registry sync, unless clients still use the remote registry.
     Delete "/v3/console/rnacos/follow" finishSync {
         Optional "force": bool,
-            "Ends the sync even if the remote registry still has clients, differs or is unreachable.";
+            "Ends the sync even if the remote registry still has clients, has different data or is unreachable.";
     } => v3_json::<SyncEndJson>();
 
     /// Lists the clients that still use the remote registry.

@@ -79,7 +79,7 @@ pub(super) async fn read_body(
         match BODY_MEMORY_BUDGET.try_acquire_many(u32::try_from(expected).unwrap_or(u32::MAX)) {
             Ok(room) => Some(room),
             Err(_) => {
-                let text = "too many concurrent large requests: nothing was done, try again";
+                let text = "too many concurrent large requests: the request was not processed, try again";
                 return Err(body_rejection(StatusCode::SERVICE_UNAVAILABLE, text));
             }
         }

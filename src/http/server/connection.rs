@@ -212,7 +212,7 @@ fn check_head_limits(
         )),
         Some(LongQuery::TooMany) => Err(body_rejection(
             StatusCode::SERVICE_UNAVAILABLE,
-            "too many concurrent requests with a very long request line: nothing was done, try again",
+            "too many concurrent requests with a very long request line: the request was not processed, try again",
         )),
     }
 }
@@ -402,7 +402,7 @@ fn parse_params<'a>(route: &Route, request: &'a Request) -> Result<Params<'a>> {
         && let Some(name) = params.first_ambiguous_param()
     {
         let text = format!(
-            "Param '{}' is illegal, it must be a single text.",
+            "Param '{}' is illegal, it must be a single string value.",
             truncate_input(name)
         );
         return Err(Error::Invalid(text));

@@ -29,11 +29,13 @@ const REJECTION_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Response to connections beyond the limit.
 const TOO_MANY_CONNECTIONS_RESPONSE: &[u8] =
     b"HTTP/1.1 503 Service Unavailable\r\ncontent-type: text/plain;charset=UTF-8\r\n\
-    content-length: 39\r\nretry-after: 1\r\nconnection: close\r\n\r\ntoo many connections: nothing was done.";
+    content-length: 38\r\nretry-after: 1\r\nconnection: close\r\n\r\ntoo many connections: try again later.";
 
 /// Response to plaintext requests if TLS is required.
-const TLS_REQUIRED_RESPONSE: &[u8] = b"HTTP/1.1 426 Upgrade Required\r\ncontent-type: text/plain;charset=UTF-8\r\n\
-    content-length: 40\r\nupgrade: TLS/1.2\r\nconnection: upgrade, close\r\n\r\nuse HTTPS: this node refuses clear text.";
+const TLS_REQUIRED_RESPONSE: &[u8] =
+    b"HTTP/1.1 426 Upgrade Required\r\ncontent-type: text/plain;charset=UTF-8\r\n\
+    content-length: 40\r\nupgrade: TLS/1.2\r\nconnection: upgrade, close\r\n\r\n\
+    this node rejects plain HTTP: use HTTPS.";
 /// Limits for draining the rest of a rejected plaintext request.
 const DRAIN_BYTES_MAX: u64 = 1 << 20;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);

@@ -55,7 +55,7 @@ pub(super) async fn receive_upload(
         return Err(too_large());
     }
     let Ok(_turn) = UPLOAD_PERMITS.try_acquire() else {
-        let text = "too many concurrent uploads: nothing was done, try again";
+        let text = "too many concurrent uploads: the upload was not processed, try again";
         return Err(body_rejection(StatusCode::SERVICE_UNAVAILABLE, text));
     };
     let Some(dir) = services

@@ -222,7 +222,9 @@ pub(crate) async fn replace_previous_incarnation(
             Err(reason) => reason,
         };
         let problem = format!(
-            "node {} has lost its data, and cannot join again until its previous incarnation is removed ({obstacle}). If most members have lost their data, run `rnacos cluster status --at {through}` and follow docs/operations/runbooks/majority-lost.md",
+            "node {} has lost its data, and cannot join again until its old member entry is removed ({obstacle}). If \
+             most members have lost their data, run `rnacos cluster status --at {through}` and follow \
+             docs/operations/runbooks/majority-lost.md",
             member.id
         );
         anyhow::ensure!(clock::now() < deadline, problem);
@@ -275,7 +277,7 @@ async fn remove_previous_incarnation(
         CallReply::Done(_) => {
             tracing::warn!(
                 node = member.id.0,
-                "this node is a member but has lost its data; removed its previous incarnation, rejoining the cluster"
+                "this node is a member but has lost its data; removed its old member entry and is rejoining the cluster"
             );
             Ok(IncarnationRemovalStep::Done)
         }

@@ -67,7 +67,8 @@ pub(crate) async fn watch_for_corruption(
                     .transfer(Some(to), clock::now() + LEADER_TRANSFER_TIMEOUT)
                     .await
                 {
-                    tracing::warn!(%refusal, "this leader has a corrupt table and failed to transfer leadership; retrying");
+                    tracing::warn!(%refusal, "this leader has a corrupt database table and failed to transfer \
+                        leadership; retrying");
                 }
                 0
             }

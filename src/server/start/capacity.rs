@@ -36,8 +36,8 @@ fn capacity_warnings(capacity: &Capacity, machine_bytes: usize) -> Vec<String> {
     }
     if (1..capacity.total_budget_bytes()).contains(&memory_bytes) {
         warnings.push(format!(
-            "the limits of this node allow clients to use {} MiB of memory, but it has only {} MiB: with very many \
-             clients or instances, it may run out of memory before it rejects them (docs/operations/capacity.md)",
+            "this node needs {} MiB of memory at its capacity limits, but has only {} MiB: with very many clients or \
+             instances, it may run out of memory before the limits take effect (docs/operations/capacity.md)",
             capacity.total_budget_bytes() >> 20,
             memory_bytes >> 20
         ));
@@ -79,7 +79,10 @@ mod tests {
 
     #[test]
     fn insufficient_resources_are_reported() {
-        assert!(warnings_text(GIB, GIB, usize::MAX).contains("2044 MiB of memory, but it has only 1024 MiB"));
+        assert!(
+            warnings_text(GIB, GIB, usize::MAX)
+                .contains("2044 MiB of memory at its capacity limits, but has only 1024 MiB")
+        );
         assert!(warnings_text(8 * GIB, 4 * GIB, usize::MAX).contains("allows only 4096 MiB"));
         assert!(
             warnings_text(8 * GIB, 64 * GIB, 20_000).contains("allows only 20000 of 90294 gRPC connections")

@@ -114,7 +114,7 @@ fn list_backups(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<Bac
             manifest: backup.manifest,
         }),
         Err(error) => {
-            tracing::warn!(%error, "failed to read backup; it is neither counted nor deleted");
+            tracing::warn!(%error, "failed to read backup; it is excluded from backup rotation");
             None
         }
     };
@@ -166,7 +166,8 @@ fn create_backup(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i6
         .saturating_sub(storage::RESERVE_BYTES.min(volume.total_bytes / 10));
     if free < needed {
         return Err(format!(
-            "not enough disk space: {free} bytes are free excluding the reserve, up to {needed} are needed"
+            "not enough disk space: the backup needs up to {needed} bytes, but only {free} are free excluding reserved \
+             space"
         ));
     }
     let path = plan.dir.join(format!("rnacos-node{node}.unfinished"));

@@ -69,6 +69,7 @@ pub(crate) async fn store_address(settings: &Settings, ports: &Ports) {
     );
     let stored = run_blocking(move || NodeAddress::store(&directory, http, grpc.port())).await;
     if let Err(error) = stored.and_then(|stored| Ok(stored?)) {
-        tracing::warn!(%error, "failed to store the address of this node; commands need --http-port to find it");
+        tracing::warn!(%error, "failed to store the address of this node; CLI commands need --http-port to connect to \
+            this node");
     }
 }

@@ -127,7 +127,7 @@ impl AiResourceIndex {
             match self.skill(key, &version) {
                 Ok(skill) => after.description = skill.description.into(),
                 Err(error) => {
-                    tracing::warn!(%error, "failed to update the skill description; keeping the description of another version")
+                    tracing::warn!(%error, "failed to update the skill description; keeping the previous description")
                 }
             }
         }

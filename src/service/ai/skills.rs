@@ -325,7 +325,8 @@ impl AiResources {
     pub async fn unpack_skill(&self, packed: Bytes) -> Result<skill::Files> {
         let Ok(_turn) = self.uploads.try_acquire() else {
             return Err(Error::Overloaded(
-                "too many skills are being unpacked concurrently: nothing was done, try again".to_owned(),
+                "too many skills are being unpacked concurrently: the request was not processed, try again"
+                    .to_owned(),
             ));
         };
         run_blocking(move || skill::unpack(&packed))

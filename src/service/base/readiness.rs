@@ -226,7 +226,7 @@ impl Readiness {
                     None => "no leader found",
                     Some(_) => "no updates received from the leader",
                 };
-                tracing::warn!("{reason}; serving clients the data that this node knows to be committed");
+                tracing::warn!("{reason}; serving locally committed data, which may be stale");
                 // An error means that the node is stopping, in which case no requests are served.
                 let _stopping = consensus
                     .wait_applied(committed, clock::now() + APPLY_COMMITTED_TIMEOUT)
@@ -240,6 +240,7 @@ impl Readiness {
 
 fn lagging_error() -> Error {
     Error::Unavailable(
-        "this node is lagging behind the cluster: nothing was done, use another node".to_owned(),
+        "this node is lagging behind the cluster and did not process the request; retry on another node"
+            .to_owned(),
     )
 }

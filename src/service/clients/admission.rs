@@ -316,10 +316,11 @@ impl Admission {
         self.count_rejection(reason.or(by_limit).unwrap_or(ThrottleReason::Pressure));
         Error::Overloaded(match reason {
             Some(ThrottleReason::Limit(number)) => {
-                format!("this client exceeds rate limit rule {number}: nothing was done, try again later")
+                format!("this client exceeds rate limit rule {number}: the request was not processed, try again later")
             }
             _ => {
-                "this client is sending more requests than this node can handle: nothing was done, try again later".to_owned()
+                "this client is sending more requests than this node can handle: the request was not processed, try \
+                 again later".to_owned()
             }
         })
     }

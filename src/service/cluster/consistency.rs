@@ -397,7 +397,7 @@ fn log_divergence_changes(before: &[Divergence], now: &[Divergence]) {
         tracing::error!("{found}");
     }
     if !before.is_empty() && now.is_empty() {
-        tracing::info!("all members that could be compared have consistent data again");
+        tracing::info!("data consistency check passes again on all members that could be checked");
     }
 }
 

@@ -225,8 +225,8 @@ impl Cluster {
             }
             2 => "add a third node so that this node can repair itself, or replace this node",
             _ => {
-                "the node repairs itself once the other members form a healthy majority and its volume has \
-                 free space for three times the size of its tables"
+                "the node repairs itself once the other members form a healthy majority and the free space on its data \
+                 volume is at least three times the size of its state tables"
             }
         };
         Some(format!(

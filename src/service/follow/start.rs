@@ -51,7 +51,7 @@ impl SyncDependencies {
                 url,
                 writes,
                 has_base = planned.has_base,
-                "planned the initial writes to the remote registry"
+                "computed the changes that the initial sync will write to the remote registry"
             );
             self.follow.validate_task(&mut task, options, false).await?;
         }
@@ -95,7 +95,8 @@ impl RegistrySync {
                 Some(known) if known == found || known.is_empty() => {}
                 Some(_) if is_moved => return Err(Error::Invalid(SyncEditRejection::Busy.to_string())),
                 Some(_) => {
-                    let reason = format!("{url} is not a node of the same registry as the first address");
+                    let reason =
+                        format!("{url} belongs to a different registry than the first address in the list");
                     return Err(Error::Invalid(reason));
                 }
                 None if task.is_read_only => known = Some(found),

@@ -88,7 +88,7 @@ impl SyncWorker {
             return Ok(());
         }
         self.lock_report().kept.restored = Some(RestoredSite { site: id, confirmed });
-        let reason = "the remote cluster is not the one that was synced before, so sync is paused";
+        let reason = "the ID of the remote cluster has changed since the last sync, so sync is paused";
         self.pause(reason.to_owned()).await
     }
 

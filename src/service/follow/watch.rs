@@ -126,7 +126,8 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
                 is_logged = false;
             }
             if !std::mem::replace(&mut is_logged, true) {
-                tracing::info!(%error, "the remote registry sends no change notifications; polling full lists more often");
+                tracing::info!(%error, "the remote registry sends no change notifications; polling it more often \
+                    instead");
             }
             if task.urls().nth(1).is_some() {
                 pool.handle_error(&error);
@@ -319,7 +320,8 @@ async fn subscribe(mut requester: RequestSender, wishes: &[WatchRequest<ServiceK
             Ok(_) => {}
             // Nacos rejects gRPC subscriptions for some service names, even though it lists those services.
             Err(ClientError::Refused(why)) => {
-                tracing::warn!(%service, why, "failed to subscribe to a remote service; its changes are detected only by polling full lists");
+                tracing::warn!(%service, why, "failed to subscribe to a remote service; its changes are detected only \
+                    by periodic polling");
             }
             Err(error) => return Err(error),
         }

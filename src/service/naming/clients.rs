@@ -135,8 +135,8 @@ impl Subscribers {
         let elsewhere = self.remote_client(id).unwrap_or_default();
         if elsewhere.is_cut {
             return Err(Error::Invalid(format!(
-                "client {id} has too many subscriptions to list from another node: query the node that it is \
-                 connected to"
+                "client {id} is connected to another node and has too many subscriptions to list here: query that node \
+                 directly"
             )));
         }
         let Some(who) = elsewhere.client_info(id) else {

@@ -166,8 +166,9 @@ impl fmt::Display for Inspection {
         if self.is_state_unreadable && self.is_only_voter {
             writeln!(
                 f,
-                "state: unreadable because of the damaged files; unless the next start rebuilds it from the log, \
-                 accepting the loss discards ALL configs, users and permissions: restore a backup instead"
+                "state: unreadable because of the damaged files; unless the next start can rebuild the state from the \
+                 log, `rnacos recover accept-loss` discards ALL configs, users and permissions: restore a backup \
+                 instead"
             )?;
         }
         if !self.quarantined_names.is_empty() {

@@ -174,8 +174,8 @@ impl fmt::Display for UnquarantineReport {
         if self.is_earlier_incarnation {
             write!(
                 f,
-                "\nthe restored log predates the re-initialization of this node, so the node is not a voter in it; \
-                 run `rnacos recover force-single` before you start the node"
+                "\nthis node was reinitialized after the restored log was written, so that log does not list it as a \
+                 voter; run `rnacos recover force-single` before you start the node"
             )?;
         } else if self.is_suspect {
             write!(

@@ -215,7 +215,7 @@ fn server_json_round_trips_through_mcp_registry() {
     write_file(dir, "wrong", r#"{"mcpServers": {}}"#);
     assert_contains_all(
         &run_expecting_failure(dir, &["mcp", "put", "wrong"]),
-        &["server list of an MCP client"],
+        &["is an MCP client configuration"],
     );
     node.stop();
 }

@@ -130,7 +130,7 @@ fn attributes_come_from_metadata_file_or_stay_unchanged() {
     assert_eq!(config_with_attributes(dir, "from"), before);
     assert!(
         push("new").contains(
-            "+ g/cipher-aes-db (the Data ID indicates client-side encryption, but the key is unknown"
+            "+ g/cipher-aes-db (the Data ID indicates client-side encryption, but its encrypted data key is missing"
         )
     );
 

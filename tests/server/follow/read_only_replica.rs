@@ -362,7 +362,7 @@ async fn sync_works_with_any_remote_node() {
     );
     let rejected = begin(format!("{},{}", nodes[0], stranger.address())).await;
     assert!(
-        rejected.body.contains("not a node of the same"),
+        rejected.body.contains("belongs to a different registry"),
         "{}",
         rejected.body
     );

@@ -9,7 +9,7 @@ export const aiMessages: Record<string, string> = {
   'the limit of {} prompts and skills is reached': '提示词和技能已达上限 {1} 个',
   'the prompt template exceeds the limit of {} KiB': '提示词模板最大 {1} KiB',
   'promptKey must be 1 to {} printable characters': '提示词名称须为 1 到 {1} 个可见字符',
-  'too many skills are being unpacked concurrently: nothing was done, try again': '正在解压其他技能：未执行任何操作，请重试',
+  'too many skills are being unpacked concurrently: the request was not processed, try again': '正在解压其他技能：未执行任何操作，请重试',
   '{}/{}: {}; nothing was changed': '{1}/{2}：{3}；未做任何更改',
   'version {} not found': '版本 {1} 不存在',
   'version {} has the label {}: move or remove the label first': '版本 {1} 带有标签 {2}：请先移动或删除该标签',

@@ -1,8 +1,8 @@
 // Server messages about live sync. `{}` is a placeholder; `{1}` is the first value.
 
 export const syncMessages: Record<string, string> = {
-  '{} is not a node of the same registry as the first address': '{1} 与第一个地址不属于同一个注册中心',
-  'the remote cluster is not the one that was synced before, so sync is paused': '它已不是之前复制的那个集群，因此本集群暂停',
+  '{} belongs to a different registry than the first address in the list': '{1} 与第一个地址不属于同一个注册中心',
+  'the ID of the remote cluster has changed since the last sync, so sync is paused': '它已不是之前复制的那个集群，因此本集群暂停',
   'the service has persistent instances in one registry and ephemeral instances in the other': '它在一侧是持久实例，在另一侧是临时实例',
   'the namespace was deleted in the remote registry, but kept locally': '对方已删除它，此处仍保留',
   'the namespace was deleted locally, but kept in the remote registry': '此处已删除它，对方仍保留',
@@ -28,7 +28,7 @@ export const syncMessages: Record<string, string> = {
   'the request body is larger than {} bytes: send the entries in batches': '请求体超过 {1} 字节，请分批发送',
   'invalid list of last-synced state entries: {}': '同步基线条目列表无效：{1}',
   'the parameter aliases contains an invalid registry ID': 'aliases 包含无效的注册中心 ID',
-  'a name in the entry is too long or contains a null character': '名称过长或包含空字符',
+  'a namespace, group, Data ID, service, IP or cluster name is too long or contains a null character': '名称过长或包含空字符',
   'the item was changed only in the target since the last sync; use --ignore-base --policy overwrite to replace it': '上次同步后仅在目标端修改过；--ignore-base --policy overwrite 可覆盖它',
   'the item was deleted in the target since the last sync; use --ignore-base to recreate it': '上次同步后已在目标端删除；--ignore-base 可重新创建它',
   "conflict: changed on both sides; the target's version is overwritten": '冲突：两侧都已修改，目标端的版本被覆盖',

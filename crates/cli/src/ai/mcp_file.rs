@@ -133,7 +133,8 @@ fn parse_server_spec(mut server: Object, namespace: &NamespaceId) -> Result<Obje
         .into_iter()
         .find(|name| has(name) && !has("name"))
     {
-        let reason = "this file is the server list of an MCP client; specify a server.json or a file with serverSpecification";
+        let reason = "this file is an MCP client configuration, not a server definition; specify a server.json or a \
+            file with serverSpecification";
         return Err(invalid_document(name, reason));
     }
     if !["protocol", "remotes", "packages"].into_iter().any(has) {
@@ -148,7 +149,7 @@ fn parse_server_spec(mut server: Object, namespace: &NamespaceId) -> Result<Obje
         }
         if has("url") {
             let reason =
-                r#"clients would not get this url: write "remotes": [{"type": "streamable-http", "url": …}]"#;
+                r#"clients ignore a top-level url; use "remotes": [{"type": "streamable-http", "url": …}]"#;
             return Err(invalid_document("url", reason));
         }
     }

@@ -174,8 +174,8 @@ impl Promotion {
             .map(|left| format!("not copied: {}\n", crate::output::sanitize_line(left)));
         let keys = (!self.replaced_keys.is_empty()).then(|| {
             let keys = crate::output::sanitize_line(&self.replaced_keys.join(", "));
-            format!("this command replaces the entire content; promote in the console instead to keep the values of \
-                 these environment-specific keys: {keys}\n")
+            format!("promotion overwrites each target config entirely; promote in the console instead to keep the \
+                 target values of these environment-specific keys: {keys}\n")
         });
         steps.chain(left).chain(keys).collect()
     }

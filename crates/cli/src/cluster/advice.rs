@@ -289,7 +289,10 @@ fn missing_member_advice(id: u64, obstacle: &StatusError, leads: bool) -> String
              node: it still has its data"
         ),
         StatusErrorKind::OtherNode if leads => {
-            format!("a node with different data responds at the address of node {id} ({obstacle})")
+            format!(
+                "the node at the address of node {id} has a different ID or data directory than expected \
+                ({obstacle})"
+            )
         }
         StatusErrorKind::OtherCluster | StatusErrorKind::OtherNode => {
             format!("a different node responds at the address of node {id} ({obstacle})")

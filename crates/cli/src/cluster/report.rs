@@ -162,8 +162,8 @@ async fn lag_warning(
         let (was, is) = (lag(leader, before), lag(&end, &report));
         return (is >= was).then(|| {
             format!(
-                "node {} is not catching up: its lag in log entries is {is}, and was {was} about {} s ago. Check its \
-                 log, its disk (full or slow) and its network connection to the leader",
+                "node {} is not catching up: its replication lag is {is} log entries (was {was} about {} s ago). Check \
+                 its log, its disk (full or slow) and its network connection to the leader",
                 member.id,
                 CATCH_UP_TIMEOUT.as_secs()
             )
@@ -258,8 +258,8 @@ pub(super) fn build_cluster_view(
     if !is_cluster_member(&status.configuration, first) {
         let id = first.identity.node_id;
         attention.push(format!(
-            "node {id}, which was contacted first, is not (or no longer) a member of this cluster; stop it, or empty \
-             its data directory and rejoin it with RNACOS_RAFT_JOIN_ADDR"
+            "node {id}, which this command connected to, is not a member of this cluster; stop it, or empty its data \
+             directory and rejoin it with RNACOS_RAFT_JOIN_ADDR"
         ));
     }
     attention.extend(divergences.values().map(ToString::to_string));

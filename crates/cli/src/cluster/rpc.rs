@@ -277,7 +277,8 @@ impl LeaderSearch {
 
     /// Pauses and then tries the same address again.
     async fn retry_same_address(&mut self, address: String) {
-        self.last_error = "the leader is still processing the cluster change".to_owned();
+        self.last_error =
+            "the leader is still processing the membership change or leadership transfer".to_owned();
         sleep(RETRY_DELAY).await;
         self.hint = Some(address);
         self.redirects = 0;

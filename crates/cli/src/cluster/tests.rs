@@ -102,7 +102,7 @@ fn removed_node_and_missing_leader_are_reported() {
     let text = view.to_string();
     assert!(text.contains("no leader is responding"), "{text}");
     assert!(
-        text.contains("node 4, which was contacted first, is not (or no longer) a member"),
+        text.contains("node 4, which this command connected to, is not a member"),
         "{text}"
     );
     assert!(text.contains("knows no leader"), "{text}");

@@ -41,8 +41,8 @@ impl DesiredConfig {
     fn encryption_warning(&self) -> Option<&'static str> {
         let lacks_key = self.attributes.encrypted_data_key.is_none() && self.data_id.starts_with("cipher-");
         lacks_key.then_some(
-            "the Data ID indicates client-side encryption, but the key is unknown; clients may be unable to decrypt \
-             the content",
+            "the Data ID indicates client-side encryption, but its encrypted data key is missing; clients may be \
+             unable to decrypt the content",
         )
     }
 

@@ -101,8 +101,7 @@ fn describe_revert(undone: &UndoResult) -> String {
         + count(
             "final",
             '!',
-            ": cannot be reverted; for a prompt or skill version, only taking it offline or bringing it online can \
-             be reverted",
+            ": cannot be reverted; only online/offline changes of a prompt or skill version can be undone",
         );
     let namespaces = Vec::from_iter(namespaces).join(", ");
     shown.push_str(&format!(

@@ -426,8 +426,8 @@ impl TargetRegistry {
             }
         }
         let is_empty = there.is_none() && it.ephemeral && self.server_info.major_minor_version() >= (2, 0);
-        let reason = "Nacos removes the service after one minute unless an application registers an instance; export \
-            again once it has one";
+        let reason =
+            "Nacos deletes an empty service after one minute; export again once the service has an instance";
         Ok(ItemImportResult::new(done, if is_empty { reason } else { "" }))
     }
 

@@ -122,8 +122,8 @@ fn comparison_text(report: &Report) -> String {
         ),
         Some(_) if report.notices.has_topic(Topic::Decrypted) => {
             format!(
-                "All configs ({count}) have the content that the source returns; encrypted configs are stored in \
-                 plain text.\n"
+                "All configs ({count}) have the same content as in the source; encrypted configs are stored in plain \
+                 text.\n"
             )
         }
         Some(_) if report.skipped_items().iter().any(|left| left.is_failure) => {

@@ -43,7 +43,7 @@ pub enum AccessDenied {
     OnlyForApplications,
     /// The roles of an external account have changed, and the change cannot be committed to the Raft log
     /// right now.
-    #[error("the cluster cannot store your login right now: try again later")]
+    #[error("login failed because the cluster cannot update your account right now: try again later")]
     NotStored,
     /// The node is starting and has not loaded the users yet.
     #[error("server is STARTING now: users are not loaded yet, please try again later!")]

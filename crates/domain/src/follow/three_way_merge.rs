@@ -6,7 +6,8 @@
 use crate::model::Md5;
 
 /// Reason reported for a config or instance that exists only locally; see [`SyncStep::LocalOnly`].
-pub const LOCAL_ONLY_REASON: &str = "this item exists only in the local cluster; it is kept, but cannot be changed while the namespace is a read-only copy";
+pub const LOCAL_ONLY_REASON: &str = "this config or instance exists only in the local cluster; it is kept, but cannot \
+    be changed while the namespace is a read-only copy";
 
 /// One of the two registries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

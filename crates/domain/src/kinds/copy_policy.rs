@@ -126,7 +126,8 @@ impl StoredKind {
             (SyntaxRule, _) => Skipped("set syntax rules with `rnacos namespace syntax`"),
             (NamespaceSetting, _) => Skipped("edit namespace settings on the namespace page of the console"),
             (Quota, _) => Skipped(
-                "quotas are not enforced; set them again in the target namespace if your tools read them",
+                "quotas are not copied (rnacos does not enforce them); set them again in the target namespace if your \
+                 tools read them",
             ),
             (User | Role | Permission, Import | Export) => Copied,
             (User | Role | Permission, Promote | Clone | CopyOperation::Follow)

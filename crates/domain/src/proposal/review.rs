@@ -34,9 +34,9 @@ pub enum Warning {
     Outdated,
     /// Too few users can approve the proposal.
     #[error(
-        "too few users can approve this proposal: grant more users permission to publish it. Accounts that are newer \
-         than the proposal cannot approve it, so create a new proposal after adding a user. In an emergency, a user \
-         with the role ROLE_EMERGENCY can make the change"
+        "too few users can approve this proposal: grant more users permission to publish it. Accounts created after \
+         the proposal cannot approve it, so create a new proposal after adding a user. In an emergency, a user with \
+         the role ROLE_EMERGENCY can make the change"
     )]
     TooFewApprovers,
     /// Like [`Warning::TooFewApprovers`], for a proposal that sets rules.
@@ -53,8 +53,8 @@ pub enum Warning {
     PermissionsExpire,
     /// The proposal builds on the proposal with this ID.
     #[error(
-        "proposal {0} is scheduled to change the same config earlier: this proposal is based on its content, and may \
-         fail if the earlier proposal fails"
+        "proposal {0} is scheduled to change the same config first: this proposal depends on that change, and may fail \
+         if that change is not published"
     )]
     DependsOn(u64),
 }

@@ -185,7 +185,7 @@ pub struct Envelope {
 pub enum CommandError {
     /// Written by a newer version of the server. This node must stop: if it skipped the command, its state would differ
     /// from that of other nodes.
-    #[error("unknown envelope version {0}; upgrade this node")]
+    #[error("unknown command format version {0}; upgrade this node")]
     Version(u8),
     /// The kind of command is unknown to this version.
     #[error("unknown command type; upgrade this node")]
@@ -748,7 +748,7 @@ fn authorship_to_wire(authorship: &Authorship) -> wire::Origin {
 }
 
 fn authorship_from_wire(origin: Option<wire::Origin>) -> Result<Authorship, CommandError> {
-    let origin = origin.ok_or(CommandError::Malformed("the author information is missing"))?;
+    let origin = origin.ok_or(CommandError::Malformed("the command has no author information"))?;
     Ok(Authorship {
         now_ms: origin.now_ms,
         user: origin.user,

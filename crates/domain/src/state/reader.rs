@@ -92,7 +92,7 @@ pub enum ReadError {
     #[error(transparent)]
     Row(#[from] RowError),
     /// A snapshot is being installed; the caller should try again.
-    #[error("the state is being replaced by a snapshot; try again")]
+    #[error("this node is installing a Raft snapshot; try again")]
     Reloading,
 }
 

@@ -444,7 +444,9 @@ pub(super) fn encode_history_row_range(head: HistoryRowRange) -> wire::HistoryHe
 pub(super) fn read_history_row_range(row: Bytes) -> Result<HistoryRowRange, RowError> {
     let row = wire::HistoryHead::decode(row).map_err(row_error("history heads"))?;
     if row.oldest > row.next {
-        return Err(row_error("history heads")("the row range ends before it starts"));
+        return Err(row_error("history heads")(
+            "invalid history range: the start is greater than the end",
+        ));
     }
     Ok(HistoryRowRange {
         oldest: row.oldest,

@@ -110,8 +110,8 @@ pub enum DialError {
     },
     /// The remote node requires a client certificate from this node. Only older versions do.
     #[error(
-        "{address} rejected the certificate of this node (RNACOS_GRPC_TLS_CERT_FILE): upgrade that node, because its \
-         version applies RNACOS_TLS_CLIENT_CA_FILE to peers too"
+        "{address} rejected the certificate of this node (RNACOS_GRPC_TLS_CERT_FILE): upgrade that node, because older \
+         versions also verify peer certificates against RNACOS_TLS_CLIENT_CA_FILE"
     )]
     CertificateRefused {
         /// The configured address.

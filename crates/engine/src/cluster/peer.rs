@@ -238,7 +238,9 @@ impl Peer {
         let prefers = token.tls_connector().is_some_and(|tls| !tls.is_required());
         let calls = prefers && arrival.is_plaintext && token.dial_hints().get(&self.address()).uses_tls;
         called.or_else(|| {
-            calls.then(|| "the peer does not use TLS for its own connections (RNACOS_PEER_TLS)".to_owned())
+            calls.then(|| {
+                "the peer does not use TLS for its outgoing connections (RNACOS_PEER_TLS)".to_owned()
+            })
         })
     }
 

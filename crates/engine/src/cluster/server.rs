@@ -566,7 +566,7 @@ impl InboundConnection {
         if !call.is_allowed_for_caller(from.kind) {
             return CallReply::rejection(
                 CallRejectionReason::NotAllowed,
-                "this peer request is not allowed for this type of caller (joining node or CLI command)",
+                "a joining node or CLI command is not allowed to send this type of peer request",
             );
         }
         self.server.service.call(from, call).await

@@ -774,7 +774,7 @@ impl Node {
         });
         if joined.await.is_err() {
             tracing::error!(
-                "the log threads did not stop cleanly: the log will be checked at the next start"
+                "the Raft storage threads did not stop cleanly: the Raft log will be verified at the next start"
             );
         }
     }
@@ -884,8 +884,8 @@ async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutd
                 if refusals == REJECTIONS_BEFORE_LOGGING {
                     tracing::warn!(
                         ?refusal,
-                        "this node cannot write yet: the cluster rejected its request to open a write session; \
-                         retrying"
+                        "this node cannot write yet: the cluster rejected its request to open a session for write \
+                         deduplication; retrying"
                     );
                 }
                 tokio::time::sleep(TICK * 5).await;

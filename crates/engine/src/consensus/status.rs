@@ -95,10 +95,10 @@ fn log_data_conflict_change(before: Option<Conflict>, now: Option<Conflict>) {
             leader_term = conflict.leader_term.0,
             leader = conflict.leader.0,
             "the committed data of this node differs from that of the leader: one of their data directories was \
-             replaced by an outdated copy, or data loss was accepted there. Acknowledged writes may exist only on \
-             this node. This node keeps its data and rejects new entries from that leader. Export any data that only \
-             this node has, remove the node with `rnacos cluster remove`, and start it on an empty data directory \
-             with RNACOS_RAFT_JOIN_ADDR"
+             replaced by an outdated copy, or `rnacos recover accept-loss` was run on it. Acknowledged writes may \
+             exist only on this node. This node keeps its data and rejects new entries from that leader. Export any \
+             data that only this node has, remove the node with `rnacos cluster remove`, and start it on an empty data \
+             directory with RNACOS_RAFT_JOIN_ADDR"
         ),
         None if before.is_some() => {
             tracing::warn!("the committed data of this node matches that of the leader again");

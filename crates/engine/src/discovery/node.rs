@@ -562,7 +562,7 @@ impl Discovery {
                 let renewed = tokio::task::spawn_blocking(move || this.renew_watermark(known));
                 if renewed.await.is_err() {
                     tracing::error!(
-                        "failed to write the last timestamp of the service registry because the thread panicked: \
+                        "failed to write the service registry's timestamp high-water mark because the thread panicked: \
                          please report this bug"
                     );
                 }

@@ -60,8 +60,8 @@ impl TimestampWatermark {
             Err(error) => {
                 tracing::error!(
                     %error,
-                    "failed to read the last timestamp of the service registry from the file `naming` in the data \
-                     directory: using the system clock and waiting for clients to reconnect"
+                    "failed to read the service registry's timestamp high-water mark from the file `naming` in the \
+                     data directory: using the system clock and waiting for clients to reconnect"
                 );
                 Watermark {
                     reserved: 0,
@@ -132,7 +132,7 @@ impl TimestampWatermark {
                 self.failed = true;
                 tracing::error!(
                     %error,
-                    "failed to write the last timestamp of the service registry to the file `naming` in the data \
+                    "failed to write the service registry's timestamp high-water mark to the file `naming` in the data \
                      directory; will retry. Check the disk"
                 );
             }

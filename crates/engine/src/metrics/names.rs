@@ -69,10 +69,11 @@ families! {
     GRPC_ACCEPT_ERRORS = Counter "rnacos_grpc_accept_errors_total" "Connections that the gRPC port could not accept, for example because file descriptors ran out.";
     GRPC_OVERRUN = Counter "rnacos_grpc_requests_refused_total" "gRPC requests rejected because too many requests or bytes were in flight.";
     GRPC_MALFORMED = Counter "rnacos_grpc_malformed_total" "gRPC requests and stream messages that could not be decoded.";
-    GRPC_SETUPS = Counter "rnacos_grpc_setups_total" "Client connection setups, by result.";
+    GRPC_SETUPS = Counter "rnacos_grpc_setups_total" "gRPC connection setup requests from clients, by result.";
     GRPC_PANICS = Counter "rnacos_grpc_panics_total" "gRPC requests whose handler panicked. They returned error code 500.";
     GRPC_PUSHES = Counter "rnacos_grpc_pushes_total" "Messages pushed to clients, including retries.";
-    GRPC_PUSH_RESULTS = Counter "rnacos_grpc_push_results_total" "Pushes that require an acknowledgement, by result.";
+    GRPC_PUSH_RESULTS = Counter "rnacos_grpc_push_results_total" "Pushes to gRPC clients that require an \
+        acknowledgement, by result.";
     GRPC_PUSH_RETRIES = Counter "rnacos_grpc_push_retries_total" "Pushes retried after a failure, or because the client did not fetch the change.";
     GRPC_PUSHES_GIVEN_UP = Counter "rnacos_grpc_pushes_given_up_total" "Pushes that failed after the last retry. The connection is closed.";
     GRPC_DETECTIONS = Counter "rnacos_grpc_detections_total" "Liveness probes sent to idle clients.";
@@ -87,9 +88,12 @@ families! {
     RAFT_APPLIED = Gauge "rnacos_raft_applied_index" "Index of the last log entry that this node has applied.";
     RAFT_BASE = Gauge "rnacos_raft_base_index" "Index of the last log entry that this node has removed by compaction.";
     RAFT_UNCOMMITTED = Gauge "rnacos_raft_uncommitted_bytes" "Bytes of log entries that this leader has appended but not yet committed.";
-    RAFT_MEMBERS = Gauge "rnacos_raft_members" "Members of the cluster, by kind (`voter` or `other`).";
+    RAFT_MEMBERS = Gauge "rnacos_raft_members" "Members of the cluster, by kind: `voter`, or `other` for non-voting \
+        members.";
     REPLICA_STATE = Gauge "rnacos_replica_state" "Replication state of this node (starting, current, lagging or isolated): 1 for the active state, 0 for the others.";
-    CLOCK_MISMATCH = Gauge "rnacos_clock_mismatch" "Clock skew of this node. 1: more than 60 s from a member, and no majority agrees on the time. 2: more than 60 s from a majority. Otherwise 0.";
+    CLOCK_MISMATCH = Gauge "rnacos_clock_mismatch" "Clock skew status. 1: this node's clock differs from another \
+        member's by over 60 s, and no majority agrees on the time. 2: it differs from the majority by over 60 s. \
+        Otherwise 0.";
     RAFT_SUSPECT = Gauge "rnacos_raft_suspect" "1 while this node may have lost part of its log. It does not count toward a quorum during that time.";
     RAFT_CONFLICT = Gauge "rnacos_raft_conflict" "1 while this node has committed entries that the leader does not have. See the server log for details.";
     RAFT_ELECTIONS = Counter "rnacos_raft_elections_total" "Elections this node has started.";
@@ -124,7 +128,9 @@ families! {
     CERTIFICATE_UNUSABLE = Gauge "rnacos_certificate_files_unusable" "1 while the current certificate files are invalid and the node continues to use the previously loaded ones.";
     API_TOKEN_EXPIRES = Gauge "rnacos_api_token_expires_timestamp_seconds" "Unix time at which an API token expires.";
     API_TOKEN_NOTICE = Gauge "rnacos_api_token_notice_timestamp_seconds" "Unix time at which this node starts to warn about the expiry of an API token.";
-    QUEUE_LENGTH = Gauge "rnacos_queue_length" "Length of an internal queue: peer_messages (batches), requests, completions, log (writes), apply (ranges of entries), load (reads of the log).";
+    QUEUE_LENGTH = Gauge "rnacos_queue_length" "Length of each internal Raft queue: peer_messages (received batches), \
+        requests (proposals and reads), completions (storage results), log (pending writes), apply (entry ranges to \
+        apply), load (pending log reads).";
     INBOX_BYTES = Gauge "rnacos_peer_messages_waiting_bytes" "Bytes of messages received from peers and waiting to be processed.";
     INBOX_DROPPED = Counter "rnacos_peer_messages_dropped_total" "Messages received from peers and dropped because the queue was full. Raft resends them.";
     FEATURE_LEVEL = Gauge "rnacos_feature_level" "Feature level of the cluster. It increases when all members support the next level.";
@@ -148,14 +154,16 @@ families! {
     FOLLOW_WAITING = Gauge "rnacos_follow_waiting_removals" "Deletions that registry sync (live migration) has not yet propagated between this cluster and the remote registry.";
     WEBHOOKS_STOPPED = Gauge "rnacos_webhooks_stopped" "Webhooks that the server has disabled because no delivery succeeded for a day.";
     FOLLOW_STALE = Gauge "rnacos_follow_stale_copies" "Instances and read-only configs mirrored from a remote registry that may be stale because that registry is not responding.";
-    FOLLOW_DIFFERENCES = Gauge "rnacos_follow_differences" "Services and configs for which this cluster and the remote registry that it syncs with have served \
-         different data for at least ten seconds.";
-    FOLLOW_STANDSTILL = Gauge "rnacos_follow_standstill_seconds" "Time for which sync with the remote registry has been stalled. 0 if less than five seconds.";
+    FOLLOW_DIFFERENCES = Gauge "rnacos_follow_differences" "Services and configs that have differed between this \
+         cluster and the remote registry for at least ten seconds during registry sync.";
+    FOLLOW_STANDSTILL = Gauge "rnacos_follow_standstill_seconds" "How long sync with the remote registry has been \
+        stalled. 0 for stalls shorter than five seconds.";
     FOLLOW_HALTED = Gauge "rnacos_follow_halted" "1 if registry sync was paused automatically because the remote cluster was restored from a backup, or another cluster has taken over the sync.";
     BACKUP_FAILURES = Counter "rnacos_backup_failures_total" "Failed scheduled backups of this node.";
     DISK_FREE = Gauge "rnacos_disk_free_bytes" "Free bytes on the data volume.";
     TABLES_DAMAGED = Gauge "rnacos_tables_damaged" "Log and state files of this node that are missing or fail checksum verification.";
-    TABLES_VERIFIED = Gauge "rnacos_tables_verified_timestamp_seconds" "Unix time at which this node last finished verifying the checksums of all its LSM table files. 0: not since startup.";
+    TABLES_VERIFIED = Gauge "rnacos_tables_verified_timestamp_seconds" "Unix time at which this node last finished \
+        verifying the checksums of all its LSM table files. 0 if no verification has finished since startup.";
     CONFIGS = Gauge "rnacos_configs" "Configs on this node.";
     CONFIG_VARIANTS = Gauge "rnacos_config_variant_keys" "Configs with beta, tag or other gray versions.";
     NAMESPACES = Gauge "rnacos_namespaces" "Namespaces created by users.";
@@ -163,9 +171,10 @@ families! {
          after a restart.";
     NAMING_SERVICES = Gauge "rnacos_naming_services" "Services shown in service lists: those with at least one instance, and those created by an operator.";
     NAMING_INSTANCES = Gauge "rnacos_naming_instances" "Instances of all services, including unhealthy and disabled ones.";
-    NAMING_OWN_RECORDS = Gauge "rnacos_naming_own_records" "Instance records that this node has written, including deregistrations.";
-    NAMING_KEPT = Gauge "rnacos_naming_kept_instances" "Instances that this node retains after the proxy in front of their clients has failed, until their \
-         clients register again (RNACOS_NAMING_KEEP_LOST).";
+    NAMING_OWN_RECORDS = Gauge "rnacos_naming_own_records" "Instance records that originate from this node, including \
+        tombstones of deregistered instances.";
+    NAMING_KEPT = Gauge "rnacos_naming_kept_instances" "Instances that this node keeps registered after a proxy \
+         failure disconnected their clients, until the clients register again (RNACOS_NAMING_KEEP_LOST).";
     NAMING_COPIES = Gauge "rnacos_naming_copies" "Instance records replicated from other nodes.";
     NAMING_ANSWER_BYTES = Gauge "rnacos_naming_answer_bytes" "Bytes of cached instance list responses.";
     NAMING_WIDE_LIST = Gauge "rnacos_naming_wide_list_bytes" "Size of each instance list of 3 MiB or more that clients of this node have read, by namespace and service.";
@@ -173,12 +182,15 @@ families! {
     NAMING_FORWARDED = Gauge "rnacos_naming_forwarded_in_flight" "HTTP writes being forwarded to the node that is responsible for the service.";
     DISTRO_PEERS = Gauge "rnacos_distro_peers" "Peers with which this node replicates instances.";
     DISTRO_BEHIND = Gauge "rnacos_distro_unconfirmed" "Instance changes on this node that the slowest peer has not acknowledged.";
-    DISTRO_ABSENT = Gauge "rnacos_distro_absent_origins" "Unreachable nodes whose instance records are still kept.";
+    DISTRO_ABSENT = Gauge "rnacos_distro_absent_origins" "Unreachable peers whose replicated service instances this \
+        node still keeps.";
     PUSH_WAITING = Gauge "rnacos_config_listeners_waiting" "Clients waiting for config changes: long polls, and gRPC connections that have added a listener or are expected to add one.";
     PUSH_KEYS = Gauge "rnacos_config_listened_keys" "Configs with at least one listener on this node.";
-    PUSH_WATCHES = Gauge "rnacos_config_watches" "Config watches: one per waiting client and config that it listens to.";
+    PUSH_WATCHES = Gauge "rnacos_config_watches" "Config watches: one for each pair of a client and a config that it \
+        listens to.";
     PUSH_NOTIFICATIONS = Counter "rnacos_config_notifications_total" "Config change notifications sent to listeners, one per changed config.";
-    PUSH_REFUSED = Counter "rnacos_config_listeners_refused_total" "Listeners rejected because too many configs were being listened to.";
+    PUSH_REFUSED = Counter "rnacos_config_listeners_refused_total" "Config listeners rejected because the listener \
+        limit was reached.";
     PUSH_DELAY = Histogram "rnacos_config_notification_delay_seconds" "Time from applying a config change on this node to notifying a waiting listener.";
     NAMING_CLIENTS = Gauge "rnacos_naming_clients" "gRPC clients on this node that have registered or subscribed.";
     NAMING_SUBSCRIBED = Gauge "rnacos_naming_subscribed_services" "Services with at least one subscriber on this node.";

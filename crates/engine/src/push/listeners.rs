@@ -204,7 +204,7 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
         let back = key.watches.swap_remove(position);
         assert!(
             back == WatchBackRef::new(watcher, slot),
-            "the listener index and the watcher are inconsistent"
+            "the index of listeners by config does not match the client's list of watches"
         );
         if let Some(moved) = key.watches.get(position) {
             self.watchers[moved.watcher as usize].watches[moved.slot as usize].position = watch.position;

@@ -159,7 +159,8 @@ const VARIABLES: &[NacosVariable] = &[
             "RNACOS_RAFT_AUTO_INIT",
         ],
         effect: NacosVariableHandling::Warned,
-        advice: "if this address list is intended for this server, set RNACOS_RAFT_MEMBERS to the gRPC addresses of all nodes",
+        advice: "if this variable lists the nodes of this cluster, set RNACOS_RAFT_MEMBERS to the gRPC addresses of \
+            all nodes",
     },
     NacosVariable {
         names: &["NACOS_SERVER_IP"],
@@ -305,7 +306,7 @@ pub fn nacos_variables_markdown() -> String {
                     ..
                 },
                 ..,
-            ] => "; with `true`, the server refuses to bootstrap a cluster",
+            ] => "; if the variable is `true`, the server refuses to bootstrap a cluster",
             _ => "",
         };
         let advice = same.first().map_or("", |variable| variable.advice);

@@ -128,8 +128,8 @@ pub const SETTINGS: &[Setting] = &[
         "http-connections-max",
         "COUNT",
         "open-file limit - 1024",
-        "Maximum number of open HTTP connections. An additional 10% is available to addresses with few connections. \
-         Other connections get 503 and are closed. HTTP and gRPC connections also share the open file limit.",
+        "Maximum number of open HTTP connections. Client IPs with few connections may exceed it by 10% in total. Other \
+         excess connections get 503 and are closed. HTTP and gRPC connections also share the open file limit.",
     ),
     define_setting(
         NETWORK,
@@ -138,8 +138,8 @@ pub const SETTINGS: &[Setting] = &[
         "grpc-connections-max",
         "COUNT",
         "derived from RNACOS_MEMORY, at least 16384",
-        "Maximum number of open gRPC client connections. An additional 10% is available to addresses with few \
-         connections. Other connections are closed.",
+        "Maximum number of open gRPC client connections. Client IPs with few connections may exceed it by 10% in \
+         total. Other excess connections are closed.",
     ),
     define_setting(
         NETWORK,
@@ -286,7 +286,7 @@ pub const SETTINGS: &[Setting] = &[
         "BYTES",
         "512MiB, or 10% of a volume smaller than 5GiB",
         "Free space to reserve on the data volume. Below this, the server rejects writes so that the log never fills \
-         the disk; reads and deletes still work. The next table compaction needs up to about 900 MiB in addition. \
+         the disk; reads and deletes still work. Storage compaction needs up to about 900 MiB on top of this reserve. \
          Units: KiB, MiB, GiB.",
     ),
     define_setting(
@@ -296,8 +296,8 @@ pub const SETTINGS: &[Setting] = &[
         "retention-interval-ms",
         "MS",
         "3600000",
-        "Interval at which the oldest day of expired history and audit log entries is deleted. Nothing is deleted \
-         until the clock has run this long without a jump. Reduce it only for tests.",
+        "Interval between cleanups of expired config history and audit log entries. Each cleanup deletes at most one \
+         day of entries. After a jump of the system clock, cleanup pauses for one interval. Reduce it only for tests.",
     ),
     define_setting(
         STORAGE,
@@ -500,9 +500,10 @@ pub const SETTINGS: &[Setting] = &[
         "naming-keep-lost",
         "LIST",
         "none",
-        "CIDR ranges of the proxies in front of the gRPC port, such as `10.0.9.0/24`. If all connections from such a \
-         proxy close at the same time, or most of them and at least 50, their instances are kept for up to 60 s \
-         while the clients reconnect. Other instances behind the proxy are removed 2 s after their connection closes.",
+        "CIDR ranges of the proxies in front of the gRPC port, such as `10.0.9.0/24`. If such a proxy fails, the \
+         instances registered through it are kept for up to 60 s while the clients reconnect. A proxy counts as failed \
+         if all its connections, or a majority of at least 50, close at the same time. Otherwise, an instance behind \
+         the proxy is removed 2 s after its connection closes.",
     ),
     define_setting(
         NAMING,
@@ -596,10 +597,9 @@ pub const SETTINGS: &[Setting] = &[
         "enable-open-api-auth",
         "observe|BOOL",
         "the cluster-wide setting",
-        "Require authentication and permissions for configs, services and locks, over HTTP and gRPC. `observe`: do \
-         not require them, but record the requests that would be rejected, once an administrator exists. By default, \
-         an administrator enables client authentication for the whole cluster; until then, nodes behave as with \
-         `observe`.",
+        "Require authentication and permissions for configs, services and locks, over HTTP and gRPC. `observe`: allow \
+         all requests, but once an administrator exists, record those that would be rejected. If unset, the node uses \
+         `observe` until an administrator enables client authentication for the whole cluster.",
     ),
     define_setting(
         ACCESS_HELP_GROUP,
@@ -992,8 +992,8 @@ pub const SETTINGS: &[Setting] = &[
         "oidc-audience",
         "AUDIENCE",
         "none: access tokens of the provider are not accepted",
-        "Audience (`aud`) of the provider's access tokens that applications may use instead of a token of this \
-         server.",
+        "Required audience (`aud`) of access tokens from the identity provider. If set, applications can authenticate \
+         with such tokens.",
     ),
     define_setting(
         EXTERNAL_AUTH,

@@ -71,7 +71,9 @@ impl ConfiguredGroups {
             };
             let is_outside = base.as_ref().is_some_and(|(base, _)| !dn.is_within(base));
             if is_outside {
-                tracing::warn!(role, group = name, "RNACOS_LDAP_ROLES grants a role to a group outside RNACOS_LDAP_GROUP_BASE_DN, which version 0.3 ignored; remove the entry if that is not intended");
+                tracing::warn!(role, group = name, "RNACOS_LDAP_ROLES grants a role to a group outside \
+                    RNACOS_LDAP_GROUP_BASE_DN; version 0.3 ignored such mappings, but they now take effect, so remove \
+                    this one if it is not intended");
             }
             Ok((name.into(), Group { dn, text, is_outside }))
         });

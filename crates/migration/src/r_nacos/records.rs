@@ -183,7 +183,10 @@ fn convert_instance(row: Instance) -> SourceEvent {
         return SkippedItem::skip_event(shown, "invalid port");
     };
     if row.ephemeral {
-        return SkippedItem::skip_event(shown, "ephemeral instances are registered by their applications");
+        return SkippedItem::skip_event(
+            shown,
+            "ephemeral instances are not imported; their applications register them again",
+        );
     }
     SourceEvent::Item(Item::Instance(item::Instance {
         name,

@@ -150,8 +150,8 @@ impl AttachedRaftCore {
         let members = &status.raft.configuration.members;
         let is_open = self.has_token || members.len() > 1 || members.contains_key(&member.id);
         (!is_open && self.reader.access_directory().is_initialized()).then(|| {
-            "this node has users, and a joining node would receive their secrets: set the same RNACOS_CLUSTER_TOKEN \
-             on both nodes, then restart this node first and the joining node second"
+            "this node stores user credentials and has no cluster token, so it rejects joining nodes: set the same \
+             RNACOS_CLUSTER_TOKEN on both nodes, then restart this node first and the joining node second"
                 .to_owned()
         })
     }
@@ -238,10 +238,10 @@ fn rejection_reply(handle: &Handle, rejection: Refusal) -> CallReply {
 /// transfer.
 fn rejection_advice(rejection: Refusal) -> Option<&'static str> {
     Some(match rejection {
-        Refusal::LastVoter => "to shut down the cluster, stop the node",
+        Refusal::LastVoter => "to shut down a single-node cluster, stop the node instead of removing it",
         Refusal::CannotLead(_) => {
-            "no other voter responds, or the target node is a learner, may have lost data, is low on disk \
-             space or is far behind; see `rnacos cluster status`"
+            "the new leader must be a reachable voter that has caught up, has enough disk space and has not lost data; \
+             see `rnacos cluster status`"
         }
         Refusal::UnknownMember(_) => "see `rnacos cluster status`",
         Refusal::AddressTaken(_) => "give each node a unique RNACOS_RAFT_NODE_ADDR, or remove the other node",

@@ -208,7 +208,9 @@ impl NamingCommand {
                 })?,
             },
             Wire::NamingSwitchPut(put) if put.value.len() > NAMING_SWITCH_BYTES_MAX => {
-                return Err(CommandError::Malformed("the switch value is too long"));
+                return Err(CommandError::Malformed(
+                    "the value of the naming switch is too long",
+                ));
             }
             Wire::NamingSwitchPut(put) => NamingCommand::SwitchPut {
                 name: check_key_part(&put.name)?.into(),

@@ -29,7 +29,7 @@ pub(in crate::state) fn to_wire(put: &AiResourceWrite) -> wire::ResourcePut {
 pub(in crate::state) fn from_wire(put: wire::ResourcePut) -> Result<AiResourceWrite, CommandError> {
     if put.contents.len() > VERSIONS_MAX {
         return Err(CommandError::Malformed(
-            "too many version contents in a prompt or skill update",
+            "a prompt or skill update contains the content of too many versions",
         ));
     }
     let contents = put.contents.into_iter();

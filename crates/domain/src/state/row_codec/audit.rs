@@ -33,7 +33,9 @@ pub(in crate::state) fn encode_row_range(head: AuditRowRange) -> Bytes {
 pub(in crate::state) fn read_row_range(row: Bytes) -> Result<AuditRowRange, RowError> {
     let row = wire::AuditHead::decode(row).map_err(row_error("audit head"))?;
     if row.oldest > row.next {
-        return Err(row_error("audit head")("the row range ends before it starts"));
+        return Err(row_error("audit head")(
+            "invalid audit log range: the start is greater than the end",
+        ));
     }
     Ok(AuditRowRange {
         oldest: row.oldest,
