@@ -12,13 +12,13 @@ use engine::error::{AiRejection, Error, NamingRejection};
 
 /// Maximum length of an error message, in characters; longer client input is truncated. The limit is large enough for
 /// the longest names that Nacos allows.
-const TEXT_CHARS_MAX: usize = 1_024;
+const ERROR_MESSAGE_CHARS_MAX: usize = 1_024;
 /// Maximum length in characters of a client value that an error message echoes twice or in escaped form.
-const QUOTED_CHARS_MAX: usize = 256;
+const ECHOED_INPUT_CHARS_MAX: usize = 256;
 
 /// An error as plain text with a status, for API v1.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TextError {
+pub struct PlainTextError {
     /// HTTP status.
     pub status: u16,
     /// Plain-text body of the response.
@@ -61,20 +61,20 @@ pub fn http_status(error: &Error) -> u16 {
 }
 
 /// Converts an error to the API v1 format.
-pub fn to_v1_error(error: &Error) -> TextError {
+pub fn to_v1_error(error: &Error) -> PlainTextError {
     let text = match error {
         Error::Missing { name, kind } => {
             let kind = if kind.is_empty() { "String" } else { kind };
             let text = format!(
                 "Required request parameter '{name}' for method parameter type {kind} is not present"
             );
-            return TextError {
+            return PlainTextError {
                 status: 500,
                 text: with_caused_prefix(&escape_html(&text)),
             };
         }
         Error::NoNamespace { .. } => {
-            return TextError {
+            return PlainTextError {
                 status: 500,
                 text: with_caused_prefix(&escape_html(&error_message(error))),
             };
@@ -82,13 +82,13 @@ pub fn to_v1_error(error: &Error) -> TextError {
         // The only message that is not prefixed with `caused:`, because the Java server performs this check
         // before any other.
         Error::Illegal(text) => {
-            return TextError {
+            return PlainTextError {
                 status: 400,
-                text: format!("{}\r\n", truncate_with_length(text, TEXT_CHARS_MAX)),
+                text: format!("{}\r\n", truncate_with_size_suffix(text, ERROR_MESSAGE_CHARS_MAX)),
             };
         }
         Error::Unreadable { kind, text } => {
-            let text = truncate_with_length(text, QUOTED_CHARS_MAX);
+            let text = truncate_with_size_suffix(text, ECHOED_INPUT_CHARS_MAX);
             format!(
                 "Failed to convert value of type 'java.lang.String' to required type '{kind}'; nested exception is \
                  java.lang.NumberFormatException: For input string: \"{text}\";caused: For input string: \"{text}\""
@@ -96,21 +96,21 @@ pub fn to_v1_error(error: &Error) -> TextError {
         }
         other => error_message(other),
     };
-    TextError {
+    PlainTextError {
         status: http_status(error),
         text: with_caused_prefix(&text),
     }
 }
 
 /// Converts an error to the naming API v1 format, whose messages are not prefixed with `caused:`.
-pub fn to_v1_naming_error(error: &Error) -> TextError {
+pub fn to_v1_naming_error(error: &Error) -> PlainTextError {
     let text = match error {
         Error::Missing { name, kind: "" } => format!("Param '{name}' is required."),
         Error::Missing { name, .. } => format!("Parameter '{name}' is missing"),
         // The web framework of the Java server converts these parameters before any handler is called.
         Error::Unreadable { .. } => {
             let text = to_v1_error(error);
-            return TextError { status: 500, ..text };
+            return PlainTextError { status: 500, ..text };
         }
         Error::Illegal(_) => return to_v1_error(error),
         other => error_message(other),
@@ -119,7 +119,7 @@ pub fn to_v1_naming_error(error: &Error) -> TextError {
         Error::Missing { .. } => 400,
         other => http_status(other),
     };
-    TextError { status, text }
+    PlainTextError { status, text }
 }
 
 /// Converts an error to the API v2 format. [`Error::Illegal`] has the same format as in v1.
@@ -271,7 +271,7 @@ pub fn to_grpc_error(error: &Error) -> GrpcError {
         Error::Illegal(text) | Error::Invalid(text) => {
             format!(
                 "Param check invalid:{}",
-                truncate_with_length(text, TEXT_CHARS_MAX)
+                truncate_with_size_suffix(text, ERROR_MESSAGE_CHARS_MAX)
             )
         }
         Error::Missing { name, .. } => format!("Param check invalid:Param '{name}' is required."),
@@ -286,7 +286,7 @@ pub fn to_grpc_error(error: &Error) -> GrpcError {
 
 /// The error's own message, for APIs that do not require a specific text.
 pub fn error_message(error: &Error) -> String {
-    match truncate_with_length(&error.to_string(), TEXT_CHARS_MAX) {
+    match truncate_with_size_suffix(&error.to_string(), ERROR_MESSAGE_CHARS_MAX) {
         Cow::Borrowed(whole) => whole.to_owned(),
         Cow::Owned(beginning) => beginning,
     }
@@ -294,10 +294,10 @@ pub fn error_message(error: &Error) -> String {
 
 /// Truncates client input for use in a response. A truncated string is followed by its original length.
 pub fn truncate_input(text: &str) -> Cow<'_, str> {
-    truncate_with_length(text, QUOTED_CHARS_MAX)
+    truncate_with_size_suffix(text, ECHOED_INPUT_CHARS_MAX)
 }
 
-fn truncate_with_length(text: &str, chars_max: usize) -> Cow<'_, str> {
+fn truncate_with_size_suffix(text: &str, chars_max: usize) -> Cow<'_, str> {
     match text.char_indices().nth(chars_max) {
         None => Cow::Borrowed(text),
         Some((end, _)) => {
@@ -337,7 +337,7 @@ mod tests {
         let text = "caused: Required request parameter &#39;dataId&#39; for method parameter type String is not present;";
         assert_eq!(
             missing,
-            TextError {
+            PlainTextError {
                 status: 500,
                 text: text.to_owned()
             }
@@ -409,8 +409,8 @@ mod tests {
         }
         assert_eq!(truncate_input("short"), "short");
         assert_eq!(
-            error_message(&Error::Invalid("a".repeat(TEXT_CHARS_MAX))).len(),
-            TEXT_CHARS_MAX
+            error_message(&Error::Invalid("a".repeat(ERROR_MESSAGE_CHARS_MAX))).len(),
+            ERROR_MESSAGE_CHARS_MAX
         );
     }
 

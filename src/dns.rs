@@ -32,7 +32,7 @@ const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The DNS port, before its sockets are opened.
 #[derive(Debug)]
-pub(crate) struct DnsPort {
+pub(crate) struct DnsServer {
     address: SocketAddr,
     zone: Zone,
     counters: Arc<metrics::DnsMetrics>,
@@ -46,16 +46,19 @@ struct DnsResponder {
     services: Arc<Services>,
 }
 
-impl DnsPort {
+impl DnsServer {
     /// Checks that the port can be opened. `node_address` is the `host:port` at which other nodes reach this one.
     ///
     /// # Errors
     /// The port is in use, or binding it is not permitted.
-    pub(crate) async fn check_bindable(settings: &settings::Dns, node_address: &str) -> io::Result<DnsPort> {
+    pub(crate) async fn check_bindable(
+        settings: &settings::Dns,
+        node_address: &str,
+    ) -> io::Result<DnsServer> {
         drop(bind(settings.address).await?);
         let own = settings.address.ip();
         let known = Host::parse(address::split_host_port(node_address).0).filter(|_| own.is_unspecified());
-        Ok(DnsPort {
+        Ok(DnsServer {
             address: settings.address,
             zone: Zone::new(
                 &settings.suffix,
@@ -73,7 +76,7 @@ impl DnsPort {
 
     /// Opens the port once the node has data, and serves queries until `stopping` is triggered.
     pub(crate) fn serve(self, services: &Arc<Services>, stopping: &Shutdown) {
-        let DnsPort {
+        let DnsServer {
             address,
             zone,
             counters,

@@ -28,8 +28,8 @@ pub mod server;
 
 /// The settings of a server. docs/reference/settings.md lists their names and values.
 ///
-/// [`Settings::with`](settings::Settings::with) takes them from a list. `from_process` reads them as the program `rnacos`
-/// does, and needs the feature `cli`.
+/// [`Settings::with`](settings::Settings::with) takes them from a list. `from_process` reads them as the program
+/// `rnacos` does, and needs the feature `cli`.
 pub mod settings {
     #[cfg(feature = "cli")]
     pub use cli::invocation::{Action, ArgumentsError as Refusal, Invocation, from_process, read};

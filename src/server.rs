@@ -37,7 +37,7 @@ use engine::shutdown::Shutdown;
 const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long [`Server::prepared`] waits for the initial setup of a new cluster.
-const PREPARE_TIMEOUT: Duration = Duration::from_secs(60);
+const INITIAL_SETUP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A running server.
 #[derive(Debug)]
@@ -86,7 +86,8 @@ impl Server {
             domain::model::validate::allow_any_characters();
         }
         let company =
-            start::external_auth::open(&settings.access.company, settings.operation.proxy()).await?;
+            start::external_auth::create_authenticator(&settings.access.company, settings.operation.proxy())
+                .await?;
         let (ports, listener) = Ports::open(&mut settings).await?;
         let token = ClusterToken::for_node(&settings.cluster, ports.certificates.grpc_key_pair());
         let level = tuning.feature_level;
@@ -125,7 +126,7 @@ impl Server {
         let starting = start::wiring::start_service_tasks(&services, &foundation, committed);
         let is_repair_due = ports.serve_probes_during(starting).await?;
         let (http_address, grpc_address) = (ports.http_address, ports.grpc_address);
-        tasks::local_commands::store_address(&settings, &ports).await;
+        tasks::local_commands::store_listen_addresses(&settings, &ports).await;
         ports.serve(&services, &clients);
         tracing::info!(http = %http_address, grpc = %grpc_address, node = identity.id.0, boot = identity.boot.0, "serving");
         start::service_manager::notify_ready();
@@ -182,7 +183,7 @@ impl Server {
             let needs_logins = self.settings.access.first_administrator.is_some();
             reader.feature_level() >= self.feature_level && (has_logins || !needs_logins)
         };
-        let until = clock::now() + PREPARE_TIMEOUT;
+        let until = clock::now() + INITIAL_SETUP_TIMEOUT;
         while !self.reader.upgrade().is_some_and(is_prepared) {
             anyhow::ensure!(
                 clock::now() < until,
@@ -340,7 +341,7 @@ fn start_consensus(
 ) -> anyhow::Result<(Handle, Arc<WriterMetrics>)> {
     let (core, handle, inbox) = Node::start(parts)?;
     let (writer, peers) = (core.log_metrics(), &connections.peers);
-    peers.attach(handle.clone(), inbox, reader.clone(), connections.has_token());
+    peers.attach_raft_node(handle.clone(), inbox, reader.clone(), connections.has_token());
     drop(node.spawn(engine::urgent::run_with_priority(Box::pin(core.run()))));
     Ok((handle, writer))
 }

@@ -76,7 +76,7 @@ impl<'a> FuzzInput<'a> {
     }
 
     /// Returns a number that is usually small, but can have any value.
-    pub fn read_number(&mut self) -> u64 {
+    pub fn read_mostly_small_number(&mut self) -> u64 {
         match self.read_u8() {
             0xff => self.read_u64(),
             0xfe => u64::MAX / 2 + u64::from(self.read_u8()) - 2,

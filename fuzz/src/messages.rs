@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use raft::{
-    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Configuration, DataLossRepaired,
-    DiskSpaceLevel, Entry, EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, LogBase,
-    Member, Message, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender,
-    SnapshotChunk, SnapshotMeta, SnapshotReply, Term, VoteReply, VoteRequest,
+    AcknowledgedEntry, AppendReply, AppendRequest, Body, Boot, Checksum, Configuration, DataLossRepaired,
+    DiskSpaceLevel, Entry, EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, LogPosition,
+    Member, Message, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, RejectionReason,
+    Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, Term, VoteReply, VoteRequest,
 };
 
 use crate::input::FuzzInput;
@@ -21,14 +21,14 @@ pub struct ReceiverState {
     /// Boot number (restart counter) of the node.
     pub boot: u64,
     /// The last entry before the log, that is, the compaction point.
-    pub base: LogBase,
+    pub base: LogPosition,
     /// Entries of the log.
     pub log: Vec<Entry>,
 }
 
 impl ReceiverState {
     /// Returns the ID of the log entry (or compaction point) at this index.
-    pub fn log_position_at(&self, index: u64) -> Option<LogBase> {
+    pub fn log_position_at(&self, index: u64) -> Option<LogPosition> {
         let base = self.base.id.index.0;
         if index == base {
             return Some(self.base);
@@ -36,7 +36,7 @@ impl ReceiverState {
         let entry = self
             .log
             .get(usize::try_from(index.checked_sub(base + 1)?).ok()?)?;
-        Some(LogBase {
+        Some(LogPosition {
             id: entry.id,
             checksum: entry.checksum,
         })
@@ -93,7 +93,7 @@ fn arbitrary_sender(input: &mut FuzzInput<'_>) -> Sender {
     Sender {
         id: NodeId(id),
         incarnation: if odd == 0xff {
-            Incarnation(input.read_number())
+            Incarnation(input.read_mostly_small_number())
         } else {
             node_incarnation(id)
         },
@@ -114,7 +114,7 @@ fn arbitrary_term(input: &mut FuzzInput<'_>, near: &ReceiverState) -> u64 {
         160..=199 => near.term.saturating_add(1),
         200..=219 => near.term.saturating_add(2),
         220..=239 => near.term.saturating_sub(1),
-        _ => input.read_number(),
+        _ => input.read_mostly_small_number(),
     }
 }
 
@@ -125,7 +125,7 @@ fn arbitrary_index(input: &mut FuzzInput<'_>, near: &ReceiverState) -> u64 {
             .last_index()
             .saturating_add(3)
             .saturating_sub(u64::from(byte) % 16),
-        _ => input.read_number(),
+        _ => input.read_mostly_small_number(),
     }
 }
 
@@ -150,7 +150,7 @@ fn arbitrary_message_body(input: &mut FuzzInput<'_>, near: &ReceiverState, term:
         10 => Body::AppendReply(arbitrary_append_reply(input, near)),
         11 => Body::Heartbeat(arbitrary_heartbeat(input, near)),
         12 => Body::HeartbeatReply(HeartbeatReply {
-            round: input.read_number(),
+            round: input.read_mostly_small_number(),
             durable: Index(arbitrary_index(input, near)),
         }),
         13..=15 => Body::Snapshot(arbitrary_snapshot_chunk(input, near)),
@@ -178,7 +178,7 @@ fn arbitrary_message_body(input: &mut FuzzInput<'_>, near: &ReceiverState, term:
 /// consuming more fuzz input would change the meaning of the existing corpus.
 fn arbitrary_heartbeat(input: &mut FuzzInput<'_>, near: &ReceiverState) -> Heartbeat {
     let commit = Index(arbitrary_index(input, near));
-    let round = input.read_number();
+    let round = input.read_mostly_small_number();
     let entry = EntryId {
         term: Term(round / 4 % 4),
         index: commit,
@@ -197,7 +197,7 @@ fn arbitrary_heartbeat(input: &mut FuzzInput<'_>, near: &ReceiverState) -> Heart
 
 fn arbitrary_snapshot_reply(input: &mut FuzzInput<'_>, near: &ReceiverState) -> SnapshotReply {
     let last = arbitrary_entry_id(input, near);
-    let next_offset = input.read_number();
+    let next_offset = input.read_mostly_small_number();
     SnapshotReply {
         last,
         next_offset,
@@ -209,7 +209,7 @@ fn arbitrary_snapshot_reply(input: &mut FuzzInput<'_>, near: &ReceiverState) -> 
 fn arbitrary_vote_request(input: &mut FuzzInput<'_>, near: &ReceiverState, term: u64) -> VoteRequest {
     VoteRequest {
         term: Term(if input.chance_one_in(16) {
-            input.read_number()
+            input.read_mostly_small_number()
         } else {
             term
         }),
@@ -225,16 +225,16 @@ fn arbitrary_vote_reply(input: &mut FuzzInput<'_>, near: &ReceiverState) -> Vote
     }
 }
 
-fn arbitrary_append(input: &mut FuzzInput<'_>, near: &ReceiverState, term: u64) -> Append {
+fn arbitrary_append(input: &mut FuzzInput<'_>, near: &ReceiverState, term: u64) -> AppendRequest {
     let previous = arbitrary_entry_id(input, near);
-    let mut before = near.log_position_at(previous.index.0).unwrap_or(LogBase {
+    let mut before = near.log_position_at(previous.index.0).unwrap_or(LogPosition {
         id: previous,
         checksum: Checksum(input.read_u32()),
     });
     let mut entries = Vec::new();
     for _ in 0..input.number_below(5) {
         let entry = arbitrary_entry(input, before, term);
-        before = LogBase {
+        before = LogPosition {
             id: entry.id,
             checksum: entry.checksum,
         };
@@ -245,7 +245,7 @@ fn arbitrary_append(input: &mut FuzzInput<'_>, near: &ReceiverState, term: u64) 
         let target = input.number_below(entries.len());
         entries.swap(place, target);
     }
-    Append {
+    AppendRequest {
         previous,
         entries,
         commit: Index(arbitrary_index(input, near)),
@@ -253,7 +253,7 @@ fn arbitrary_append(input: &mut FuzzInput<'_>, near: &ReceiverState, term: u64) 
 }
 
 /// Generates the log entry after `before`. Its checksum is nearly always valid and chained to `before`.
-fn arbitrary_entry(input: &mut FuzzInput<'_>, before: LogBase, term: u64) -> Entry {
+fn arbitrary_entry(input: &mut FuzzInput<'_>, before: LogPosition, term: u64) -> Entry {
     let odd = input.read_u8();
     let id = EntryId {
         term: Term(match odd & 7 {
@@ -361,7 +361,7 @@ fn arbitrary_snapshot_chunk(input: &mut FuzzInput<'_>, near: &ReceiverState) -> 
         checksum,
         configuration,
         size_bytes: if input.chance_one_in(32) {
-            input.read_number()
+            input.read_mostly_small_number()
         } else {
             size
         },
@@ -370,7 +370,7 @@ fn arbitrary_snapshot_chunk(input: &mut FuzzInput<'_>, near: &ReceiverState) -> 
     SnapshotChunk {
         meta,
         offset: if input.chance_one_in(32) {
-            input.read_number()
+            input.read_mostly_small_number()
         } else {
             offset
         },
@@ -385,7 +385,7 @@ fn arbitrary_snapshot_chunk(input: &mut FuzzInput<'_>, near: &ReceiverState) -> 
 
 fn arbitrary_proposal(input: &mut FuzzInput<'_>) -> Proposal {
     Proposal {
-        id: ProposalId(input.read_number()),
+        id: ProposalId(input.read_mostly_small_number()),
         payload: Bytes::copy_from_slice(input.length_prefixed_bytes()),
         essential: input.chance_one_in(4),
     }
@@ -393,7 +393,7 @@ fn arbitrary_proposal(input: &mut FuzzInput<'_>) -> Proposal {
 
 fn arbitrary_proposal_outcome(input: &mut FuzzInput<'_>, near: &ReceiverState) -> ProposalOutcome {
     ProposalOutcome {
-        id: ProposalId(input.read_number()),
+        id: ProposalId(input.read_mostly_small_number()),
         result: if input.read_bool() {
             Ok(arbitrary_entry_id(input, near))
         } else {
@@ -402,28 +402,28 @@ fn arbitrary_proposal_outcome(input: &mut FuzzInput<'_>, near: &ReceiverState) -
     }
 }
 
-fn arbitrary_rejection(input: &mut FuzzInput<'_>) -> Refusal {
+fn arbitrary_rejection(input: &mut FuzzInput<'_>) -> RejectionReason {
     let node = NodeId(u64::from(input.read_u8()));
     match input.read_u8() % 13 {
-        0 => Refusal::NoLeader,
-        1 => Refusal::NotLeader(node),
-        2 => Refusal::Overloaded,
-        3 => Refusal::LowOnSpace,
-        4 => Refusal::TooLarge,
-        5 => Refusal::Transferring,
-        6 => Refusal::ChangeInProgress,
-        7 => Refusal::TermNotCommitted,
-        8 => Refusal::UnknownMember(node),
-        9 => Refusal::OtherIncarnation(node),
-        10 => Refusal::AddressTaken(node),
-        11 => Refusal::LastVoter,
-        _ => Refusal::CannotLead(node),
+        0 => RejectionReason::NoLeader,
+        1 => RejectionReason::NotLeader(node),
+        2 => RejectionReason::Overloaded,
+        3 => RejectionReason::LowOnSpace,
+        4 => RejectionReason::TooLarge,
+        5 => RejectionReason::Transferring,
+        6 => RejectionReason::ChangeInProgress,
+        7 => RejectionReason::TermNotCommitted,
+        8 => RejectionReason::UnknownMember(node),
+        9 => RejectionReason::OtherIncarnation(node),
+        10 => RejectionReason::AddressTaken(node),
+        11 => RejectionReason::LastVoter,
+        _ => RejectionReason::CannotLead(node),
     }
 }
 
 fn arbitrary_read_index_body(input: &mut FuzzInput<'_>, near: &ReceiverState) -> Body {
     let ids: Vec<ReadId> = (0..input.number_below(4))
-        .map(|_| ReadId(input.read_number()))
+        .map(|_| ReadId(input.read_mostly_small_number()))
         .collect();
     if input.read_bool() {
         return Body::ReadIndex(ids);

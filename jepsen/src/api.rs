@@ -18,10 +18,10 @@ use tokio::time::timeout;
 pub const GROUP: &str = "jepsen";
 
 /// Separates the fields of one config (Data ID, group, MD5) in a long poll.
-const WORD_SEPARATOR: &str = "\u{2}";
+const LONG_POLL_FIELD_SEPARATOR: &str = "\u{2}";
 
 /// Terminates the fields of one config in a long poll.
-const LINE_SEPARATOR: &str = "\u{1}";
+const LONG_POLL_ENTRY_SEPARATOR: &str = "\u{1}";
 
 /// Outcome of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -190,7 +190,14 @@ impl Client {
         let mut listening = String::new();
         for (key, content) in has {
             let md5 = content.map(md5_hex).unwrap_or_default();
-            listening.extend([key, WORD_SEPARATOR, GROUP, WORD_SEPARATOR, &md5, LINE_SEPARATOR]);
+            listening.extend([
+                key,
+                LONG_POLL_FIELD_SEPARATOR,
+                GROUP,
+                LONG_POLL_FIELD_SEPARATOR,
+                &md5,
+                LONG_POLL_ENTRY_SEPARATOR,
+            ]);
         }
         let form = encode_form(&[("Listening-Configs", &listening)]);
         let mut request = std::mem::take(&mut self.request);

@@ -23,7 +23,7 @@ mod applications;
 const NODES: usize = 3;
 /// Password of the first administrator, which is set in the new version's environment.
 const PASSWORD: &str = "correct horse battery";
-const ADMINISTRATOR: (&str, &str) = ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD);
+const ADMIN_PASSWORD_ENV: (&str, &str) = ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD);
 /// Username with which the applications log in.
 const APPLICATION_USER: &str = "application";
 /// Maximum time until the server lists an idle unauthenticated connection.
@@ -47,7 +47,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &AuthRolloutPlan) ->
     let applications = Applications::start(&cluster.addresses(), plan.timeout_multiplier);
     applications.wait_until_listed(HEAL_TIMEOUT).await?;
     for node in &mut cluster.nodes {
-        replace_binary(node, server, Some(ADMINISTRATOR)).await?;
+        replace_binary(node, server, Some(ADMIN_PASSWORD_ENV)).await?;
         log_progress(format!("node {}: upgraded", node.spec.id));
     }
     let client = Client::new(cluster.addresses()[0], HEAL_TIMEOUT);

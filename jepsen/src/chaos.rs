@@ -41,10 +41,10 @@ pub mod partition_proxy;
 pub mod timeline;
 
 /// Number of clients that read and write the test configs (registers).
-const CLIENTS: usize = 12;
+const REGISTER_CLIENT_COUNT: usize = 12;
 
 /// Number of clients that write unique keys to check durability, and the writes per second of each client.
-const LEDGER_WRITERS_AND_RATE: (usize, f64) = (3, 20.0);
+const LEDGER_WRITER_COUNT_AND_RATE: (usize, f64) = (3, 20.0);
 
 /// A server write timeout that is longer than most faults. With it, the first attempt of a write may take effect
 /// seconds before the last retry arrives, with other writes in between, and the write must still be applied only once.
@@ -134,14 +134,20 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &ChaosPla
     let first_term = current_term(&mut cluster).await;
     let addresses = cluster.addresses();
     let mut nemesis = Nemesis::new(plan.seed, &faults, plan.nodes);
-    let clients = Clients::start(CLIENTS, &addresses, plan.seed, &registers, &history);
+    let clients = Clients::start(REGISTER_CLIENT_COUNT, &addresses, plan.seed, &registers, &history);
     let writers = Writers::start(
         &ledger,
         &addresses,
-        LEDGER_WRITERS_AND_RATE.0,
-        LEDGER_WRITERS_AND_RATE.1,
+        LEDGER_WRITER_COUNT_AND_RATE.0,
+        LEDGER_WRITER_COUNT_AND_RATE.1,
     );
-    let listeners = Listeners::start(CLIENTS + 1, &addresses, plan.seed, &registers, &history);
+    let listeners = Listeners::start(
+        REGISTER_CLIENT_COUNT + 1,
+        &addresses,
+        plan.seed,
+        &registers,
+        &history,
+    );
     let end = Instant::now() + plan.duration;
     let latest = end + plan.limits.max_extension;
     let mut ground = FaultTargets {
@@ -352,7 +358,7 @@ async fn retry_until_success(
         let (answer, reason) = match action {
             Action::Read => match client.get(&data_id(key), true).await {
                 Outcome::Done(found) => {
-                    let value = found.map_or(history::ABSENT, |found| {
+                    let value = found.map_or(history::ABSENT_REGISTER_VALUE, |found| {
                         clients::decode_value(&found).unwrap_or(u32::MAX)
                     });
                     (OperationResult::Value(value), String::new())
@@ -369,7 +375,7 @@ async fn retry_until_success(
             },
         };
         history.record_operation(Operation {
-            client: CLIENTS,
+            client: REGISTER_CLIENT_COUNT,
             node,
             key,
             action,

@@ -27,7 +27,7 @@ const FILLER_FILE: &str = "filler";
 const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// `EXT4_GOING_FLAGS_NOLOGFLUSH`: shut down immediately without flushing data or the journal.
-const NO_LOG_FLUSH: u32 = 2;
+const EXT4_GOING_FLAGS_NOLOGFLUSH: u32 = 2;
 
 /// A mounted disk image. It is unmounted and deleted when this is dropped.
 #[derive(Debug)]
@@ -194,13 +194,18 @@ pub fn run_to_completion(command: &mut Command) -> anyhow::Result<()> {
 
 /// Calls the `FS_IOC_SHUTDOWN` ioctl (type `X`, number 125). The flags are passed by reference.
 fn shut_down_file_system(root: &File) -> io::Result<()> {
-    const SHUTDOWN: rustix::ioctl::Opcode = opcode::read::<u32>(b'X', 125);
+    const EXT4_IOC_SHUTDOWN: rustix::ioctl::Opcode = opcode::read::<u32>(b'X', 125);
     #[expect(
         unsafe_code,
         reason = "ioctl has no safe wrapper; the opcode and argument match ext4's definition"
     )]
     // SAFETY: the ioctl reads one u32 through the pointer, which is valid during the call.
-    let done = unsafe { ioctl(root, Setter::<SHUTDOWN, u32>::new(NO_LOG_FLUSH)) };
+    let done = unsafe {
+        ioctl(
+            root,
+            Setter::<EXT4_IOC_SHUTDOWN, u32>::new(EXT4_GOING_FLAGS_NOLOGFLUSH),
+        )
+    };
     done.map_err(io::Error::from)
 }
 

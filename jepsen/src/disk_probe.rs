@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use crate::verdict::DurationSamples;
 
 /// The block that is written before each fsync.
-const BLOCK: [u8; 4096] = [7; 4096];
+const PROBE_BLOCK: [u8; 4096] = [7; 4096];
 
 /// Pause between two fsyncs.
 const PROBE_INTERVAL: Duration = Duration::from_millis(25);
@@ -49,7 +49,7 @@ impl DiskProbe {
     /// Starts probing the disk that contains this directory.
     pub fn start(directory: &Path) -> std::io::Result<Self> {
         let file = File::create(directory.join("disk-probe"))?;
-        file.write_all_at(&BLOCK, 0)?;
+        file.write_all_at(&PROBE_BLOCK, 0)?;
         file.sync_all()?;
         let shared = Arc::new(ProbeState::default());
         let of_thread = Arc::clone(&shared);
@@ -93,7 +93,7 @@ fn run_fsync_loop(file: &File, shared: &ProbeState) {
     while !shared.stop.load(Ordering::Relaxed) {
         let started = Instant::now();
         shared.samples().in_flight_since = Some(started);
-        let done = file.write_all_at(&BLOCK, 0).and_then(|()| file.sync_data());
+        let done = file.write_all_at(&PROBE_BLOCK, 0).and_then(|()| file.sync_data());
         let mut samples = shared.samples();
         samples.in_flight_since = None;
         samples.finished.push((started, started.elapsed()));

@@ -285,9 +285,12 @@ async fn check_cluster_token_mismatch(
     ground: &CaseEnvironment<'_>,
     of_joiner: Option<&str>,
 ) -> anyhow::Result<CaseOutcome> {
-    const TOKEN: (&str, &str) = ("RNACOS_CLUSTER_TOKEN", "the-secret-that-the-founder-knows");
+    const CLUSTER_TOKEN_ENV: (&str, &str) = ("RNACOS_CLUSTER_TOKEN", "the-secret-that-the-founder-knows");
     let mut founder = ground.create_node("founder", 1)?;
-    founder.spec.extra.push((TOKEN.0.to_owned(), TOKEN.1.to_owned()));
+    founder
+        .spec
+        .extra
+        .push((CLUSTER_TOKEN_ENV.0.to_owned(), CLUSTER_TOKEN_ENV.1.to_owned()));
     founder.start()?;
     founder.wait_until_writable(START_TIMEOUT).await?;
     let mut joiner = ground.create_node("joiner", 2)?;
@@ -295,8 +298,8 @@ async fn check_cluster_token_mismatch(
     joiner
         .spec
         .extra
-        .extend(of_joiner.map(|token| (TOKEN.0.to_owned(), token.to_owned())));
-    let shown = expect_unavailable(&mut joiner, &[TOKEN.0]).await?;
+        .extend(of_joiner.map(|token| (CLUSTER_TOKEN_ENV.0.to_owned(), token.to_owned())));
+    let shown = expect_unavailable(&mut joiner, &[CLUSTER_TOKEN_ENV.0]).await?;
     let status = founder
         .raft_status()
         .await
@@ -307,7 +310,7 @@ async fn check_cluster_token_mismatch(
     );
     for node in [&founder, &joiner] {
         anyhow::ensure!(
-            !node.output().contains(TOKEN.1),
+            !node.output().contains(CLUSTER_TOKEN_ENV.1),
             "the token appears in the log of node {}",
             node.spec.id
         );

@@ -18,7 +18,7 @@ use crate::node::{Node, NodeSpec};
 use crate::verdict::{DurationSamples, Report, log_progress};
 
 /// Number of configs published after each server start.
-const WRITES: usize = 20;
+const WRITES_PER_START: usize = 20;
 
 /// Timeout of a request on a busy machine.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -84,7 +84,7 @@ async fn check_first_start(node: &mut Node) -> anyhow::Result<(Duration, Duratio
     node.start()?;
     let taken = node.wait_until_writable(START_TIMEOUT).await?;
     let mut client = node.client(REQUEST_TIMEOUT);
-    for number in 0..WRITES {
+    for number in 0..WRITES_PER_START {
         let published = client
             .publish(&format!("first.{number}"), &config_content(number))
             .await;
@@ -110,7 +110,7 @@ fn config_content(number: usize) -> String {
 }
 
 async fn read_back(client: &mut Client, when: &str) -> anyhow::Result<()> {
-    for number in 0..WRITES {
+    for number in 0..WRITES_PER_START {
         let found = client.get(&format!("first.{number}"), false).await;
         anyhow::ensure!(
             found == Outcome::Done(Some(config_content(number))),

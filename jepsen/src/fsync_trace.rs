@@ -21,7 +21,7 @@ const TRACED_WRITES: usize = 30;
 const TRACED_SYSCALLS: &str = "fdatasync,fsync,write,pwrite64,writev,sendto,sendmsg";
 
 /// Numbers of clients for which the writes per fsync are measured.
-const CLIENTS: [usize; 3] = [1, 32, 256];
+const CLIENT_COUNTS: [usize; 3] = [1, 32, 256];
 
 /// Duration of each measurement.
 const MEASUREMENT_DURATION: Duration = Duration::from_secs(3);
@@ -160,7 +160,7 @@ async fn count_writes_per_fsync(
     let (mut cluster, files) = start_traced_cluster(server, &directory, nodes, "fdatasync,fsync").await?;
     let leader = cluster.leader().await.context("no leader")?;
     let mut runs = Vec::new();
-    for clients in CLIENTS {
+    for clients in CLIENT_COUNTS {
         let from = unix_time_secs();
         let figures = loadtest::run::run(load_plan(&cluster, clients)).await?;
         runs.push((clients, figures, from, unix_time_secs()));

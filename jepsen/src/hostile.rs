@@ -53,12 +53,12 @@ const COOL_DOWN_PERIOD: Duration = Duration::from_secs(36);
 /// Maximum memory of the server at any time.
 const RSS_MAX_MIB: u64 = 768;
 /// Maximum memory growth from the end of the first round to the end of the second.
-const GROWTH_MAX_MIB: u64 = 24;
+const MEMORY_GROWTH_MAX_MIB: u64 = 24;
 /// Maximum number of log lines about one attacker per minute.
 const LOG_LINES_PER_ATTACKER_MAX: usize = 4;
 /// Data ID of a large config, for clients that send many queries and never read the responses.
-const LARGE_KEY: &str = "large";
-const LARGE_BYTES: usize = 512 << 10;
+const LARGE_CONFIG_DATA_ID: &str = "large";
+const LARGE_CONFIG_BYTES: usize = 512 << 10;
 /// Interval between two measurements of the server's memory.
 const MEMORY_SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum time from SIGTERM until the server exits: slightly more than its timeout for in-flight requests.
@@ -85,11 +85,14 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &HostilePlan) -> any
     node.wait_until_writable(START_TIMEOUT).await?;
     let http = node.spec.address();
     loadtest::grpc::wait_for_grpc_ports(&[http]).await?;
-    let large = "x".repeat(LARGE_BYTES);
-    let published = node.client(START_TIMEOUT).publish(LARGE_KEY, &large).await;
+    let large = "x".repeat(LARGE_CONFIG_BYTES);
+    let published = node
+        .client(START_TIMEOUT)
+        .publish(LARGE_CONFIG_DATA_ID, &large)
+        .await;
     anyhow::ensure!(
         published.is_success(),
-        "failed to publish a config of {LARGE_BYTES} bytes: {published:?}"
+        "failed to publish a config of {LARGE_CONFIG_BYTES} bytes: {published:?}"
     );
 
     let diaries =
@@ -144,7 +147,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &HostilePlan) -> any
     report.add_measurement("server RSS after each attack round", format!("{left:?} MiB"));
     check_memory(&mut report, &left, memory.peak_mib);
     for (name, diary) in &diaries {
-        check_clients(&mut report, name, diary, plan.p99_max);
+        check_client_results(&mut report, name, diary, plan.p99_max);
     }
     check_log(&mut report, &node.output(), &counts);
     let ended = node.terminate(SHUTDOWN_TIMEOUT).await?;
@@ -235,7 +238,7 @@ fn check_memory(report: &mut Report, left: &[u64], most_mib: u64) {
         ));
     }
     if let [first, second] = left
-        && *second > first + GROWTH_MAX_MIB
+        && *second > first + MEMORY_GROWTH_MAX_MIB
     {
         report.add_violation(format!(
             "memory usage is growing: {first} MiB after the first round, {second} MiB after the second"
@@ -243,7 +246,7 @@ fn check_memory(report: &mut Report, left: &[u64], most_mib: u64) {
     }
 }
 
-fn check_clients(report: &mut Report, name: &str, diary: &ClientRecorder, p99_max: Duration) {
+fn check_client_results(report: &mut Report, name: &str, diary: &ClientRecorder, p99_max: Duration) {
     let found = diary.results();
     report.add_measurement(&format!("{name}, quiet"), &found.baseline);
     report.add_measurement(&format!("{name}, under attack"), &found.under_attack);

@@ -16,7 +16,7 @@ use crate::verdict::{DurationSamples, Report, log_progress};
 const WRITERS: usize = 16;
 
 /// Maximum number of writes per second per writer.
-const RATE: f64 = 50.0;
+const WRITES_PER_SECOND_PER_WRITER: f64 = 50.0;
 
 /// Kills all `nodes` nodes `rounds` times under load. After each restart every node must have all acknowledged
 /// writes.
@@ -35,7 +35,12 @@ pub async fn run(
     let mut recoveries = DurationSamples::default();
     for round in 1..=rounds {
         let before = ledger.count_with_outcome(WriteOutcome::Done);
-        let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
+        let writers = Writers::start(
+            &ledger,
+            &cluster.addresses(),
+            WRITERS,
+            WRITES_PER_SECOND_PER_WRITER,
+        );
         sleep(Duration::from_millis(rng.next_in_range(1000, 3000))).await;
         for node in &mut cluster.nodes {
             node.kill()?;

@@ -7,8 +7,8 @@
 //!
 //! Building blocks: [`node`] (one server process), [`cluster`] (several), [`api`] (a client that classifies requests as
 //! succeeded, failed or unknown), [`ledger`] (records and verifies acknowledged writes), [`load`] (background CPU
-//! load), [`disk`] (simulated power failures), [`strace`] (the system calls of a server), [`data_dir_image`] (an in-memory data
-//! directory). Each scenario is a module that uses them.
+//! load), [`disk`] (simulated power failures), [`strace`] (the system calls of a server), [`data_dir_image`] (an
+//! in-memory data directory). Each scenario is a module that uses them.
 
 pub mod api;
 pub mod auth_rollout;

@@ -53,7 +53,7 @@ const OPERATIONS_PER_SECOND_MIN: usize = 5;
 
 /// Minimum number of requests served by isolated nodes, if partitions were requested. With fewer, the run is
 /// inconclusive.
-const ISOLATED_REQUESTS_MIN: usize = 5;
+const ISOLATED_NODE_REQUESTS_MIN: usize = 5;
 
 /// Parameters of a service registry fault test.
 #[derive(Debug, Clone)]
@@ -483,7 +483,7 @@ fn evaluate_run(
     });
     let answered_alone: usize = isolated_requests.values().sum();
     let cuts = plan.faults.contains(&FaultGroup::Partition) && seconds >= 60;
-    report.mark_inconclusive_unless(!cuts || answered_alone >= ISOLATED_REQUESTS_MIN, || {
+    report.mark_inconclusive_unless(!cuts || answered_alone >= ISOLATED_NODE_REQUESTS_MIN, || {
         format!("isolated nodes served only {answered_alone} requests")
     });
     report.mark_inconclusive_unless(pushes > 0, || "no pushes were received".to_owned());

@@ -315,9 +315,9 @@ impl Node {
 /// The last lines of a log.
 #[must_use]
 pub fn last_log_lines(text: &str) -> String {
-    const LINES: usize = 15;
+    const LOG_TAIL_LINES: usize = 15;
     let lines: Vec<&str> = text.lines().collect();
-    lines[lines.len().saturating_sub(LINES)..].join("\n")
+    lines[lines.len().saturating_sub(LOG_TAIL_LINES)..].join("\n")
 }
 
 /// Returns true if any thread of the process is neither stopped nor exited.

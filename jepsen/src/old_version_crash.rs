@@ -129,7 +129,7 @@ async fn start_and_verify_twice(
         ledger.verify_on_nodes(&[address], &mut report).await;
         let mut client = node.client(START_TIMEOUT);
         for written in written {
-            let key = key(written.config);
+            let key = data_id(written.config);
             let found = (client.get(&key, false).await, client.history_count(&key).await);
             if let Err(wrong) = check_config(written, contents, found) {
                 report.add_violation(format!("after the {start} start, {key}: {wrong}"));
@@ -150,7 +150,7 @@ async fn start_and_verify_twice(
     Ok(report)
 }
 
-fn key(config: u32) -> String {
+fn data_id(config: u32) -> String {
     format!("large.{config}")
 }
 
@@ -170,7 +170,7 @@ async fn write_until_failure(
         let (version, mut bytes) = (times.end() + 1, Vec::new());
         contents.write(*config, version, &mut bytes);
         match client
-            .publish(&key(*config), &String::from_utf8_lossy(&bytes))
+            .publish(&data_id(*config), &String::from_utf8_lossy(&bytes))
             .await
         {
             Outcome::Done(()) => *times = version..=version,

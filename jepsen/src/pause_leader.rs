@@ -26,7 +26,7 @@ const WRITERS: usize = 16;
 const QUEUED_READS: usize = 8;
 
 /// Data ID of the config that is read from the paused leader.
-const REGISTER: &str = "pause.register";
+const QUEUED_READ_DATA_ID: &str = "pause.register";
 
 /// Timeout of a queued request: longer than the longest pause.
 const QUEUED_REQUEST_TIMEOUT: Duration = Duration::from_secs(90);
@@ -156,10 +156,10 @@ async fn run_round(
     // Write the config through the new leader first, and only then send the reads to the old leader.
     let mut other = Client::new(survivors[0].1, QUEUED_REQUEST_TIMEOUT);
     let register = format!("round {round}");
-    let set = other.publish(REGISTER, &register).await.is_success();
+    let set = other.publish(QUEUED_READ_DATA_ID, &register).await.is_success();
     let reads: Vec<_> = readers
         .into_iter()
-        .map(|mut client| tokio::spawn(async move { client.get(REGISTER, true).await }))
+        .map(|mut client| tokio::spawn(async move { client.get(QUEUED_READ_DATA_ID, true).await }))
         .collect();
     sleep((paused + pause).saturating_duration_since(Instant::now())).await;
     cluster.nodes[leader].resume()?;

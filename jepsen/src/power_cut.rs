@@ -17,7 +17,7 @@ use crate::verdict::{Report, log_progress};
 const WRITERS: usize = 16;
 
 /// Writes per second per writer.
-const RATE: f64 = 50.0;
+const WRITER_RATE_PER_SECOND: f64 = 50.0;
 
 /// Cuts the power of all `nodes` nodes `rounds` times under load.
 ///
@@ -55,7 +55,7 @@ pub async fn run(
     let mut cuts = 0;
     for round in 1..=rounds {
         let before = ledger.count_with_outcome(WriteOutcome::Done);
-        let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
+        let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, WRITER_RATE_PER_SECOND);
         sleep(Duration::from_millis(rng.next_in_range(1000, 3000))).await;
         cut_power(&mut cluster, &mut disks, round % 2 == 1).await?;
         writers.stop().await;

@@ -17,7 +17,7 @@ use crate::verdict::{DurationSamples, Report, log_progress};
 
 /// Maximum and final number of nodes in the scaling scenario.
 const NODES_MAX: usize = 5;
-const FINAL_NODES: usize = 3;
+const FINAL_NODE_COUNT: usize = 3;
 
 /// Maximum time until a removed node detects its removal and exits.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -35,7 +35,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, writers: usize, rate: f64)
     start(&mut cluster.nodes[0]).await?;
     // A node that has not started yet refuses connections. Such a write has definitely failed, so the writers can use
     // all addresses from the beginning.
-    let addresses = cluster.addresses()[..FINAL_NODES].to_vec();
+    let addresses = cluster.addresses()[..FINAL_NODE_COUNT].to_vec();
     let ledger = Arc::new(Ledger::default());
     let load = Writers::start(&ledger, &addresses, writers, rate);
     for node in &mut cluster.nodes[1..] {
@@ -67,7 +67,7 @@ async fn start(node: &mut Node) -> anyhow::Result<()> {
 /// Scales the cluster from five to three nodes. The two removed nodes must log their removal and exit.
 async fn scale_down(server: &Path, cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
     let mut removals = DurationSamples::default();
-    while cluster.nodes.len() > FINAL_NODES {
+    while cluster.nodes.len() > FINAL_NODE_COUNT {
         let id = cluster.nodes.len();
         let started = Instant::now();
         let output = run_cluster_command(server, &cluster.nodes[0], &["remove", &id.to_string()]).await?;
@@ -90,7 +90,7 @@ async fn scale_down(server: &Path, cluster: &mut Cluster, report: &mut Report) -
         );
     }
     report.add_measurement("time to remove a node", &removals);
-    log_progress(format!("{FINAL_NODES} nodes"));
+    log_progress(format!("{FINAL_NODE_COUNT} nodes"));
     Ok(())
 }
 

@@ -20,7 +20,7 @@ use crate::verdict::{Report, log_progress};
 const WRITERS: usize = 4;
 
 /// Writes per second per writer.
-const RATE: f64 = 50.0;
+const WRITER_REQUESTS_PER_SECOND: f64 = 50.0;
 
 /// Time within which a restarted node has certainly contacted the other nodes. It connects within a second, and gets an
 /// immediate response.
@@ -34,18 +34,18 @@ const WRITE_LATENCY_MAX: Duration = Duration::from_secs(2);
 pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     let mut report = Report::new("old-folders");
     let specs = Cluster::node_specs(server, 3, scratch.path())?;
-    let mut stranger = foreign_cluster_node(server, &specs, scratch.path()).await?;
+    let mut stranger = create_foreign_cluster_node(server, &specs, scratch.path()).await?;
     let mut cluster = Cluster::bootstrap(specs).await?;
     let ledger = Arc::new(Ledger::default());
 
-    let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
+    let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, WRITER_REQUESTS_PER_SECOND);
     sleep(Duration::from_secs(1)).await;
     writers.stop().await;
     // Data that exists only on the lost nodes is lost by design. In this test the remaining node has everything.
     cluster.wait_until_converged(HEAL_TIMEOUT).await?;
     cluster.kill(&[1, 2])?;
     cluster.nodes[0].kill()?;
-    force_single_node(server, &cluster.nodes[0])?;
+    run_recover_force_single(server, &cluster.nodes[0])?;
     cluster.nodes[0].start()?;
     cluster.nodes[0].wait_until_writable(START_TIMEOUT).await?;
     log_progress("two of three nodes are lost; recovering the third");
@@ -97,7 +97,11 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
 }
 
 /// Creates a stopped node of another cluster. In its membership, node 1 has the address of this cluster's node 1.
-async fn foreign_cluster_node(server: &Path, specs: &[NodeSpec], directory: &Path) -> anyhow::Result<Node> {
+async fn create_foreign_cluster_node(
+    server: &Path,
+    specs: &[NodeSpec],
+    directory: &Path,
+) -> anyhow::Result<Node> {
     let port = loadtest::ports::free_port_pairs(4)?;
     let port = port
         .into_iter()
@@ -124,7 +128,7 @@ async fn foreign_cluster_node(server: &Path, specs: &[NodeSpec], directory: &Pat
     Ok(founder)
 }
 
-fn force_single_node(server: &Path, node: &Node) -> anyhow::Result<()> {
+fn run_recover_force_single(server: &Path, node: &Node) -> anyhow::Result<()> {
     let output = Command::new(server)
         .args(["recover", "force-single", "--yes", "--data-dir"])
         .arg(&node.spec.data)
@@ -148,7 +152,7 @@ async fn restore_old_copy(
     copy_data_dir(&cluster.nodes[2].spec.data, &backup)?;
     cluster.nodes[2].start()?;
     cluster.nodes[2].wait_until_writable(START_TIMEOUT).await?;
-    let writers = Writers::start(ledger, &cluster.addresses(), WRITERS, RATE);
+    let writers = Writers::start(ledger, &cluster.addresses(), WRITERS, WRITER_REQUESTS_PER_SECOND);
     sleep(Duration::from_secs(1)).await;
     writers.stop().await;
     cluster.kill(&[0, 1, 2])?;
@@ -228,7 +232,7 @@ impl WriteLatencyMonitor {
                 }
             }
         });
-        let writers = Writers::start(ledger, addresses, WRITERS, RATE);
+        let writers = Writers::start(ledger, addresses, WRITERS, WRITER_REQUESTS_PER_SECOND);
         WriteLatencyMonitor {
             writers,
             ledger: Arc::clone(ledger),

@@ -9,12 +9,12 @@ use crate::api::{Client, Outcome, Reply};
 use crate::node::POLL_INTERVAL;
 use crate::verdict::Report;
 
-const DIFFERS_METRIC: &str = "rnacos_state_differs";
-const COMPARED_METRIC: &str = "rnacos_state_compared_timestamp_seconds";
+const STATE_DIVERGENCE_METRIC: &str = "rnacos_state_differs";
+const LAST_COMPARISON_METRIC: &str = "rnacos_state_compared_timestamp_seconds";
 
 /// Seconds within which a state divergence must be reported. A node reports it after two digest comparisons have found
 /// it.
-const DETECTION_SECONDS: f64 = 3.0;
+const DIVERGENCE_DETECTION_TIMEOUT_S: f64 = 3.0;
 
 /// Returns the number of members whose state differs from this node's, and the Unix time of its last comparison.
 /// Returns `None` if the node does not report these metrics.
@@ -27,14 +27,17 @@ pub async fn divergence_metrics(address: SocketAddr) -> Option<(u64, f64)> {
         let mut lines = body.lines();
         lines.find_map(|line| line.strip_prefix(name)?.trim().parse::<f64>().ok())
     };
-    Some((number(DIFFERS_METRIC)? as u64, number(COMPARED_METRIC)?))
+    Some((
+        number(STATE_DIVERGENCE_METRIC)? as u64,
+        number(LAST_COMPARISON_METRIC)?,
+    ))
 }
 
 /// Checks a cluster without faults: every node must have compared its state digest with its peers after this
 /// call began, and found no difference.
 pub async fn check_consistency(addresses: &[SocketAddr], timeout: Duration, report: &mut Report) {
     let started = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let enough = started.as_secs_f64() + DETECTION_SECONDS;
+    let enough = started.as_secs_f64() + DIVERGENCE_DETECTION_TIMEOUT_S;
     let deadline = Instant::now() + timeout;
     for (place, address) in addresses.iter().enumerate() {
         let mut output = divergence_metrics(*address).await;

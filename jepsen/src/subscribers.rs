@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use loadtest::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success};
-use loadtest::naming::{GROUP, REGISTER, Registration};
+use loadtest::naming::{GROUP, REGISTER_REQUEST_TYPE, Registration};
 use proto::nacos::Message as _;
 use proto::nacos::naming::{
     InstanceResponse, NotifySubscriberRequest, SubscribeServiceRequest, SubscribeServiceResponse,
@@ -210,7 +210,7 @@ async fn connect(shared: &Arc<SubscriberState>, number: u32, node: usize) -> Res
     };
     let response = timeout(
         CALL_TIMEOUT,
-        sdk.send_request(&registration.grpc_request(REGISTER, &[])),
+        sdk.send_request(&registration.grpc_request(REGISTER_REQUEST_TYPE, &[])),
     )
     .await;
     let response = response

@@ -28,9 +28,9 @@ use crate::verdict::{Report, log_progress};
 use budget::{MIB, ResourceBudget, UsageSeries};
 
 const WRITES_PER_DAY: u32 = 200;
-const DAILY_CONFIGS: u32 = 1_000;
+const DAILY_UPDATED_CONFIGS: u32 = 1_000;
 const IMPORTED_CONFIGS: u32 = 10_000;
-const LARGE_CHANGES: u32 = 50;
+const LARGE_CONFIG_UPDATES: u32 = 50;
 
 /// Number of concurrent requests.
 const CLIENTS: usize = 8;
@@ -179,7 +179,7 @@ impl YearSimulation {
         self.measure_usage(restarts, MAINTENANCE_TIMEOUT * plan.patience)
             .await?;
         let daily = (day * WRITES_PER_DAY..(day + 1) * WRITES_PER_DAY)
-            .map(|write| (ConfigKind::Daily, write % DAILY_CONFIGS));
+            .map(|write| (ConfigKind::Daily, write % DAILY_UPDATED_CONFIGS));
         self.change_configs(daily, Some(day)).await?;
         // The large config is changed on the day before a restart. A month remains for its history to expire.
         let stretch = (plan.days.saturating_sub(40) / 13).max(1);
@@ -192,7 +192,7 @@ impl YearSimulation {
             )
             .await?;
         } else if day == 7 * stretch - 1 {
-            for version in 0..=LARGE_CHANGES {
+            for version in 0..=LARGE_CONFIG_UPDATES {
                 self.change_configs([(ConfigKind::Large, 0)].into_iter(), Some(version))
                     .await?;
             }
@@ -249,7 +249,7 @@ impl YearSimulation {
     ) -> anyhow::Result<()> {
         let mut shares = vec![Vec::new(); CLIENTS];
         for (turn, config) in configs.enumerate() {
-            shares[turn % CLIENTS].push((key(config), self.record_change(config, version)));
+            shares[turn % CLIENTS].push((data_id(config), self.record_change(config, version)));
         }
         let mut clients = JoinSet::new();
         for share in shares {
@@ -270,22 +270,22 @@ impl YearSimulation {
 
     /// Imports the configs from a zip file.
     async fn import(&mut self) -> anyhow::Result<()> {
-        const BOUNDARY: &str = "end of the file";
+        const IMPORT_MULTIPART_BOUNDARY: &str = "end of the file";
         let stored =
             zip::write::SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
         let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
         for config in (0..IMPORTED_CONFIGS).map(|number| (ConfigKind::Imported, number)) {
-            archive.start_file(format!("{GROUP}/{}", key(config)), stored)?;
+            archive.start_file(format!("{GROUP}/{}", data_id(config)), stored)?;
             archive.write_all(self.record_change(config, Some(0)).unwrap_or_default().as_bytes())?;
         }
         let archive = archive.finish()?.into_inner();
         let before = format!(
-            "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n"
+            "--{IMPORT_MULTIPART_BOUNDARY}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n"
         );
-        let after = format!("\r\n--{BOUNDARY}--\r\n");
+        let after = format!("\r\n--{IMPORT_MULTIPART_BOUNDARY}--\r\n");
         let head = format!(
             "POST /nacos/v3/admin/cs/config/import?policy=ABORT HTTP/1.1\r\nHost: {}\r\n\
-             Content-Type: multipart/form-data; boundary=\"{BOUNDARY}\"\r\nContent-Length: {}\r\n\r\n",
+             Content-Type: multipart/form-data; boundary=\"{IMPORT_MULTIPART_BOUNDARY}\"\r\nContent-Length: {}\r\n\r\n",
             self.node.spec.address(),
             before.len() + archive.len() + after.len()
         );
@@ -303,7 +303,7 @@ impl YearSimulation {
         let text = self.config_content(config, version);
         self.versions.insert(config, version);
         self.budget
-            .record_change(self.day, &key(config), text.as_ref().map_or(0, String::len));
+            .record_change(self.day, &data_id(config), text.as_ref().map_or(0, String::len));
         text
     }
 
@@ -334,7 +334,7 @@ impl YearSimulation {
     async fn check_configs(&self, report: &mut Report) {
         let mut client = self.node.client(START_TIMEOUT);
         for (config, version) in &self.versions {
-            let key = key(*config);
+            let key = data_id(*config);
             if client.get(&key, false).await != Outcome::Done(self.config_content(*config, *version)) {
                 report.add_violation(format!("{key} does not have the content that was last written"));
             }
@@ -353,7 +353,7 @@ impl YearSimulation {
     }
 }
 
-fn key((kind, number): ConfigId) -> String {
+fn data_id((kind, number): ConfigId) -> String {
     format!("{kind:?}.{number}")
 }
 

@@ -33,7 +33,7 @@ const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Duration of the measurement. The node scans for unresponsive clients several times during it.
 const MEASUREMENT_DURATION: Duration = Duration::from_secs(30);
 /// Maximum number of bytes in flight in each direction of a pipe.
-const PIPE_BYTES: usize = 64 << 10;
+const PIPE_CAPACITY_BYTES: usize = 64 << 10;
 
 fn main() -> anyhow::Result<()> {
     let counts: Vec<String> = std::env::args().skip(1).collect();
@@ -87,7 +87,7 @@ async fn measure(count: u32) -> anyhow::Result<()> {
     );
     let started = Instant::now();
     for number in 0..count {
-        let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
+        let (ours, theirs) = tokio::io::duplex(PIPE_CAPACITY_BYTES);
         let remote = (std::net::Ipv4Addr::from((10 << 24) + number), 40_000);
         port.spawn_connection(remote.into(), local, ConnectionStreamKind::Memory(theirs));
         let client = Client::connect_and_register(ours).await;

@@ -23,10 +23,10 @@ use crate::results::Latency;
 use crate::run::resolve_addresses;
 
 // Phase names, as shown in the results.
-pub(crate) const ARRIVE: &str = "arrive";
-pub(crate) const IDLE: &str = "idle";
-pub(crate) const CHANGE: &str = "change";
-const NODE_LOSS: &str = "lose a node";
+pub(crate) const APPLICATION_START_PHASE: &str = "arrive";
+pub(crate) const IDLE_PHASE: &str = "idle";
+pub(crate) const CHANGE_PHASE: &str = "change";
+const NODE_LOSS_PHASE: &str = "lose a node";
 
 /// Interval at which convergence is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -125,7 +125,10 @@ pub async fn run(
     for number in 0..plan.applications {
         running.spawn(application::run_application(Arc::clone(&company), number));
     }
-    phases.push(measure.end(ARRIVE, wait_for_convergence(&company, plan.connect_timeout).await)?);
+    phases.push(measure.end(
+        APPLICATION_START_PHASE,
+        wait_for_convergence(&company, plan.connect_timeout).await,
+    )?);
     let should_run = |phase, earlier: &[PhaseResults]| {
         !plan.skipped.contains(&phase) && earlier.iter().all(|phase| phase.right_after_s.is_some())
     };
@@ -133,7 +136,10 @@ pub async fn run(
     if should_run(OptionalPhase::Idle, &phases) {
         let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
         sleep(plan.phase).await;
-        phases.push(measure.end(IDLE, wait_for_convergence(&company, plan.change_timeout).await)?);
+        phases.push(measure.end(
+            IDLE_PHASE,
+            wait_for_convergence(&company, plan.change_timeout).await,
+        )?);
     }
 
     if should_run(OptionalPhase::Change, &phases) {
@@ -143,7 +149,10 @@ pub async fn run(
             sleep_until(started + Duration::from_secs_f64(f64::from(number) / plan.changes_per_second)).await;
             company.change_instance(rng.next_below(plan.applications));
         }
-        phases.push(measure.end(CHANGE, wait_for_convergence(&company, plan.change_timeout).await)?);
+        phases.push(measure.end(
+            CHANGE_PHASE,
+            wait_for_convergence(&company, plan.change_timeout).await,
+        )?);
     }
 
     if let Some(kill) = kill.filter(|_| nodes.len() >= 3 && should_run(OptionalPhase::NodeLoss, &phases)) {
@@ -158,7 +167,7 @@ pub async fn run(
             && wait_for_convergence(&company, plan.connect_timeout)
                 .await
                 .is_some();
-        phases.push(measure.end(NODE_LOSS, right_after.filter(|_| is_still_right))?);
+        phases.push(measure.end(NODE_LOSS_PHASE, right_after.filter(|_| is_still_right))?);
     }
     Ok(SimulationResults {
         name: plan.name.clone(),

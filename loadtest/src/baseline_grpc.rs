@@ -27,8 +27,8 @@ use proto::nacos::{self, Message as _, Payload, Response as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::baseline_push::{self, PushStream, Services};
-use crate::baseline_server::{BaselineServer, INSTANCES};
-use crate::naming::{GROUP, PORT, REGISTER, instance_ip};
+use crate::baseline_server::{BASELINE_INSTANCES_PER_SERVICE, BaselineServer};
+use crate::naming::{GROUP, PORT, REGISTER_REQUEST_TYPE, instance_ip};
 
 /// Responses that are encoded once at startup and reused for every request.
 pub(crate) struct EncodedResponses {
@@ -60,7 +60,7 @@ impl EncodedResponses {
             ..ConfigQueryResponse::ok()
         };
         let registered = InstanceResponse {
-            kind: REGISTER.into(),
+            kind: REGISTER_REQUEST_TYPE.into(),
             ..InstanceResponse::ok()
         };
         let hosts = QueryServiceResponse {
@@ -94,7 +94,7 @@ fn fixed_service_info() -> ServiceInfo<'static> {
     ServiceInfo {
         name: "floor".into(),
         group_name: GROUP.into(),
-        hosts: (0..INSTANCES).map(instance).collect(),
+        hosts: (0..BASELINE_INSTANCES_PER_SERVICE).map(instance).collect(),
         last_ref_time: 1_763_802_000_123,
         ..Default::default()
     }

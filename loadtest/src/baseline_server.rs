@@ -37,10 +37,10 @@ use crate::run::CONFIGS_PATH;
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
 /// Capacity of the log thread's write queue.
-const QUEUE_MAX: usize = 64 << 10;
+const WRITE_QUEUE_CAPACITY: usize = 64 << 10;
 
 /// Number of instances in every service.
-pub(crate) const INSTANCES: u32 = 10;
+pub(crate) const BASELINE_INSTANCES_PER_SERVICE: u32 = 10;
 
 /// Response to heartbeats.
 const HEARTBEAT_RESPONSE: &[u8] = b"{\"clientBeatInterval\":5000,\"code\":10200,\"lightBeatEnabled\":true}";
@@ -80,15 +80,15 @@ pub async fn serve(port: u16, directory: &Path, plan: BaselineServerOptions) -> 
         .append(true)
         .open(&path)
         .with_context(|| format!("failed to open {}", path.display()))?;
-    let (log, queue) = mpsc::sync_channel(QUEUE_MAX);
+    let (log, queue) = mpsc::sync_channel(WRITE_QUEUE_CAPACITY);
     let syncs = Arc::new(AtomicU64::new(0));
     let counter = Arc::clone(&syncs);
     std::thread::Builder::new()
         .name("floor-log".into())
-        .spawn(move || write_log(file, &queue, plan.syncs, &counter))?;
+        .spawn(move || run_log_writer(file, &queue, plan.syncs, &counter))?;
     let floor = Arc::new(BaselineServer {
         content: Bytes::from(vec![b'x'; plan.content_bytes]),
-        list: Bytes::from(instance_list_json("floor", 0..INSTANCES)),
+        list: Bytes::from(instance_list_json("floor", 0..BASELINE_INSTANCES_PER_SERVICE)),
         log,
         syncs,
     });
@@ -118,7 +118,7 @@ pub async fn serve(port: u16, directory: &Path, plan: BaselineServerOptions) -> 
 
 /// The log thread. Waits for a write, drains all other queued writes, appends them, syncs, and acknowledges all of
 /// them.
-fn write_log(mut file: File, queue: &mpsc::Receiver<PendingWrite>, sync: bool, syncs: &AtomicU64) {
+fn run_log_writer(mut file: File, queue: &mpsc::Receiver<PendingWrite>, sync: bool, syncs: &AtomicU64) {
     let mut batch = Vec::with_capacity(BATCH_BYTES_MAX);
     let mut waiting = Vec::new();
     while let Ok(first) = queue.recv() {
@@ -187,7 +187,7 @@ impl BaselineServer {
     /// Creates a server whose log is in memory.
     #[cfg(test)]
     pub(crate) fn for_test() -> Self {
-        let (log, queue) = mpsc::sync_channel::<PendingWrite>(QUEUE_MAX);
+        let (log, queue) = mpsc::sync_channel::<PendingWrite>(WRITE_QUEUE_CAPACITY);
         std::thread::spawn(move || {
             for write in queue {
                 let _ = write.done.send(true);
@@ -204,7 +204,8 @@ impl BaselineServer {
     /// Appends a body to the log. Returns false if the disk reports an error.
     pub(crate) async fn append(&self, body: Bytes) -> bool {
         let (done, wait) = oneshot::channel();
-        // The queue cannot be full: `QUEUE_MAX` is far above the number of connections that a process can have.
+        // The queue cannot be full: `WRITE_QUEUE_CAPACITY` is far above the number of connections that a process can
+        // have.
         self.log.try_send(PendingWrite { body, done }).is_ok() && wait.await.unwrap_or(false)
     }
 }

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use crate::grpc::{
     ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
 };
-use crate::naming::{GROUP, REGISTER, Registration};
+use crate::naming::{GROUP, REGISTER_REQUEST_TYPE, Registration};
 use crate::procfs::{self, Usage};
 
 /// Timeout of a request.
@@ -32,9 +32,9 @@ const CONCURRENCY: usize = 16;
 /// Number of clients that listen or subscribe at full scale.
 pub(crate) const WATCHING_CLIENTS: usize = 18_000;
 /// Result label for the memory used per client.
-pub(crate) const KIB_PER_CLIENT: &str = "KiB per client";
+pub(crate) const KIB_PER_CLIENT_LABEL: &str = "KiB per client";
 /// Result label for the memory used per listener or subscription.
-pub(crate) const BYTES_PER_WATCH: &str = "bytes per watch";
+pub(crate) const BYTES_PER_WATCH_LABEL: &str = "bytes per watch";
 
 /// A capacity test case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::ValueEnum)]
@@ -125,11 +125,11 @@ impl CapacityPlan {
     fn client_options(&self) -> ClientOptions {
         ClientOptions {
             offers_gzip: self.offers_gzip,
-            ..ClientOptions::JAVA
+            ..ClientOptions::JAVA_NAMING_CLIENT
         }
     }
 
-    async fn open_with_options(
+    async fn open_client_with_options(
         &self,
         manner: ClientOptions,
         on_push: PushHandler,
@@ -139,7 +139,7 @@ impl CapacityPlan {
     }
 
     async fn open_client(&self) -> anyhow::Result<SdkClient> {
-        self.open_with_options(self.client_options(), ignore_pushes())
+        self.open_client_with_options(self.client_options(), ignore_pushes())
             .await
     }
 
@@ -209,7 +209,7 @@ pub(crate) async fn register(
     let registrations: Vec<_> = numbers.map(registration).collect();
     let instances = registrations
         .iter()
-        .map(|one| one.grpc_request(REGISTER, &metadata).instance);
+        .map(|one| one.grpc_request(REGISTER_REQUEST_TYPE, &metadata).instance);
     let request = BatchInstanceRequest {
         service_name: service.into(),
         group_name: GROUP.into(),

@@ -8,7 +8,7 @@ use loadtest::capacity::{self, CapacityCase, CapacityPlan};
 use loadtest::ports;
 use loadtest::process::ScratchDir;
 
-use crate::{print_line, single_node_program, start_and_wait};
+use crate::{print_line, single_node_program, start_and_wait_until_serving};
 
 #[derive(Debug, Args)]
 pub(super) struct CapacityArguments {
@@ -83,7 +83,7 @@ async fn run_case(arguments: &CapacityArguments, case: CapacityCase, scale: f64)
         .map(|memory| ("RNACOS_MEMORY".to_owned(), memory));
     program.environment.extend(memory);
     let address = format!("127.0.0.1:{port}");
-    let server = start_and_wait(&program, &address).await?;
+    let server = start_and_wait_until_serving(&program, &address).await?;
     let plan = CapacityPlan {
         address: address.parse()?,
         pids: vec![server.pid()],

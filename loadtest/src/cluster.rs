@@ -47,7 +47,7 @@ pub struct ClusterPlan {
 
 /// Cost of one write on one node. CPU times are in µs.
 #[derive(Debug, Clone, Default, Serialize)]
-pub struct NodeCost {
+pub struct NodeWriteCost {
     /// Total CPU time.
     pub cpu_us: f64,
     /// CPU time by thread name.
@@ -68,7 +68,7 @@ pub struct ClusterMeasurement {
     /// Median latency, in milliseconds.
     pub p50_ms: f64,
     /// Cost per node, the leader first.
-    pub nodes: Vec<NodeCost>,
+    pub nodes: Vec<NodeWriteCost>,
     /// Fraction of the CPU quota used by the busiest node; 0 without quotas.
     pub busiest: f64,
     /// Number of wrong and missing responses.
@@ -232,7 +232,7 @@ impl Servers {
         let writes = after
             .iter()
             .zip(&before)
-            .map(|(after, before)| count(after, ENTRIES) - count(before, ENTRIES))
+            .map(|(after, before)| count(after, LOG_ENTRIES_METRIC) - count(before, LOG_ENTRIES_METRIC))
             .fold(1.0, f64::max);
         let used = after.iter().zip(&before).map(|(after, before)| {
             let cpu = after.usage.since(before.usage).cpu.as_secs_f64();
@@ -258,11 +258,11 @@ impl Servers {
     }
 }
 
-const ENTRIES: &str = "rnacos_log_entries_total";
-const SYNCS: &str = "rnacos_log_syncs_total";
-const MESSAGES: &str = "rnacos_peer_sent_messages_total";
+const LOG_ENTRIES_METRIC: &str = "rnacos_log_entries_total";
+const LOG_SYNCS_METRIC: &str = "rnacos_log_syncs_total";
+const PEER_MESSAGES_METRIC: &str = "rnacos_peer_sent_messages_total";
 
-fn cost_per_write(after: &NodeCounters, before: &NodeCounters, writes: f64) -> NodeCost {
+fn cost_per_write(after: &NodeCounters, before: &NodeCounters, writes: f64) -> NodeWriteCost {
     let per_write = |spent: Duration| spent.as_secs_f64() * 1e6 / writes;
     let threads = after.threads.iter().map(|(name, cpu)| {
         let before = before.threads.get(name).copied().unwrap_or_default();
@@ -277,11 +277,11 @@ fn cost_per_write(after: &NodeCounters, before: &NodeCounters, writes: f64) -> N
         (lane.to_owned(), (of(after) - of(before)) / writes)
     };
     let used = after.usage.since(before.usage);
-    NodeCost {
+    NodeWriteCost {
         cpu_us: per_write(used.cpu),
         threads_us: threads.collect(),
         messages: ["control", "log", "forward"].map(by_lane).into(),
-        syncs: count(SYNCS),
+        syncs: count(LOG_SYNCS_METRIC),
         written_bytes: used.written_bytes as f64 / writes,
     }
 }
@@ -291,7 +291,7 @@ fn message_count_for_class(metrics: &str, lane: &str) -> f64 {
     let wanted = format!("lane=\"{lane}\"");
     let lines = metrics
         .lines()
-        .filter(|line| line.starts_with(MESSAGES) && line.contains(&wanted));
+        .filter(|line| line.starts_with(PEER_MESSAGES_METRIC) && line.contains(&wanted));
     lines
         .filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok())
         .sum()
@@ -355,7 +355,7 @@ impl ClusterComparison {
 
     /// A table of CPU time by thread, messages and fsyncs, for the leader and the followers. The values are medians.
     #[must_use]
-    pub fn format_profile(&self) -> String {
+    pub fn format_cost_table(&self) -> String {
         let mut lines = String::from("cost per write (columns: single node, leader, follower)\n");
         let mut names: Vec<&String> = self
             .cluster
@@ -364,7 +364,7 @@ impl ClusterComparison {
             .collect();
         names.sort_unstable();
         names.dedup();
-        let mut row = |name: &str, unit: &str, of: &dyn Fn(&NodeCost) -> f64| {
+        let mut row = |name: &str, unit: &str, of: &dyn Fn(&NodeWriteCost) -> f64| {
             let one = median(&self.one, |turn| of(&turn.nodes[0]));
             let leader = median(&self.cluster, |turn| of(&turn.nodes[0]));
             let follower = median(&self.cluster, |turn| of(&turn.nodes[1]));

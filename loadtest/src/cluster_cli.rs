@@ -75,7 +75,7 @@ pub(super) async fn run(arguments: ClusterArguments) -> anyhow::Result<()> {
                 }
                 print_line(&format!("{}: {compared}", compared.server.display()))?;
                 if arguments.profile {
-                    print_line(&compared.format_profile())?;
+                    print_line(&compared.format_cost_table())?;
                 }
             }
             if let [server, other] = same_clients

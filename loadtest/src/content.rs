@@ -4,7 +4,7 @@
 //! contents are random, so that compression gives a server no advantage.
 
 /// Size of the pool of random bytes, in addition to the content size. Each config content is a slice of this pool.
-const POOL_BYTES: usize = 256 << 10;
+const RANDOM_POOL_BYTES: usize = 256 << 10;
 
 /// Characters that need no URL encoding, which saves CPU time in the load generator.
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -70,7 +70,7 @@ impl ContentGenerator {
     #[must_use]
     pub fn new(seed: u64, size: usize) -> Self {
         let mut rng = SeededRng::new(seed);
-        let pool = (0..POOL_BYTES + size)
+        let pool = (0..RANDOM_POOL_BYTES + size)
             .map(|_| ALPHABET[rng.next_below(ALPHABET.len())])
             .collect();
         Self { seed, size, pool }
@@ -92,7 +92,7 @@ impl ContentGenerator {
     }
 
     fn padding(&self, key: u32, version: u32, head_bytes: usize) -> &[u8] {
-        let at = mix_bits((u64::from(key) << 32) | u64::from(version)) % (POOL_BYTES as u64);
+        let at = mix_bits((u64::from(key) << 32) | u64::from(version)) % (RANDOM_POOL_BYTES as u64);
         let at = usize::try_from(at).unwrap_or(0);
         &self.pool[at..at + self.size.saturating_sub(head_bytes)]
     }

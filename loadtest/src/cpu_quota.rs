@@ -11,7 +11,7 @@ use crate::process::Program;
 
 /// Period over which the kernel enforces the quota, in µs. With the default of 100 ms, a node with a quota of 0.4 would
 /// be throttled for 60 ms at a time, unlike a real small machine.
-const PERIOD_US: u64 = 10_000;
+const CPU_QUOTA_PERIOD_US: u64 = 10_000;
 
 /// A cgroup with a CPU quota. It is removed on drop, which must happen after its processes have exited.
 #[derive(Debug)]
@@ -61,13 +61,13 @@ impl CpuQuota {
             clippy::cast_sign_loss,
             reason = "checked above"
         )]
-        let quota_us = (cores * PERIOD_US as f64) as u64;
+        let quota_us = (cores * CPU_QUOTA_PERIOD_US as f64) as u64;
         match parent {
             CgroupParent::V1(_) => {
-                share.write("cpu.cfs_period_us", &PERIOD_US.to_string())?;
+                share.write("cpu.cfs_period_us", &CPU_QUOTA_PERIOD_US.to_string())?;
                 share.write("cpu.cfs_quota_us", &quota_us.to_string())?;
             }
-            CgroupParent::V2(_) => share.write("cpu.max", &format!("{quota_us} {PERIOD_US}"))?,
+            CgroupParent::V2(_) => share.write("cpu.max", &format!("{quota_us} {CPU_QUOTA_PERIOD_US}"))?,
         }
         Ok(share)
     }

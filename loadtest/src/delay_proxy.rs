@@ -12,7 +12,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep_until};
 
 /// Maximum number of chunks in flight per direction of a connection.
-const IN_FLIGHT_MAX: usize = 4_096;
+const CHUNKS_IN_FLIGHT_MAX: usize = 4_096;
 
 /// Maximum number of bytes read at a time.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -64,7 +64,7 @@ async fn relay_connection(near: TcpStream, to: SocketAddr, delay: Duration) -> i
 }
 
 async fn forward_one_way(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, delay: Duration) -> io::Result<()> {
-    let (sent, mut in_flight) = mpsc::channel::<(Instant, Vec<u8>)>(IN_FLIGHT_MAX);
+    let (sent, mut in_flight) = mpsc::channel::<(Instant, Vec<u8>)>(CHUNKS_IN_FLIGHT_MAX);
     let reading = async move {
         let mut piece = vec![0; CHUNK_BYTES];
         loop {

@@ -13,7 +13,7 @@ use loadtest::ports;
 use loadtest::process::{Child, Program, ScratchDir};
 use tokio::time::sleep;
 
-use crate::{print_line, single_node_program, start_and_wait};
+use crate::{print_line, single_node_program, start_and_wait_until_serving};
 
 /// How long the CPU usage of the idle servers is measured. A registry scans all its services once in this time.
 const IDLE_MEASUREMENT_DURATION: Duration = Duration::from_secs(10);
@@ -123,7 +123,7 @@ async fn start_node(
         .environment
         .push(("RNACOS_DNS_PORT".to_owned(), dns_port.to_string()));
     let address = format!("127.0.0.1:{port}");
-    let server = start_and_wait(&program, &address).await?;
+    let server = start_and_wait_until_serving(&program, &address).await?;
     let clients = dns::register_services(address.parse()?, services, arguments.instances).await?;
     let mut client = DnsLoadClient::new(dns_port, server.pid(), services, Some(arguments.instances))?;
     wait_until_ready(&mut client).await?;

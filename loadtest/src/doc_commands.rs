@@ -3,7 +3,7 @@
 use std::path::Path;
 
 /// Documentation pages that contain `loadtest` and `jepsen` commands.
-const PAGES: [&str; 4] = [
+const DOC_PAGES_WITH_COMMANDS: [&str; 4] = [
     "docs/internals/testing.md",
     "docs/internals/fault-injection.md",
     "docs/internals/load-testing.md",
@@ -18,7 +18,7 @@ const PAGES: [&str; 4] = [
 pub fn documented_commands(program: &str, unnamed: &[&str]) -> Vec<Vec<String>> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut found = Vec::new();
-    for page in PAGES {
+    for page in DOC_PAGES_WITH_COMMANDS {
         let text = std::fs::read_to_string(root.join(page)).unwrap_or_else(|error| panic!("{page}: {error}"));
         // After splitting at backticks, every second part is inline code or a code block.
         let lines = text.split('`').skip(1).step_by(2).flat_map(str::lines);

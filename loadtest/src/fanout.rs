@@ -1,5 +1,5 @@
-//! Measures notification fan-out: the time from each of a series of changes until each client is notified. A `FanoutTarget`
-//! is a config to which the clients listen (`config`), or a service to which they subscribe
+//! Measures notification fan-out: the time from each of a series of changes until each client is notified. A
+//! `FanoutTarget` is a config to which the clients listen (`config`), or a service to which they subscribe
 //! ([`crate::naming::fanout`]).
 //!
 //! Every client has its own connection, like an SDK. The next change follows when all clients are notified of the last
@@ -74,20 +74,20 @@ pub(crate) type PushMatcher = Arc<dyn Fn(&Payload, u32) -> bool + Send + Sync>;
 /// A config or service whose changes are pushed to clients.
 pub(crate) trait FanoutTarget {
     /// Pause before and after each change.
-    const PAUSE: Duration;
+    const PAUSE_AROUND_CHANGE: Duration;
 
     /// Options of the clients. Nacos accepts subscriptions only from naming clients.
-    const CLIENT: ClientOptions;
+    const CLIENT_OPTIONS: ClientOptions;
 
     /// Returns the function that recognises the pushes about a change.
     fn push_matcher(&self) -> PushMatcher;
 
     /// Makes a client listen to changes from now on.
-    async fn join(&self, client: &mut SdkClient) -> anyhow::Result<()>;
+    async fn start_watching(&self, client: &mut SdkClient) -> anyhow::Result<()>;
 
     /// Changes the config or service, and returns when the change is acknowledged. Change numbers start at 1 and
     /// increase.
-    async fn change(&mut self, number: u32) -> anyhow::Result<()>;
+    async fn apply_change(&mut self, number: u32) -> anyhow::Result<()>;
 }
 
 /// Data shared by the push handlers of all clients.
@@ -157,7 +157,7 @@ pub(crate) async fn measure<S: FanoutTarget>(
     // Keep the clients until the end, since a closed connection receives no pushes.
     let _clients = connect_clients(plan, http, &subject, &board, &slots).await?;
     let held = server_rss_bytes(plan)?;
-    sleep(S::PAUSE).await;
+    sleep(S::PAUSE_AROUND_CHANGE).await;
 
     // The first change is not measured. It creates the config or instance, and fills caches.
     FanoutSamples::new()
@@ -217,9 +217,9 @@ async fn connect_clients<S: FanoutTarget>(
             }
         })
     };
-    let mut clients = open_connections_with_options(S::CLIENT, plan.clients, http, &on_push).await?;
+    let mut clients = open_connections_with_options(S::CLIENT_OPTIONS, plan.clients, http, &on_push).await?;
     for client in &mut clients {
-        subject.join(client).await?;
+        subject.start_watching(client).await?;
     }
     Ok(clients)
 }
@@ -254,7 +254,7 @@ impl FanoutSamples {
         // Later pushes are attributed to this change. Change numbers start at 1; 0 means "never notified".
         board.round.store(number, Ordering::Release);
         let sent_us = board.now_us();
-        subject.change(number).await?;
+        subject.apply_change(number).await?;
         record_latency(&mut self.changed, Duration::from_micros(board.now_us() - sent_us));
         // Ignore a timeout: the clients that were not notified are counted below.
         let _ = timeout(NOTIFICATION_TIMEOUT, board.all_notified.notified()).await;
@@ -269,7 +269,7 @@ impl FanoutSamples {
             last_us = last_us.max(took_us);
         }
         record_latency(&mut self.last, Duration::from_micros(last_us));
-        sleep(S::PAUSE).await;
+        sleep(S::PAUSE_AROUND_CHANGE).await;
         Ok(())
     }
 }

@@ -33,7 +33,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Number of connections that publish the initial configs.
 const FILL_CONNECTIONS: usize = 32;
 /// Reserved ID of the instance that is repeatedly registered and removed.
-const PROBE_INSTANCE: u32 = 1 << 23;
+const PROBE_INSTANCE_ID: u32 = 1 << 23;
 
 /// Parameters of the registry sync measurement.
 #[derive(Debug, Clone)]
@@ -303,10 +303,10 @@ async fn measure_propagation(
 
             let name = service_name(change as u32 % plan.services.max(1));
             let mut guest = SdkClient::open(grpc_address(from), ignore_pushes()).await?;
-            register(&mut guest, &name, PROBE_INSTANCE, &[]).await?;
+            register(&mut guest, &name, PROBE_INSTANCE_ID, &[]).await?;
             let lists_it = async |reader: &mut RegistryClient| {
                 let listed = reader.list_instances(&name).await?.unwrap_or_default();
-                anyhow::Ok(listed.contains(&PROBE_INSTANCE))
+                anyhow::Ok(listed.contains(&PROBE_INSTANCE_ID))
             };
             comings.push(
                 time_until_visible(&mut reader, lists_it)
@@ -316,7 +316,7 @@ async fn measure_propagation(
             drop(guest);
             let has_forgotten = async |reader: &mut RegistryClient| {
                 let listed = reader.list_instances(&name).await?;
-                anyhow::Ok(listed.is_some_and(|listed| !listed.contains(&PROBE_INSTANCE)))
+                anyhow::Ok(listed.is_some_and(|listed| !listed.contains(&PROBE_INSTANCE_ID)))
             };
             // r-nacos can take 18 s to notice that a client has disconnected.
             time_until_visible(&mut RegistryClient::new(from), &has_forgotten)

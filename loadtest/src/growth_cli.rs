@@ -7,13 +7,13 @@ use std::process::Command;
 use anyhow::Context as _;
 use clap::Args;
 use loadtest::growth::{
-    GrowingServer, MEASURED_STEPS, Step, compare_restored, excessive_growth, grow_and_compare,
+    GrowingServer, GrowthStep, MEASURED_STEPS, compare_restored_node, excessive_growth, grow_and_compare,
 };
 use loadtest::ports;
 use loadtest::process::{Child, Program, ScratchDir};
 use loadtest::run::{LoadPlan, VerificationLevel, Workload};
 
-use crate::{SYNC_METRIC, print_line, single_node_program, start_and_wait};
+use crate::{FSYNC_COUNT_METRIC, print_line, single_node_program, start_and_wait_until_serving};
 
 #[derive(Debug, Args)]
 pub(super) struct GrowthArguments {
@@ -126,11 +126,11 @@ async fn check(
     let program = node_program(binary, port, &scratch, preload)?;
     run_subcommand(&program, "restore", &file)?;
     let address = SocketAddr::from(([127, 0, 0, 1], port));
-    let child = start_and_wait(&program, &address.to_string()).await?;
+    let child = start_and_wait_until_serving(&program, &address.to_string()).await?;
     server.switch_server(format!("restored, {reported}"), address, child.pid());
     let mut reference = start_node().await?;
     reference.0.insert(arguments.step).await?;
-    let restored = compare_restored([&mut server, &mut reference.0]).await?;
+    let restored = compare_restored_node([&mut server, &mut reference.0]).await?;
     print_step(arguments, &restored)?;
     let after_restore = excessive_growth(&[restored])
         .into_iter()
@@ -139,7 +139,7 @@ async fn check(
     Ok(failures.map(|cost| format!("{reported}: {cost}")).collect())
 }
 
-fn print_step(arguments: &GrowthArguments, step: &Step) -> anyhow::Result<()> {
+fn print_step(arguments: &GrowthArguments, step: &GrowthStep) -> anyhow::Result<()> {
     Ok(print_line(&if arguments.json {
         serde_json::to_string(step)?
     } else {
@@ -183,7 +183,7 @@ async fn start_server(
     let port = ports::free_port_pairs(1)?[0];
     let address = format!("127.0.0.1:{port}");
     let program = node_program(binary, port, &scratch, preload)?;
-    let child = start_and_wait(&program, &address).await?;
+    let child = start_and_wait_until_serving(&program, &address).await?;
     let server = GrowingServer::new(LoadPlan {
         name,
         addresses: vec![address],
@@ -197,7 +197,7 @@ async fn start_server(
         check: VerificationLevel::Content,
         seed: 1,
         pids: vec![child.pid()],
-        sync_metric: SYNC_METRIC.to_owned(),
+        sync_metric: FSYNC_COUNT_METRIC.to_owned(),
     })?;
     Ok((server, child, scratch))
 }

@@ -31,10 +31,10 @@ use tokio::time::{Instant, sleep};
 use crate::ports::GRPC_OFFSET;
 
 /// Number of leading bytes of a push that are searched for its request ID.
-const ID_PREFIX_BYTES: u64 = 512;
+const REQUEST_ID_SCAN_BYTES: u64 = 512;
 
 /// Flow-control window per stream and connection. It is large enough that no response waits for a window update.
-const WINDOW_BYTES: u32 = 1 << 20;
+const FLOW_CONTROL_WINDOW_BYTES: u32 = 1 << 20;
 
 /// Maximum time until a connection is registered.
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -67,7 +67,7 @@ pub struct ClientOptions {
 
 impl ClientOptions {
     /// A generic client that triggers no SDK-specific server behaviour.
-    pub const PLAIN: Self = Self {
+    pub const GENERIC_CONFIG_CLIENT: Self = Self {
         version: "rnacos-loadtest:1.0",
         module: "config",
         offers_gzip: false,
@@ -75,13 +75,13 @@ impl ClientOptions {
     };
 
     /// A generic naming client that triggers no SDK-specific server behaviour.
-    pub const NAMING: Self = Self {
+    pub const GENERIC_NAMING_CLIENT: Self = Self {
         module: "naming",
-        ..Self::PLAIN
+        ..Self::GENERIC_CONFIG_CLIENT
     };
 
     /// The naming client of the Java SDK.
-    pub const JAVA: Self = Self {
+    pub const JAVA_NAMING_CLIENT: Self = Self {
         version: "Nacos-Java-Client:v2.5.1",
         module: "naming",
         offers_gzip: true,
@@ -168,7 +168,7 @@ impl SdkClient {
     /// Connects, and returns when the server has registered the connection. Only the registration has a timeout, so the
     /// caller must set an overall timeout.
     pub async fn open(address: SocketAddr, on_push: PushHandler) -> Result<Self, CallError> {
-        Self::open_with_options(ClientOptions::PLAIN, address, on_push).await
+        Self::open_with_options(ClientOptions::GENERIC_CONFIG_CLIENT, address, on_push).await
     }
 
     /// Like [`SdkClient::open`], with other client options.
@@ -198,7 +198,7 @@ impl SdkClient {
             .bind(SocketAddr::new(source, 0))
             .map_err(broken_connection_error)?;
         let socket = socket.connect(address).await.map_err(broken_connection_error)?;
-        Self::from_tcp_stream(socket, address, ClientOptions::PLAIN, on_push).await
+        Self::from_tcp_stream(socket, address, ClientOptions::GENERIC_CONFIG_CLIENT, on_push).await
     }
 
     async fn from_tcp_stream(
@@ -219,7 +219,14 @@ impl SdkClient {
         source: IpAddr,
         address: SocketAddr,
     ) -> Result<Self, CallError> {
-        Self::register(stream, source, address, ClientOptions::PLAIN, ignore_pushes()).await
+        Self::register(
+            stream,
+            source,
+            address,
+            ClientOptions::GENERIC_CONFIG_CLIENT,
+            ignore_pushes(),
+        )
+        .await
     }
 
     async fn register(
@@ -231,8 +238,8 @@ impl SdkClient {
     ) -> Result<Self, CallError> {
         let own_ip = own_ip.to_string();
         let (requests, connection) = h2::client::Builder::new()
-            .initial_window_size(WINDOW_BYTES)
-            .initial_connection_window_size(WINDOW_BYTES)
+            .initial_window_size(FLOW_CONTROL_WINDOW_BYTES)
+            .initial_connection_window_size(FLOW_CONTROL_WINDOW_BYTES)
             .enable_push(false)
             .handshake::<_, Bytes>(socket)
             .await?;
@@ -442,7 +449,7 @@ fn decompress_prefix(frame: &Frame, bytes_max: u64) -> Result<Vec<u8>, CallError
 
 /// Returns the acknowledgement of a compressed instance list, decompressing only its prefix.
 fn ack_for_compressed_push(frame: &Frame) -> Result<Bytes, CallError> {
-    let beginning = decompress_prefix(frame, ID_PREFIX_BYTES)?;
+    let beginning = decompress_prefix(frame, REQUEST_ID_SCAN_BYTES)?;
     let beginning = String::from_utf8_lossy(&beginning);
     let id = beginning
         .split_once("\"requestId\":\"")

@@ -33,9 +33,9 @@ impl GrpcConnection {
     /// Creates a client for a gRPC address, without connecting.
     pub(crate) fn new(address: SocketAddr, work: Workload) -> Self {
         let options = if work.is_naming() {
-            ClientOptions::NAMING
+            ClientOptions::GENERIC_NAMING_CLIENT
         } else {
-            ClientOptions::PLAIN
+            ClientOptions::GENERIC_CONFIG_CLIENT
         };
         Self {
             address,

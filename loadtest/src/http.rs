@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 pub const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 /// Initial size of a connection's receive buffer. The buffer grows as needed and is reused.
-const INBOUND_BYTES: usize = 8 << 10;
+const INITIAL_RECEIVE_BUFFER_BYTES: usize = 8 << 10;
 
 /// The reason that a request has no response.
 #[derive(Debug)]
@@ -76,8 +76,8 @@ impl HttpResponse<'_> {
 
 /// A connection with at most one request in flight.
 ///
-/// After an error, or a response with `Connection: close`, the connection cannot be reused ([`Connection::is_usable`] is
-/// false).
+/// After an error, or a response with `Connection: close`, the connection cannot be reused ([`Connection::is_usable`]
+/// is false).
 #[derive(Debug)]
 pub struct Connection {
     stream: TcpStream,
@@ -109,7 +109,7 @@ impl Connection {
         stream.set_nodelay(true)?;
         Ok(Self {
             stream,
-            inbound: Vec::with_capacity(INBOUND_BYTES),
+            inbound: Vec::with_capacity(INITIAL_RECEIVE_BUFFER_BYTES),
             joined: Vec::new(),
             usable: true,
         })
@@ -327,12 +327,16 @@ pub fn append_form_field(out: &mut Vec<u8>, name: &str, value: &[u8]) {
 }
 
 fn append_percent_encoded(out: &mut Vec<u8>, value: &[u8]) {
-    const HEX: &[u8; 16] = b"0123456789ABCDEF";
+    const UPPERCASE_HEX_DIGITS: &[u8; 16] = b"0123456789ABCDEF";
     for &byte in value {
         if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~') {
             out.push(byte);
         } else {
-            out.extend_from_slice(&[b'%', HEX[usize::from(byte >> 4)], HEX[usize::from(byte & 15)]]);
+            out.extend_from_slice(&[
+                b'%',
+                UPPERCASE_HEX_DIGITS[usize::from(byte >> 4)],
+                UPPERCASE_HEX_DIGITS[usize::from(byte & 15)],
+            ]);
         }
     }
 }

@@ -37,7 +37,7 @@ pub async fn open_connections(
     http: &[SocketAddr],
     on_push: &dyn Fn(usize) -> PushHandler,
 ) -> anyhow::Result<Vec<SdkClient>> {
-    open_connections_with_options(ClientOptions::PLAIN, count, http, on_push).await
+    open_connections_with_options(ClientOptions::GENERIC_CONFIG_CLIENT, count, http, on_push).await
 }
 
 /// Like [`open_connections`], with other client options.

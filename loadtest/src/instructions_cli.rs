@@ -15,10 +15,10 @@ use loadtest::process::{Program, ScratchDir};
 use loadtest::run::{LoadPlan, VerificationLevel, Workload};
 use loadtest::{ports, stored_configs};
 
-use crate::{SYNC_METRIC, print_line, single_node_program, start_and_wait};
+use crate::{FSYNC_COUNT_METRIC, print_line, single_node_program, start_and_wait_until_serving};
 
 /// File to which valgrind writes its counts.
-const COUNTS_FILE: &str = "counts";
+const INSTRUCTION_COUNTS_FILE: &str = "counts";
 
 /// Shutdown timeout. Shutdown waits for a running compaction.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(600);
@@ -80,7 +80,7 @@ async fn count_instructions(
     let scratch = ScratchDir::new(arguments.scratch.as_deref(), "loadtest-instructions")?;
     let address = SocketAddr::from(([127, 0, 0, 1], ports::free_port_pairs(1)?[0]));
     let program = wrap_in_valgrind(single_node_program(server, address.port(), &scratch)?);
-    let mut child = start_and_wait(&program, &address.to_string()).await?;
+    let mut child = start_and_wait_until_serving(&program, &address.to_string()).await?;
     let plan = LoadPlan {
         name: server.display().to_string(),
         addresses: vec![address.to_string()],
@@ -94,7 +94,7 @@ async fn count_instructions(
         check: VerificationLevel::Content,
         seed: 1,
         pids: Vec::new(),
-        sync_metric: SYNC_METRIC.to_owned(),
+        sync_metric: FSYNC_COUNT_METRIC.to_owned(),
     };
     let (contents, keys) = (
         ContentGenerator::new(plan.seed, plan.size),
@@ -109,7 +109,7 @@ async fn count_instructions(
         "the server did not shut down cleanly ({status:?}); output:\n{}",
         child.output()
     );
-    let counts = std::fs::read_to_string(scratch.path().join(COUNTS_FILE))
+    let counts = std::fs::read_to_string(scratch.path().join(INSTRUCTION_COUNTS_FILE))
         .context("failed to read the valgrind output")?;
     let summary = counts.lines().find_map(|line| line.strip_prefix("summary:"));
     Ok(summary
@@ -126,7 +126,7 @@ async fn count_instructions(
 fn wrap_in_valgrind(mut node: Program) -> Program {
     let words = format!(
         "-DD --follow-forks --seccomp-bpf --output=calls --trace=prctl --inject=prctl:error=EINVAL \
-         valgrind --tool=cachegrind --cache-sim=no --fair-sched=yes --cachegrind-out-file={COUNTS_FILE}"
+         valgrind --tool=cachegrind --cache-sim=no --fair-sched=yes --cachegrind-out-file={INSTRUCTION_COUNTS_FILE}"
     );
     let server = std::mem::replace(&mut node.path, "strace".into());
     node.arguments = words.split(' ').map(Into::into).collect();

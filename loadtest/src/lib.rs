@@ -21,9 +21,9 @@
 //! - [`footprint`]: memory and disk space of a node with many configs;
 //! - [`naming`]: instances, the time until subscribers are notified of them, and their costs;
 //! - [`run`]: closed and open loops; [`results`]: their results as text and JSON;
-//! - [`baseline_server`]: a minimal server as a lower bound of the costs; [`peers`]: servers started from a description;
-//!   [`compare`]: servers measured alternately; [`cluster`]: cost of a write per node, also with network delay
-//!   ([`delay_proxy`]); [`growth`]: costs as the number of configs grows;
+//! - [`baseline_server`]: a minimal server as a lower bound of the costs; [`peers`]: servers started from a
+//!   description; [`compare`]: servers measured alternately; [`cluster`]: cost of a write per node, also with network
+//!   delay ([`delay_proxy`]); [`growth`]: costs as the number of configs grows;
 //! - [`report`]: measures and writes the published benchmarks.
 
 pub mod app_simulation;

@@ -168,7 +168,8 @@ async fn start_application(address: SocketAddr, user: &str, password: &str) -> a
     Ok(sdk)
 }
 
-/// Runs [`read_at_constant_rate`] on a dedicated thread, so that reads are not delayed by the applications in this process.
+/// Runs [`read_at_constant_rate`] on a dedicated thread, so that reads are not delayed by the applications in this
+/// process.
 fn spawn_reader(
     address: SocketAddr,
     request: Vec<u8>,

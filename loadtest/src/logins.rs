@@ -125,11 +125,11 @@ impl fmt::Display for LoginResults {
 /// Fails if the administrator does not exist within a few seconds.
 pub async fn enforce_authentication(address: SocketAddr, password: &str) -> anyhow::Result<()> {
     const ADMIN_TIMEOUT: Duration = Duration::from_secs(20);
-    const NO_TOKEN: &str = "AUTH_DISABLED";
+    const AUTH_DISABLED_PLACEHOLDER: &str = "AUTH_DISABLED";
     let started = Instant::now();
     let admin = loop {
         let token = login(address, "nacos", password).await?;
-        if token != NO_TOKEN {
+        if token != AUTH_DISABLED_PLACEHOLDER {
             break token;
         }
         anyhow::ensure!(
@@ -218,7 +218,7 @@ pub(crate) async fn publish(address: SocketAddr, admin: &str) -> anyhow::Result<
 
 /// Creates API tokens for a role that may read the config.
 async fn create_api_tokens(plan: &AuthBenchmarkPlan, admin: &str) -> anyhow::Result<Vec<String>> {
-    const TOKENS: &str = "/nacos/v3/console/rnacos/access/tokens";
+    const TOKENS_API_PATH: &str = "/nacos/v3/console/rnacos/access/tokens";
     let mut makers = Vec::new();
     for maker in 0..CONNECTIONS {
         let (address, admin, count) = (plan.with_auth.address, admin.to_owned(), plan.tokens);
@@ -232,7 +232,8 @@ async fn create_api_tokens(plan: &AuthBenchmarkPlan, admin: &str) -> anyhow::Res
                     ("role", "ROLE_ADMIN"),
                     ("accessToken", &admin),
                 ];
-                let body: Value = serde_json::from_str(&post(&mut connection, TOKENS, &form).await?)?;
+                let body: Value =
+                    serde_json::from_str(&post(&mut connection, TOKENS_API_PATH, &form).await?)?;
                 tokens.push(body["data"]["token"].as_str().context("a token")?.to_owned());
             }
             anyhow::Ok(tokens)

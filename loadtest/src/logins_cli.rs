@@ -11,7 +11,7 @@ use loadtest::logins::{AuthBenchmarkPlan, ServerUnderTest, enforce_authenticatio
 use loadtest::ports;
 use loadtest::process::ScratchDir;
 
-use crate::{print_line, single_node_program, start_and_wait};
+use crate::{print_line, single_node_program, start_and_wait_until_serving};
 
 const PASSWORD: &str = "correct horse battery";
 
@@ -42,7 +42,7 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
             applications.map(|value| ("RNACOS_ENABLE_OPEN_API_AUTH".to_owned(), value.to_owned()));
         program.environment.extend(applications);
         let address = format!("127.0.0.1:{port}");
-        let child = start_and_wait(&program, &address).await?;
+        let child = start_and_wait_until_serving(&program, &address).await?;
         let subject = ServerUnderTest {
             address: address.parse().context("invalid address")?,
             pid: child.pid(),

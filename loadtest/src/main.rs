@@ -199,12 +199,12 @@ struct RunArguments {
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Name of the fsync counter in the servers' /metrics.
-    #[arg(long, default_value = SYNC_METRIC)]
+    #[arg(long, default_value = FSYNC_COUNT_METRIC)]
     sync_metric: String,
 }
 
 /// Metric with the number of fsyncs of rnacos' log writer.
-const SYNC_METRIC: &str = "rnacos_log_syncs_total";
+const FSYNC_COUNT_METRIC: &str = "rnacos_log_syncs_total";
 
 #[derive(Debug, Args)]
 struct FootprintArguments {
@@ -341,7 +341,7 @@ impl TargetArguments {
         }
         let port = ports::free_port_pairs(1)?[0];
         let address = format!("127.0.0.1:{port}");
-        let child = start_and_wait(
+        let child = start_and_wait_until_serving(
             &single_node_program(&self.server, port, &served._scratch)?,
             &address,
         )
@@ -467,7 +467,7 @@ async fn run_load(arguments: RunArguments) -> anyhow::Result<()> {
 }
 
 /// Starts the program and waits until it responds.
-async fn start_and_wait(program: &Program, address: &str) -> anyhow::Result<Child> {
+async fn start_and_wait_until_serving(program: &Program, address: &str) -> anyhow::Result<Child> {
     let mut child = program.start()?;
     wait_until_serving(address, VerificationLevel::Content, || {
         match child.exit_status()? {
@@ -518,7 +518,7 @@ async fn footprint_of_spawned_server(
     let (address, dir) = (format!("127.0.0.1:{port}"), scratch.path().join("db"));
     let program = single_node_program(&arguments.server, port, &scratch)?;
     let started = Instant::now();
-    let mut child = start_and_wait(&program, &address).await?;
+    let mut child = start_and_wait_until_serving(&program, &address).await?;
     let seconds = started.elapsed().as_secs_f64();
     tokio::time::sleep(MEMORY_SAMPLE_DELAY).await;
     let plan = footprint_plan(arguments, &address, child.pid());
@@ -528,7 +528,7 @@ async fn footprint_of_spawned_server(
     let ended = child.terminate(SHUTDOWN_TIMEOUT)?;
     anyhow::ensure!(ended.is_some(), "the server did not exit after SIGTERM");
     let started = Instant::now();
-    let child = start_and_wait(&program, &address).await?;
+    let child = start_and_wait_until_serving(&program, &address).await?;
     let seconds = started.elapsed().as_secs_f64();
     tokio::time::sleep(MEMORY_SAMPLE_DELAY).await;
     let plan = footprint_plan(arguments, &address, child.pid());
@@ -550,7 +550,7 @@ fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> Lo
         check: VerificationLevel::Content,
         seed: arguments.seed,
         pids: vec![pid],
-        sync_metric: SYNC_METRIC.to_owned(),
+        sync_metric: FSYNC_COUNT_METRIC.to_owned(),
     }
 }
 

@@ -24,7 +24,7 @@ use crate::results::{Latency, latency_histogram, record_latency};
 use crate::run::resolve_addresses;
 
 /// Number of connections that release (publish) the MCP servers.
-const RELEASE_CONNECTIONS: usize = 32;
+const PUBLISHER_CONNECTIONS: usize = 32;
 
 /// Request timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -152,11 +152,11 @@ fn mcp_server_name(number: usize) -> String {
 
 async fn release_mcp_servers(plan: &McpPollingPlan, http: &[SocketAddr]) -> anyhow::Result<()> {
     let mut releasing = JoinSet::new();
-    for part in 0..RELEASE_CONNECTIONS {
+    for part in 0..PUBLISHER_CONNECTIONS {
         let (address, servers, tools) = (grpc_address(http[part % http.len()]), plan.servers, plan.tools);
         releasing.spawn(async move {
             let mut sdk = SdkClient::open(address, ignore_pushes()).await?;
-            for number in (part..servers).step_by(RELEASE_CONNECTIONS) {
+            for number in (part..servers).step_by(PUBLISHER_CONNECTIONS) {
                 release_mcp_server(&mut sdk, number, tools)
                     .await
                     .with_context(|| mcp_server_name(number))?;

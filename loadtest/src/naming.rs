@@ -34,10 +34,10 @@ pub const PORT: u16 = 8000;
 pub const INSTANCES_MAX: u32 = 1 << 24;
 
 /// `type` of a registration over gRPC.
-pub const REGISTER: &str = "registerInstance";
+pub const REGISTER_REQUEST_TYPE: &str = "registerInstance";
 
 /// `type` of a deregistration over gRPC.
-pub const DEREGISTER: &str = "deregisterInstance";
+pub const DEREGISTER_REQUEST_TYPE: &str = "deregisterInstance";
 
 /// Returns the IP address derived from an instance ID.
 #[must_use]

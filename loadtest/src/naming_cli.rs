@@ -70,7 +70,7 @@ impl ServerArguments {
     /// Starts all servers at the same time, for short alternating measurements.
     async fn start_all(&self, scratch: &ScratchDir) -> anyhow::Result<Vec<TestedServer>> {
         let Some(comparison) = self.load_comparison()? else {
-            return Ok(vec![self.running_server()]);
+            return Ok(vec![self.external_server()]);
         };
         let mut all = Vec::new();
         for (number, peer) in comparison.peers.iter().enumerate() {
@@ -82,7 +82,7 @@ impl ServerArguments {
         Ok(all)
     }
 
-    fn running_server(&self) -> TestedServer {
+    fn external_server(&self) -> TestedServer {
         TestedServer {
             name: self.address.join(","),
             addresses: self.address.clone(),
@@ -143,7 +143,7 @@ pub(crate) async fn run_simulation(arguments: SimulationArguments) -> anyhow::Re
         for applications in &arguments.applications {
             let Some(comparison) = arguments.servers.load_comparison()? else {
                 are_well &=
-                    run_simulation_on_server(&arguments, *applications, arguments.servers.running_server())
+                    run_simulation_on_server(&arguments, *applications, arguments.servers.external_server())
                         .await?;
                 continue;
             };
@@ -288,13 +288,15 @@ pub(crate) async fn run_bulk_registration(arguments: BulkRegistrationArguments) 
     for _ in 0..arguments.servers.rounds.max(1) {
         for over in &arguments.over {
             let Some(comparison) = arguments.servers.load_comparison()? else {
-                missing += fill_server(&arguments, *over, arguments.servers.running_server()).await?;
+                missing +=
+                    run_bulk_registration_on_server(&arguments, *over, arguments.servers.external_server())
+                        .await?;
                 continue;
             };
             for peer in &comparison.peers {
                 let scratch = ScratchDir::new(None, "loadtest-fill")?;
                 let tested = TestedServer::from_running(RunningServer::start(peer, scratch.path()).await?);
-                missing += fill_server(&arguments, *over, tested).await?;
+                missing += run_bulk_registration_on_server(&arguments, *over, tested).await?;
             }
         }
     }
@@ -302,7 +304,7 @@ pub(crate) async fn run_bulk_registration(arguments: BulkRegistrationArguments) 
     Ok(())
 }
 
-async fn fill_server(
+async fn run_bulk_registration_on_server(
     arguments: &BulkRegistrationArguments,
     protocol: RegistrationProtocol,
     mut tested: TestedServer,
@@ -322,7 +324,7 @@ async fn fill_server(
     let last = tested.addresses.len() - 1;
     if let Some(running) = tested.running.as_mut().filter(|_| last > 0) {
         full.measure_restart(|| {
-            running.kill_and_start(last)?;
+            running.kill_and_restart_node(last)?;
             Ok(running.pids())
         })
         .await?;

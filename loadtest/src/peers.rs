@@ -21,7 +21,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(120);
 const READ_BACK_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Number of attempts to start a server, each with empty directories, before it is reported as [`ReadBackFailed`].
-const STARTS_MAX: usize = 4;
+const START_ATTEMPTS_MAX: usize = 4;
 
 /// Timeout of a readiness probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -92,7 +92,7 @@ impl RunningServer {
         loop {
             starts += 1;
             match Self::start_once(peer, &directory.join(format!("start{starts}"))).await {
-                Err(error) if error.root_cause().is::<ReadBackFailed>() && starts < STARTS_MAX => {}
+                Err(error) if error.root_cause().is::<ReadBackFailed>() && starts < START_ATTEMPTS_MAX => {}
                 started => return started,
             }
         }
@@ -165,7 +165,7 @@ impl RunningServer {
     }
 
     /// Kills and restarts the node at this index. Does not wait until it is ready.
-    pub fn kill_and_start(&mut self, place: usize) -> anyhow::Result<()> {
+    pub fn kill_and_restart_node(&mut self, place: usize) -> anyhow::Result<()> {
         self.children[place].kill()?;
         self.children[place] = self.programs[place].start()?;
         Ok(())

@@ -66,7 +66,7 @@ impl Program {
             .stdin(Stdio::null())
             .stdout(output.try_clone()?)
             .stderr(output);
-        die_with_parent(&mut command);
+        kill_on_parent_exit(&mut command);
         let inner = command.spawn().map_err(|error| {
             io::Error::new(
                 error.kind(),
@@ -82,7 +82,7 @@ impl Program {
 }
 
 /// Asks the kernel to kill the child when the thread that started it ends.
-fn die_with_parent(command: &mut Command) {
+fn kill_on_parent_exit(command: &mut Command) {
     #[expect(
         unsafe_code,
         reason = "the only way to set PDEATHSIG before exec; one system call, which is \

@@ -34,7 +34,11 @@ pub async fn run(options: &ReportOptions) -> anyhow::Result<()> {
             options.results.display()
         );
         for (section, measured) in &results.sections {
-            writeln!(std::io::stdout(), "{}", tables::for_terminal(*section, measured))?;
+            writeln!(
+                std::io::stdout(),
+                "{}",
+                tables::render_for_terminal(*section, measured)
+            )?;
         }
     } else {
         Box::pin(measure(options, &mut results)).await?;
@@ -56,7 +60,7 @@ async fn measure(options: &ReportOptions, results: &mut Results) -> anyhow::Resu
         environment.versions.extend(servers.nacos_version());
         measured.environment = environment.clone();
         measured.ratios = measured.compute_ratios();
-        let text = tables::for_terminal(section, &measured);
+        let text = tables::render_for_terminal(section, &measured);
         results.sections.insert(section, measured);
         results.save(&options.results)?;
         writeln!(std::io::stdout(), "{text}")?;
@@ -78,7 +82,7 @@ async fn measure_section(
         Section::ClusterOperations => operations::measure(options, servers, Topology::Cluster).await,
         Section::ClusterApplications => applications::measure(options, servers, Topology::Cluster).await,
     };
-    servers.stop_native();
+    servers.stop_all_except_nacos();
     results
 }
 

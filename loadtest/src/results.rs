@@ -138,7 +138,7 @@ pub struct ResourceUsage {
 
 impl RunResults {
     /// Computes the resource usage per operation.
-    pub fn compute_per_operation(&mut self, spent: ResourceUsage) {
+    pub fn compute_per_operation_usage(&mut self, spent: ResourceUsage) {
         #[expect(
             clippy::cast_precision_loss,
             reason = "the values are far below 2^52, so they fit in an f64 exactly"

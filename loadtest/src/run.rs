@@ -249,7 +249,7 @@ fn build_results(
         written_bytes_per_op: None,
         operations_per_sync: None,
     };
-    figures.compute_per_operation(spent);
+    figures.compute_per_operation_usage(spent);
     figures
 }
 

@@ -82,7 +82,7 @@ ESTAB 0 0 127.0.0.1:100 127.0.0.1:300 users:((\"a\",pid=1,fd=7)) cubic bytes_sen
 ESTAB 0 0 127.0.0.1:300 127.0.0.1:100 users:((\"client\",pid=9,fd=7)) cubic bytes_sent:5000\n";
 
     #[test]
-    fn only_peer_connections_count_once_per_end() {
+    fn only_peer_traffic_is_counted_once_per_direction() {
         let none = Traffic::default();
         let now = Traffic::parse_ss_output(SAMPLE_SS_OUTPUT, &[1, 2]);
         assert_eq!(now.bytes_since(&none), 100);

@@ -118,7 +118,7 @@ impl FrameDecoder {
 
     /// True if no partial message is buffered, so the stream may end here.
     #[must_use]
-    pub fn is_between_messages(&self) -> bool {
+    pub fn is_at_message_boundary(&self) -> bool {
         self.failed.is_none() && self.partial.is_empty() && self.rest.is_empty()
     }
 

@@ -6,7 +6,7 @@ use proto::grpc::{FrameDecoder, FrameError, MESSAGE_BYTES_MAX, PREFIX_BYTES, enc
 use proto::nacos::{self, HEADERS_MAX, Payload, PayloadError, Response, config, naming, remote, wire};
 
 /// The expected encoding of a health check, derived from the protobuf field numbers alone.
-const HEALTH_CHECK: &[u8] = b"\x12\x25\
+const GOLDEN_HEALTH_CHECK_BYTES: &[u8] = b"\x12\x25\
     \x1a\x12HealthCheckRequest\
     \x3a\x06\x0a\x01a\x12\x01b\
     \x42\x071.2.3.4\
@@ -18,7 +18,7 @@ fn decode(bytes: &[u8]) -> Result<Payload, PayloadError> {
 
 #[test]
 fn golden_bytes_are_read() {
-    let payload = decode(HEALTH_CHECK).expect("a payload");
+    let payload = decode(GOLDEN_HEALTH_CHECK_BYTES).expect("a payload");
     assert_eq!(payload.type_name(), "HealthCheckRequest");
     assert_eq!(payload.client_ip(), "1.2.3.4");
     assert_eq!(payload.headers().collect::<Vec<_>>(), [("a", "b")]);
@@ -88,7 +88,7 @@ fn every_body_length_round_trips() {
         decoder.push(framed);
         let frame = decoder.next_frame().expect("a frame").expect("whole");
         assert!(!frame.compressed);
-        assert!(decoder.is_between_messages());
+        assert!(decoder.is_at_message_boundary());
         let payload = Payload::decode(frame.message).expect("a payload");
         let read: config::ConfigQueryResponse<'_> = payload.read().expect("an answer");
         assert_eq!(read.content.as_deref(), Some(content.as_str()), "length {length}");
@@ -130,7 +130,7 @@ fn unknown_fields_are_skipped_and_missing_ones_are_empty() {
         (payload.type_name(), payload.client_ip(), payload.json()),
         ("", "", &b""[..])
     );
-    bytes.extend_from_slice(HEALTH_CHECK);
+    bytes.extend_from_slice(GOLDEN_HEALTH_CHECK_BYTES);
     assert_eq!(
         decode(&bytes).expect("a payload").type_name(),
         "HealthCheckRequest"
@@ -191,7 +191,7 @@ fn frames_decode_at_any_chunk_boundary() {
             }
         }
         assert_eq!(cut, messages, "chunks of {size}");
-        assert!(decoder.is_between_messages());
+        assert!(decoder.is_at_message_boundary());
     }
 }
 
@@ -215,10 +215,10 @@ fn single_chunk_frame_is_not_copied() {
     decoder.push(whole.clone());
     let cut = decoder.next_frame().expect("a frame").expect("whole").message;
     assert_eq!(cut.as_ptr(), whole[PREFIX_BYTES..].as_ptr());
-    let payload = Payload::decode(Bytes::from_static(HEALTH_CHECK)).expect("a payload");
+    let payload = Payload::decode(Bytes::from_static(GOLDEN_HEALTH_CHECK_BYTES)).expect("a payload");
     assert_eq!(
         payload.json().as_ptr(),
-        HEALTH_CHECK[HEALTH_CHECK.len() - 2..].as_ptr()
+        GOLDEN_HEALTH_CHECK_BYTES[GOLDEN_HEALTH_CHECK_BYTES.len() - 2..].as_ptr()
     );
 }
 
@@ -229,7 +229,7 @@ fn error_is_sticky_and_stops_buffering() {
     assert_eq!(decoder.next_frame(), Err(FrameError::Flag(b'G')));
     decoder.push(encode_frame(b"good"));
     assert_eq!(decoder.next_frame(), Err(FrameError::Flag(b'G')));
-    assert!(!decoder.is_between_messages());
+    assert!(!decoder.is_at_message_boundary());
 }
 
 #[test]

@@ -65,7 +65,7 @@ impl Default for Config {
 }
 
 /// Upper limit for timeouts in ticks, so that sums of ticks cannot overflow. No practical timeout is that long.
-const TICKS_MAX: u32 = 1 << 20;
+const TIMEOUT_TICKS_MAX: u32 = 1 << 20;
 
 impl Config {
     /// Validates the settings.
@@ -74,7 +74,7 @@ impl Config {
     /// A setting is invalid: for example, a byte limit is smaller than twice the maximum entry size, so a large entry
     /// might never be sent.
     pub fn validate(&self) -> Result<(), ConfigError> {
-        let is_out_of_range = self.heartbeat_ticks == 0 || self.election_ticks > TICKS_MAX;
+        let is_out_of_range = self.heartbeat_ticks == 0 || self.election_ticks > TIMEOUT_TICKS_MAX;
         if is_out_of_range || self.election_ticks / 2 < self.heartbeat_ticks {
             return Err(ConfigError::Ticks);
         }

@@ -7,12 +7,12 @@
 
 use crate::core::Core;
 use crate::injected_bugs::Bug;
-use crate::message::{Append, SnapshotMeta};
+use crate::message::{AppendRequest, SnapshotMeta};
 use crate::types::{EntryId, Index, NodeId, Term};
 
 /// A committed entry of this node that is missing in its leader's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Conflict {
+pub struct LogConflict {
     /// The index at which the conflict was detected. The logs may differ from an earlier index on.
     pub index: Index,
     /// Term of this node's entry at the index.
@@ -26,7 +26,7 @@ pub struct Conflict {
 impl Core {
     /// Compares an AppendEntries request with this node's committed entries. Returns true if they conflict; no entry in
     /// the request may then be accepted or acknowledged.
-    pub(crate) fn detect_conflict(&mut self, from: NodeId, append: &Append) -> bool {
+    pub(crate) fn detect_conflict(&mut self, from: NodeId, append: &AppendRequest) -> bool {
         let ids = append.entries.iter().map(|entry| entry.id);
         let found = std::iter::once(append.previous)
             .chain(ids)
@@ -55,7 +55,7 @@ impl Core {
         // Keep only the first conflict with each leader; later AppendEntries requests would report the same conflict at
         // other indices.
         if self.conflict.is_none_or(|known| known.leader != from) {
-            self.conflict = Some(Conflict {
+            self.conflict = Some(LogConflict {
                 index,
                 own_term,
                 leader_term,
@@ -85,7 +85,7 @@ impl Core {
 
     /// Checks for a conflict at the entry before those in the AppendEntries request: the terms match but the checksums
     /// differ.
-    fn find_checksum_conflict(&self, append: &Append) -> Option<(Index, Term, Term)> {
+    fn find_checksum_conflict(&self, append: &AppendRequest) -> Option<(Index, Term, Term)> {
         let first = append
             .entries
             .iter()

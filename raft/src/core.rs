@@ -8,21 +8,21 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 
 use crate::config::Config;
-use crate::conflict::Conflict;
+use crate::conflict::LogConflict;
 use crate::effects::{Effects, LoadRequest, LoadTarget, Persist, ReadOutcome};
 use crate::entry::{Entry, EntryKind};
-use crate::error::Refusal;
+use crate::error::RejectionReason;
 use crate::inflight::EntrySizeQueue;
 use crate::injected_bugs::Bug;
 use crate::input::LoadResult;
 use crate::log::Log;
-use crate::membership::{Configuration, Memberships};
+use crate::membership::{Configuration, MembershipHistory};
 use crate::message::{Body, Message, Proposal, ProposalOutcome, Sender, SnapshotMeta};
 use crate::read::ForwardedReads;
 use crate::recovered_state::Identity;
 use crate::replication::entries_match_log;
 use crate::types::{
-    Boot, Checksum, DiskSpaceLevel, EntryId, HardState, Incarnation, Index, LoadId, LogBase, NodeId,
+    Boot, Checksum, DiskSpaceLevel, EntryId, HardState, Incarnation, Index, LoadId, LogPosition, NodeId,
     ProposalId, ReadId, Term, Token,
 };
 use crate::writes::WriteTracker;
@@ -46,7 +46,7 @@ pub(crate) struct Core {
     pub(crate) vote: Option<NodeId>,
     pub(crate) log: Log,
     pub(crate) writes: WriteTracker,
-    pub(crate) memberships: Memberships,
+    pub(crate) memberships: MembershipHistory,
 
     /// Commit index. committed <= last; it may be ahead of what is durable on this node.
     pub(crate) committed: Index,
@@ -69,7 +69,7 @@ pub(crate) struct Core {
     /// Term and index of the last AppendEntries request that this node acknowledged.
     pub(crate) acknowledged: (Term, Index),
     /// Set if committed entries of this node are missing from the leader's log.
-    pub(crate) conflict: Option<Conflict>,
+    pub(crate) conflict: Option<LogConflict>,
     /// Free space on this node's disk.
     pub(crate) space: DiskSpaceLevel,
 
@@ -164,7 +164,7 @@ impl Core {
     /// may then have the only log that can win an election, so it must lead once more to replicate that log to the
     /// others (Raft thesis §4.2.2). Its own vote does not count.
     fn is_removal_uncommitted(&self) -> bool {
-        let index = self.memberships.index();
+        let index = self.memberships.current_entry_index();
         let before = self
             .memberships
             .configuration_at_index(index.prev())
@@ -187,7 +187,7 @@ impl Core {
     pub(crate) fn may_campaign(&self) -> bool {
         (self.is_voter() || self.is_removal_uncommitted())
             && self.suspicion.is_none()
-            && !self.is_installing()
+            && !self.is_installing_snapshot()
             // A sole voter must lead even without disk space, because reads need a leader.
             && (self.space != DiskSpaceLevel::Critical || self.configuration().has_quorum(|id| id == self.id()))
             && self.term.0 < TERM_AND_INDEX_MAX
@@ -238,11 +238,11 @@ impl Core {
         }
     }
 
-    pub(crate) fn emit_proposal_outcome(&mut self, id: ProposalId, result: Result<EntryId, Refusal>) {
+    pub(crate) fn emit_proposal_outcome(&mut self, id: ProposalId, result: Result<EntryId, RejectionReason>) {
         self.out.outcomes.push(ProposalOutcome { id, result });
     }
 
-    pub(crate) fn emit_read_outcome(&mut self, id: ReadId, result: Result<Index, Refusal>) {
+    pub(crate) fn emit_read_outcome(&mut self, id: ReadId, result: Result<Index, RejectionReason>) {
         self.out.reads.push(ReadOutcome { id, result });
     }
 
@@ -319,7 +319,7 @@ impl Core {
         let promised = self.log.durable_index().min(self.committed);
         self.writes.truncate_from(self.committed.next());
         self.log.reset(
-            LogBase {
+            LogPosition {
                 id: meta.last,
                 checksum: meta.checksum,
             },
@@ -352,7 +352,7 @@ impl Core {
     /// Emits committed, locally durable entries for the state machine, up to the limit of unapplied bytes. More follow
     /// once the driver confirms that it has applied them.
     pub(crate) fn emit_committed_entries(&mut self) {
-        if self.is_installing() || self.apply_load.is_some() {
+        if self.is_installing_snapshot() || self.apply_load.is_some() {
             return;
         }
         let durable = if self.is_bug_injected(Bug::R46) {
@@ -390,7 +390,8 @@ impl Core {
         self.apply_load = None;
         match loaded {
             LoadResult::Entries(entries)
-                if !self.is_installing() && entries_match_log(self, self.applying.next(), &entries) =>
+                if !self.is_installing_snapshot()
+                    && entries_match_log(self, self.applying.next(), &entries) =>
             {
                 self.emit_entries_to_apply(entries);
             }
@@ -436,12 +437,12 @@ impl Core {
         );
         if index > self.applied {
             self.applied = index;
-            self.unapplied.free_to(index);
+            self.unapplied.release_up_to(index);
         }
     }
 
     /// Finalizes the pending write batch, if it has data to write or messages to send afterwards.
-    pub(crate) fn finalize_write(&mut self) {
+    pub(crate) fn finalize_write_batch(&mut self) {
         let promise = (self.term, self.vote);
         let is_promised = self.writes.is_vote_submitted(promise.0, promise.1);
         let is_log_touched = !self.next_write.entries.is_empty()
@@ -486,7 +487,7 @@ impl Core {
     /// checksum depends on it.
     pub(crate) fn compact(&mut self, limit: Index) {
         let limit = limit.min(self.applied).min(self.log.durable_index());
-        if self.is_installing()
+        if self.is_installing_snapshot()
             || self.pending_compaction.is_some()
             || limit <= self.log.compaction_point().id.index
         {
@@ -508,7 +509,7 @@ impl Core {
             .expect("the compaction index must be in the log");
         let id = EntryId { term, index: cut };
         match self.log.checksum(cut) {
-            Some(checksum) => self.compact_log_to(LogBase { id, checksum }),
+            Some(checksum) => self.compact_log_to(LogPosition { id, checksum }),
             None => {
                 let what = LoadTarget::Entries {
                     range: cut..cut.next(),
@@ -529,9 +530,9 @@ impl Core {
             return;
         };
         let Some(entry) = entries.first() else { return };
-        let is_due = cut.index > self.log.compaction_point().id.index && !self.is_installing();
+        let is_due = cut.index > self.log.compaction_point().id.index && !self.is_installing_snapshot();
         if is_due && entry.id == cut && self.log.contains_entry(cut) && entry.is_intact() {
-            self.compact_log_to(LogBase {
+            self.compact_log_to(LogPosition {
                 id: cut,
                 checksum: entry.checksum,
             });
@@ -539,7 +540,7 @@ impl Core {
     }
 
     /// Removes all entries up to `base`.
-    pub(crate) fn compact_log_to(&mut self, base: LogBase) {
+    pub(crate) fn compact_log_to(&mut self, base: LogPosition) {
         assert!(
             base.id.index <= self.applied,
             "compaction at {} is beyond the applied index {}",

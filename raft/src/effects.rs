@@ -5,10 +5,10 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use crate::entry::Entry;
-use crate::error::Refusal;
+use crate::error::RejectionReason;
 use crate::membership::Configuration;
 use crate::message::{Message, ProposalOutcome, SnapshotMeta};
-use crate::types::{HardState, Index, LoadId, LogBase, NodeId, ReadId, Term, Token};
+use crate::types::{HardState, Index, LoadId, LogPosition, NodeId, ReadId, Term, Token};
 
 /// The I/O that the caller must perform, like `Ready` in etcd-io/raft. The fields are independent of each other unless
 /// stated otherwise. In particular, the leader writes to its disk in parallel with replicating to its followers.
@@ -56,7 +56,7 @@ pub struct Persist {
     /// file, before the messages in `then_send` are sent.
     pub hard_state: Option<HardState>,
     /// Delete all entries up to and including this one. They are durable in the state machine.
-    pub compact_to: Option<LogBase>,
+    pub compact_to: Option<LogPosition>,
     /// Whether to persist that this node has lost acknowledged entries, together with its current restart counter.
     pub raise_suspicion: bool,
     /// Whether to clear the persisted flag that this node may have lost data.
@@ -116,7 +116,7 @@ pub struct ReadOutcome {
     /// ID of the read.
     pub id: ReadId,
     /// The index that must be applied before the read is served, or the reason for the rejection.
-    pub result: Result<Index, Refusal>,
+    pub result: Result<Index, RejectionReason>,
 }
 
 /// A request for the driver to create or install a snapshot.

@@ -46,7 +46,7 @@ pub struct Entry {
     pub kind: EntryKind,
     /// The command or configuration; empty for a no-op.
     pub payload: Bytes,
-    /// Checksum of the previous entry (for the first entry: of the [`crate::LogBase`]).
+    /// Checksum of the previous entry (for the first entry: of the [`crate::LogPosition`]).
     pub previous: Checksum,
     /// Checksum of this entry. It includes `previous`, so that the checksums form a chain.
     pub checksum: Checksum,

@@ -4,7 +4,7 @@ use crate::types::NodeId;
 
 /// Reason why a proposal, a membership change or a read was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
+pub enum RejectionReason {
     /// No leader is known. The caller may retry after the next election.
     #[error("no leader is known")]
     NoLeader,

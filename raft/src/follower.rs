@@ -2,11 +2,11 @@
 
 use crate::core::{Core, TERM_AND_INDEX_MAX};
 use crate::entry::{Entry, EntryKind};
-use crate::error::Refusal;
+use crate::error::RejectionReason;
 use crate::injected_bugs::Bug;
 use crate::membership::Configuration;
 use crate::message::{
-    Append, AppendReply, Body, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome, ReadIndexReply,
+    AppendReply, AppendRequest, Body, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome, ReadIndexReply,
     VoteReply, VoteRequest,
 };
 use crate::replication::LOW_SPACE_BATCH_BYTES_MAX;
@@ -95,7 +95,7 @@ impl Core {
     // --- AppendEntries ------------------------------------------------------------------------
 
     /// Handles an AppendEntries request from the current leader (Raft paper §5.3). The request may have no entries.
-    pub(crate) fn on_append(&mut self, from: NodeId, append: Append) {
+    pub(crate) fn on_append(&mut self, from: NodeId, append: AppendRequest) {
         let Some(configurations) = validate_append(&append, self) else {
             return;
         };
@@ -144,7 +144,7 @@ impl Core {
             self.append(entry);
         }
         for (index, configuration) in configurations {
-            if index > self.memberships.index() {
+            if index > self.memberships.current_entry_index() {
                 self.activate_configuration(index, configuration);
             }
         }
@@ -239,7 +239,7 @@ impl Core {
     /// Replies to a stale leader with the current term. Otherwise that leader would continue to lead, while
     /// this node could neither follow it nor be elected, because of pre-vote and check-quorum (see
     /// `Bug::R7`).
-    pub(crate) fn on_outdated_leader(&mut self, from: NodeId) {
+    pub(crate) fn reply_to_stale_leader(&mut self, from: NodeId) {
         if self.is_bug_injected(Bug::R7) {
             return;
         }
@@ -254,7 +254,7 @@ impl Core {
         let proposals = std::mem::take(&mut self.forwards);
         let Some(leader) = leader else {
             for proposal in proposals {
-                self.emit_proposal_outcome(proposal.id, Err(Refusal::NoLeader));
+                self.emit_proposal_outcome(proposal.id, Err(RejectionReason::NoLeader));
             }
             return;
         };
@@ -290,7 +290,7 @@ impl Core {
         &mut self,
         to: NodeId,
         proposals: &[Proposal],
-        rejection: Refusal,
+        rejection: RejectionReason,
     ) {
         let result = Err(rejection);
         let rejected = proposals
@@ -310,7 +310,10 @@ impl Core {
         }
         // The node that answered the read index request was no longer the leader. The reads stay pending and are sent
         // to the next leader.
-        if matches!(reply.result, Err(Refusal::NoLeader | Refusal::NotLeader(_))) {
+        if matches!(
+            reply.result,
+            Err(RejectionReason::NoLeader | RejectionReason::NotLeader(_))
+        ) {
             return;
         }
         for id in reply.ids {
@@ -330,7 +333,7 @@ impl Core {
             .forwarded_reads
             .take_expired(now, 2 * u64::from(self.config.election_ticks))
         {
-            self.emit_read_outcome(id, Err(Refusal::NoLeader));
+            self.emit_read_outcome(id, Err(RejectionReason::NoLeader));
         }
         self.forwarded_reads
             .retry(now, 2 * u64::from(self.config.heartbeat_ticks));
@@ -340,7 +343,7 @@ impl Core {
 /// Validates the indices, terms, checksum chain and memberships of an AppendEntries request before any state changes.
 /// Returns the memberships in its entries, or `None` if a correct leader cannot have sent it or it was corrupted in
 /// transit.
-fn validate_append(append: &Append, core: &Core) -> Option<Vec<(Index, Configuration)>> {
+fn validate_append(append: &AppendRequest, core: &Core) -> Option<Vec<(Index, Configuration)>> {
     let mut before = append.previous;
     if before.index.0 >= TERM_AND_INDEX_MAX || before.term > core.term {
         return None;

@@ -46,7 +46,7 @@ impl Inflight {
     }
 
     /// Removes the in-flight requests that are acknowledged up to `index`.
-    pub(crate) fn free_to(&mut self, index: Index) {
+    pub(crate) fn release_up_to(&mut self, index: Index) {
         while let Some((last, bytes)) = self.appends.front() {
             if *last > index {
                 break;
@@ -100,7 +100,7 @@ impl EntrySizeQueue {
     }
 
     /// Removes all entries up to `index`.
-    pub(crate) fn free_to(&mut self, index: Index) {
+    pub(crate) fn release_up_to(&mut self, index: Index) {
         while let Some(size) = self.sizes.front() {
             if self.first > index {
                 break;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::core::Core;
 use crate::entry::{Entry, EntryKind};
-use crate::error::Refusal;
+use crate::error::RejectionReason;
 use crate::inflight::EntrySizeQueue;
 use crate::injected_bugs::Bug;
 use crate::membership::{Change, Configuration};
@@ -16,7 +16,7 @@ use crate::message::{
 };
 use crate::progress::{InjectedStaleAckBugs, Progress, ReplicationMode};
 use crate::read::{LeaderReads, PendingRead};
-use crate::transfer::Transfer;
+use crate::transfer::LeadershipTransfer;
 use crate::types::{Boot, DiskSpaceLevel, EntryId, Index, NodeId, ProposalId, ReadId};
 
 /// State of a leader.
@@ -32,7 +32,7 @@ pub(crate) struct Leader {
     /// Sequence number of the latest heartbeat. Strictly increasing within the term.
     pub(crate) round: u64,
     pub(crate) reads: LeaderReads,
-    pub(crate) transfer: Option<Transfer>,
+    pub(crate) transfer: Option<LeadershipTransfer>,
     /// Sizes of the entries appended by this leader but not committed.
     uncommitted: EntrySizeQueue,
     /// Set when the leader must step down after the current batch of inputs, because it has lost its quorum
@@ -112,7 +112,7 @@ impl Leader {
         let late = self
             .reads
             .take_expired(core.now, 2 * u64::from(core.config.election_ticks));
-        respond_to_reads(core, late, Err(Refusal::TermNotCommitted));
+        respond_to_reads(core, late, Err(RejectionReason::TermNotCommitted));
     }
 
     /// Steps down if no quorum has responded within an election timeout. Another node may already be the leader, and
@@ -187,13 +187,13 @@ impl Leader {
         &self,
         core: &Core,
         proposal: &Proposal,
-        space: Option<Refusal>,
-    ) -> Option<Refusal> {
+        space: Option<RejectionReason>,
+    ) -> Option<RejectionReason> {
         if self.transfer.is_some() {
-            return Some(Refusal::Transferring);
+            return Some(RejectionReason::Transferring);
         }
         if core.is_too_large(&proposal.payload) {
-            return Some(Refusal::TooLarge);
+            return Some(RejectionReason::TooLarge);
         }
         if space.is_some() {
             return space;
@@ -201,12 +201,12 @@ impl Leader {
         let bytes = self.uncommitted.bytes() + proposal.payload.len() + Entry::OVERHEAD_BYTES;
         // If there are no uncommitted entries, accept an entry of any size, so that the largest entries do not starve.
         let is_over = bytes > core.config.uncommitted_bytes_max && !self.uncommitted.is_empty();
-        is_over.then_some(Refusal::Overloaded)
+        is_over.then_some(RejectionReason::Overloaded)
     }
 
     /// Returns the rejection reason if there is not enough disk space for another entry, on this node or on too many
     /// members. In the latter case the entry could not be committed, so it is rejected before it is appended.
-    fn low_disk_space_error(&self, core: &Core, essential: bool) -> Option<Refusal> {
+    fn low_disk_space_error(&self, core: &Core, essential: bool) -> Option<RejectionReason> {
         let takes = |space: DiskSpaceLevel| match space {
             DiskSpaceLevel::Ample => true,
             DiskSpaceLevel::Low => essential,
@@ -220,7 +220,7 @@ impl Leader {
             };
             space.is_some_and(takes)
         });
-        (!takes(core.space) || !quorum_takes).then_some(Refusal::LowOnSpace)
+        (!takes(core.space) || !quorum_takes).then_some(RejectionReason::LowOnSpace)
     }
 
     // --- membership ---------------------------------------------------------------------------
@@ -231,9 +231,13 @@ impl Leader {
         core.emit_proposal_outcome(id, result);
     }
 
-    fn try_change_membership(&mut self, core: &mut Core, change: &Change) -> Result<EntryId, Refusal> {
+    fn try_change_membership(
+        &mut self,
+        core: &mut Core,
+        change: &Change,
+    ) -> Result<EntryId, RejectionReason> {
         let Some(next) = core.configuration().with_change(change)? else {
-            let index = core.memberships.index();
+            let index = core.memberships.current_entry_index();
             let term = core.log.term(index).unwrap_or_default();
             return Ok(EntryId { term, index });
         };
@@ -246,16 +250,17 @@ impl Leader {
     /// Only one change may be in progress, and none may start before the no-op is committed. Otherwise a new
     /// leader, which does not know the commit index yet, could start a change that overlaps with a change of
     /// the previous leader (Ongaro's note of 2015; see `Bug::R4`, `Bug::R5`).
-    fn membership_change_error(&self, core: &Core) -> Option<Refusal> {
+    fn membership_change_error(&self, core: &Core) -> Option<RejectionReason> {
         if !self.is_noop_committed(core) && !core.is_bug_injected(Bug::R4) {
-            return Some(Refusal::TermNotCommitted);
+            return Some(RejectionReason::TermNotCommitted);
         }
         if self.transfer.is_some() {
-            return Some(Refusal::Transferring);
+            return Some(RejectionReason::Transferring);
         }
-        let is_pending = core.memberships.index() > core.committed || core.configuration().is_joint();
+        let is_pending =
+            core.memberships.current_entry_index() > core.committed || core.configuration().is_joint();
         if is_pending && !core.is_bug_injected(Bug::R5) {
-            return Some(Refusal::ChangeInProgress);
+            return Some(RejectionReason::ChangeInProgress);
         }
         self.low_disk_space_error(core, true)
     }
@@ -270,7 +275,7 @@ impl Leader {
 
     /// Performs automatic membership changes: leaves a joint configuration, and promotes a learner that has caught up.
     fn advance_membership(&mut self, core: &mut Core) {
-        if !self.is_noop_committed(core) || core.memberships.index() > core.committed {
+        if !self.is_noop_committed(core) || core.memberships.current_entry_index() > core.committed {
             return;
         }
         if core.space == DiskSpaceLevel::Critical {
@@ -429,11 +434,11 @@ impl Leader {
         }
         let was_noop_committed = self.is_noop_committed(core);
         core.advance_commit_index(agreed);
-        self.uncommitted.free_to(agreed);
+        self.uncommitted.release_up_to(agreed);
         if !was_noop_committed && self.is_noop_committed(core) {
             self.on_noop_committed(core);
         }
-        if core.memberships.index() <= core.committed && !core.is_voter() {
+        if core.memberships.current_entry_index() <= core.committed && !core.is_voter() {
             // The leader's own removal is committed (Raft thesis §4.2.2). The messages sent before it steps down notify
             // the other members.
             self.must_step_down = true;
@@ -491,7 +496,7 @@ impl Leader {
                 rejected.push(reader);
             }
         }
-        respond_to_reads(core, rejected, Err(Refusal::Overloaded));
+        respond_to_reads(core, rejected, Err(RejectionReason::Overloaded));
     }
 
     fn start_read_index_round(&mut self, core: &mut Core) {
@@ -548,7 +553,7 @@ impl Leader {
 
     /// Steps down. Forwarded reads are rejected; local reads wait for the next leader.
     pub(crate) fn step_down(mut self, core: &mut Core, leader: Option<NodeId>) {
-        let rejection = leader.map_or(Refusal::NoLeader, Refusal::NotLeader);
+        let rejection = leader.map_or(RejectionReason::NoLeader, RejectionReason::NotLeader);
         let (own, others) = self
             .reads
             .take_all()
@@ -563,7 +568,7 @@ impl Leader {
 }
 
 /// Responds to reads: local ones directly, forwarded ones with one message per node and boot number (restart counter).
-fn respond_to_reads(core: &mut Core, readers: Vec<PendingRead>, result: Result<Index, Refusal>) {
+fn respond_to_reads(core: &mut Core, readers: Vec<PendingRead>, result: Result<Index, RejectionReason>) {
     let mut others: BTreeMap<(NodeId, Boot), Vec<ReadId>> = BTreeMap::new();
     for reader in readers {
         match reader.requester {

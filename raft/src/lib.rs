@@ -49,8 +49,8 @@
 //! 5. Inputs are passed in the order in which the driver observed them. `Applied`, `Loaded`, `SnapshotCreated` and
 //!    `Installed` may arrive late; stale ones are ignored.
 //! 6. A failed write is fatal: pass no more inputs, and restart from the disk. There is no input for it.
-//! 7. After a crash all state comes from [`RecoveredState`]: entries above `RecoveredState::applied` may be applied again, so
-//!    that index must be stored atomically with the effects of its entries (R16).
+//! 7. After a crash all state comes from [`RecoveredState`]: entries above `RecoveredState::applied` may be applied
+//!    again, so that index must be stored atomically with the effects of its entries (R16).
 //! 8. A snapshot created by the driver must carry [`Raft::configuration_at`] its last index.
 //! 9. Pass [`Input::Compact`] only for entries that are *durable* in the state machine.
 //! 10. The file of a snapshot whose last chunk was confirmed must be kept until its [`Input::Installed`], even if a
@@ -84,25 +84,25 @@
 //! # Disk space
 //!
 //! A leader that is low on disk space, or has no quorum with free space, rejects all but essential proposals
-//! ([`Proposal::essential`]) with [`Refusal::LowOnSpace`]; at [`DiskSpaceLevel::Critical`] it rejects those too. The first time
-//! its own disk runs low, it transfers leadership to a member with free space, if there is one. A follower cannot know
-//! which entries are essential. When low on space, it accepts appends of no-ops, memberships, or at most 64 KiB
-//! (deletes and trims are small; other small entries are bounded by the reserve), and the leader limits its appends to
-//! that size; at `Critical` it accepts none ([`AppendReply::NoSpace`]). Term and vote are always written. A member that
-//! is low on space is neither promoted nor chosen as a transfer target, and at `Critical` it does not campaign.
+//! ([`Proposal::essential`]) with [`Refusal::LowOnSpace`]; at [`DiskSpaceLevel::Critical`] it rejects those too. The
+//! first time its own disk runs low, it transfers leadership to a member with free space, if there is one. A follower
+//! cannot know which entries are essential. When low on space, it accepts appends of no-ops, memberships, or at most 64
+//! KiB (deletes and trims are small; other small entries are bounded by the reserve), and the leader limits its appends
+//! to that size; at `Critical` it accepts none ([`AppendReply::NoSpace`]). Term and vote are always written. A member
+//! that is low on space is neither promoted nor chosen as a transfer target, and at `Critical` it does not campaign.
 //!
 //! # Suspected data loss
 //!
-//! A node that may have lost acknowledged entries is *suspect*: it starts with [`RecoveredState::suspicion`] and reports
-//! this in every [`Sender`]. It does not vote, campaign, or get promoted; leaders reset its match index to 0, count
-//! neither its acknowledgements nor its heartbeat replies, and ignore replies from its earlier boots. Once a leader
-//! that has committed its own no-op sees the node's log durable up to the leader's last index (as of that commit or of
-//! learning that the node is suspect, whichever is later), it sends [`Body::Cleared`]; the node persists this
+//! A node that may have lost acknowledged entries is *suspect*: it starts with [`RecoveredState::suspicion`] and
+//! reports this in every [`Sender`]. It does not vote, campaign, or get promoted; leaders reset its match index to 0,
+//! count neither its acknowledgements nor its heartbeat replies, and ignore replies from its earlier boots. Once a
+//! leader that has committed its own no-op sees the node's log durable up to the leader's last index (as of that commit
+//! or of learning that the node is suspect, whichever is later), it sends [`Body::Cleared`]; the node persists this
 //! ([`Persist::clear_suspicion`]) and counts towards quorums again (R43, R51).
 //!
 //! A log may also lose acknowledged entries at its end without any sign of corruption. Each heartbeat therefore names
-//! the last entry that its receiver has acknowledged in this term ([`AcknowledgedEntry`]); a node that is missing this entry marks
-//! itself as suspect ([`Persist::raise_suspicion`]; R53).
+//! the last entry that its receiver has acknowledged in this term ([`AcknowledgedEntry`]); a node that is missing this
+//! entry marks itself as suspect ([`Persist::raise_suspicion`]; R53).
 //!
 //! # Lagging members
 //!
@@ -178,24 +178,24 @@ mod writes;
 pub use injected_bugs::Bug;
 
 pub use config::Config;
-pub use conflict::Conflict;
+pub use conflict::LogConflict;
 pub use effects::{
     ChunkWrite, Effects, LoadRequest, LoadTarget, Persist, ReadOutcome, RoleChange, RoleKind, SnapshotTask,
 };
 pub use entry::{Entry, EntryKind};
-pub use error::{ConfigError, Refusal};
+pub use error::{ConfigError, RejectionReason};
 pub use input::{Input, LoadResult};
 pub use membership::{ADDRESS_BYTES_MAX, Change, Configuration, ConfigurationError, MEMBERS_MAX, Member};
 pub use message::{
-    AcknowledgedEntry, Append, AppendReply, Body, DataLossRepaired, Heartbeat, HeartbeatReply, Message,
-    Proposal, ProposalOutcome, ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, VoteReply,
-    VoteRequest,
+    AcknowledgedEntry, AppendReply, AppendRequest, Body, DataLossRepaired, Heartbeat, HeartbeatReply,
+    Message, Proposal, ProposalOutcome, ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply,
+    VoteReply, VoteRequest,
 };
 pub use node::Raft;
 pub use quorum::VoteTally;
 pub use recovered_state::{Identity, RecoveredState};
 pub use status::{PeerStatus, Status};
 pub use types::{
-    Boot, Checksum, DiskSpaceLevel, EntryId, HardState, Incarnation, Index, LoadId, LogBase, NodeId,
+    Boot, Checksum, DiskSpaceLevel, EntryId, HardState, Incarnation, Index, LoadId, LogPosition, NodeId,
     ProposalId, ReadId, Term, Token,
 };

@@ -15,14 +15,14 @@ use bytes::Bytes;
 
 use crate::entry::{Entry, EntryKind};
 use crate::recovered_state::RecoveredState;
-use crate::types::{Checksum, EntryId, Index, LogBase, Term};
+use crate::types::{Checksum, EntryId, Index, LogPosition, Term};
 
 /// The in-memory part of the Raft log: its terms, its last and durable indices, and a cache of the newest
 /// entries.
 #[derive(Debug)]
 pub(crate) struct Log {
     /// The last compacted entry.
-    base: LogBase,
+    base: LogPosition,
     /// First index and term of each run of entries with the same term, ascending in both.
     runs: VecDeque<(Index, Term)>,
     /// ID of the last entry; equal to the compaction point if the log is empty.
@@ -87,7 +87,7 @@ impl Log {
         }
     }
 
-    pub(crate) fn compaction_point(&self) -> LogBase {
+    pub(crate) fn compaction_point(&self) -> LogPosition {
         self.base
     }
 
@@ -226,7 +226,7 @@ impl Log {
 
     /// Resets the log to start after a snapshot. `durable` is the index up to which the previous log can still be
     /// relied on.
-    pub(crate) fn reset(&mut self, base: LogBase, durable: Index) {
+    pub(crate) fn reset(&mut self, base: LogPosition, durable: Index) {
         self.base = base;
         self.last = base.id;
         self.last_checksum = base.checksum;
@@ -248,7 +248,7 @@ impl Log {
     }
 
     /// Removes all entries up to `base`, which must be on disk.
-    pub(crate) fn compact_to(&mut self, base: LogBase) {
+    pub(crate) fn compact_to(&mut self, base: LogPosition) {
         let index = base.id.index;
         assert!(
             index > self.base.id.index,

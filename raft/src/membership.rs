@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use crate::error::Refusal;
+use crate::error::RejectionReason;
 use crate::types::{Incarnation, Index, NodeId};
 
 /// A member of the cluster.
@@ -115,17 +115,17 @@ impl Configuration {
     ///
     /// # Errors
     /// The change is not possible with the current members.
-    pub fn with_change(&self, change: &Change) -> Result<Option<Configuration>, Refusal> {
+    pub fn with_change(&self, change: &Change) -> Result<Option<Configuration>, RejectionReason> {
         match change {
             Change::Add(member) => match self.members.get(&member.id) {
                 Some(present) if present == member => Ok(None),
                 Some(_) => self.with_member(member),
-                None if member.id == NodeId(0) => Err(Refusal::UnknownMember(member.id)),
-                None if self.members.len() >= MEMBERS_MAX => Err(Refusal::TooLarge),
+                None if member.id == NodeId(0) => Err(RejectionReason::UnknownMember(member.id)),
+                None if self.members.len() >= MEMBERS_MAX => Err(RejectionReason::TooLarge),
                 None => self.with_member(member),
             },
             Change::Readdress(member) => match self.members.get(&member.id) {
-                None => Err(Refusal::UnknownMember(member.id)),
+                None => Err(RejectionReason::UnknownMember(member.id)),
                 Some(present) if present == member => Ok(None),
                 Some(_) => self.with_member(member),
             },
@@ -163,30 +163,30 @@ impl Configuration {
         next
     }
 
-    fn with_member(&self, member: &Member) -> Result<Option<Configuration>, Refusal> {
+    fn with_member(&self, member: &Member) -> Result<Option<Configuration>, RejectionReason> {
         if let Some(present) = self.members.get(&member.id)
             && present.incarnation != member.incarnation
         {
-            return Err(Refusal::OtherIncarnation(member.id));
+            return Err(RejectionReason::OtherIncarnation(member.id));
         }
         if member.address.len() > ADDRESS_BYTES_MAX {
-            return Err(Refusal::TooLarge);
+            return Err(RejectionReason::TooLarge);
         }
         let taken = self
             .members
             .values()
             .find(|other| other.id != member.id && other.address == member.address);
         if let Some(other) = taken {
-            return Err(Refusal::AddressTaken(other.id));
+            return Err(RejectionReason::AddressTaken(other.id));
         }
         let mut next = self.clone();
         next.members.insert(member.id, member.clone());
         Ok(Some(next))
     }
 
-    fn without_member(&self, id: NodeId) -> Result<Configuration, Refusal> {
+    fn without_member(&self, id: NodeId) -> Result<Configuration, RejectionReason> {
         if !self.members.contains_key(&id) {
-            return Err(Refusal::UnknownMember(id));
+            return Err(RejectionReason::UnknownMember(id));
         }
         let mut next = self.clone();
         if self.is_learner(id) {
@@ -196,7 +196,7 @@ impl Configuration {
         next.outgoing = self.voters.clone();
         next.voters.remove(&id);
         if next.voters.is_empty() {
-            return Err(Refusal::LastVoter);
+            return Err(RejectionReason::LastVoter);
         }
         Ok(next)
     }
@@ -340,16 +340,16 @@ impl<'a> Reader<'a> {
 /// A configuration takes effect as soon as it is appended (Raft thesis §4.1), so the last one applies. If its entry is
 /// truncated, the previous one takes effect again (see `Bug::R5`).
 #[derive(Clone, Debug)]
-pub(crate) struct Memberships {
+pub(crate) struct MembershipHistory {
     /// Configurations with their log indices, in ascending order. Never empty; the first is at or before the compaction
     /// point.
     history: Vec<(Index, Configuration)>,
 }
 
-impl Memberships {
+impl MembershipHistory {
     /// Creates the history from the memberships found on disk. There is no membership at the compaction point
     /// if the log was never compacted.
-    pub(crate) fn new(recovered: Vec<(Index, Configuration)>, base: Index) -> Memberships {
+    pub(crate) fn new(recovered: Vec<(Index, Configuration)>, base: Index) -> MembershipHistory {
         let mut history = recovered;
         if history.first().is_none_or(|(index, _)| *index > base) {
             assert!(
@@ -362,7 +362,7 @@ impl Memberships {
             history.is_sorted_by(|a, b| a.0 < b.0),
             "the recovered membership configurations are out of order"
         );
-        Memberships { history }
+        MembershipHistory { history }
     }
 
     /// The current membership.
@@ -371,7 +371,7 @@ impl Memberships {
     }
 
     /// Index of the entry that contains the current membership.
-    pub(crate) fn index(&self) -> Index {
+    pub(crate) fn current_entry_index(&self) -> Index {
         self.history[self.history.len() - 1].0
     }
 
@@ -386,9 +386,9 @@ impl Memberships {
 
     pub(crate) fn push(&mut self, index: Index, configuration: Configuration) {
         assert!(
-            index > self.index(),
+            index > self.current_entry_index(),
             "configuration {index} after {}",
-            self.index()
+            self.current_entry_index()
         );
         self.history.push((index, configuration));
     }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use crate::entry::Entry;
-use crate::error::Refusal;
+use crate::error::RejectionReason;
 use crate::membership::Configuration;
 use crate::types::{
     Boot, Checksum, DiskSpaceLevel, EntryId, Incarnation, Index, NodeId, ProposalId, ReadId, Term,
@@ -51,7 +51,7 @@ pub enum Body {
     /// Reply to [`Body::Vote`]. A granted vote is sent after it is durable.
     VoteReply(VoteReply),
     /// An AppendEntries request. Without entries, it announces the commit index or probes the follower's log.
-    Append(Append),
+    Append(AppendRequest),
     /// Reply to [`Body::Append`]. An acknowledgement is sent after the entries are durable.
     AppendReply(AppendReply),
     /// Sent regularly by the leader. Also used for read requests and check-quorum.
@@ -100,7 +100,7 @@ pub struct VoteReply {
 
 /// An AppendEntries request from the leader (Raft paper §5.3).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Append {
+pub struct AppendRequest {
     /// Term and index of the log entry that precedes `entries`.
     pub previous: EntryId,
     /// Consecutive entries with chained checksums; may be empty.
@@ -225,7 +225,7 @@ pub struct ProposalOutcome {
     /// ID of the proposal.
     pub id: ProposalId,
     /// ID of the appended, not yet committed entry, or the reason for a definitive rejection.
-    pub result: Result<EntryId, Refusal>,
+    pub result: Result<EntryId, RejectionReason>,
 }
 
 /// The reply to [`Body::ReadIndex`].
@@ -234,7 +234,7 @@ pub struct ReadIndexReply {
     /// IDs of the reads in the request.
     pub ids: Vec<ReadId>,
     /// The index that must be applied before the reads are served, or the reason for the rejection.
-    pub result: Result<Index, Refusal>,
+    pub result: Result<Index, RejectionReason>,
     /// Boot number (restart counter) of the requesting node. A restarted node ignores replies to requests from before
     /// the restart.
     pub requester_boot: Boot,

@@ -9,14 +9,14 @@ use crate::candidate::Candidate;
 use crate::config::Config;
 use crate::core::{Core, DiskReadPurpose, TERM_AND_INDEX_MAX};
 use crate::effects::{Effects, Persist, RoleChange, RoleKind};
-use crate::error::{ConfigError, Refusal};
+use crate::error::{ConfigError, RejectionReason};
 use crate::follower::Follower;
 use crate::inflight::EntrySizeQueue;
 use crate::injected_bugs::Bug;
 use crate::input::{Input, LoadResult};
 use crate::leader::Leader;
 use crate::log::Log;
-use crate::membership::{Change, Configuration, Memberships};
+use crate::membership::{Change, Configuration, MembershipHistory};
 use crate::message::{Body, DataLossRepaired, Message, Proposal, ReadIndexReply, VoteReply};
 use crate::progress::ReplicationMode;
 use crate::quorum::VoteTally;
@@ -77,7 +77,7 @@ impl Raft {
             vote: recovered.hard_state.vote,
             log,
             writes: WriteTracker::new(recovered.hard_state, last),
-            memberships: Memberships::new(recovered.configurations, base),
+            memberships: MembershipHistory::new(recovered.configurations, base),
             committed: recovered.hard_state.commit.min(last).max(recovered.applied),
             applying: recovered.applied,
             applied: recovered.applied,
@@ -142,7 +142,7 @@ impl Raft {
             Input::Propose(proposals) => self.on_propose(proposals),
             Input::Change { id, change } => self.on_membership_change(id, &change),
             Input::ReadIndex(ids) => self.on_read_index(ids),
-            Input::Transfer { id, to } => self.on_transfer(id, to),
+            Input::Transfer { id, to } => self.on_transfer_leadership(id, to),
             Input::Persisted(token) => self.on_persisted(token),
             Input::Applied(index) => self.core.on_applied(index),
             Input::Compact(index) => self.on_compact(index),
@@ -419,7 +419,7 @@ impl Raft {
         }
         match &message.body {
             Body::Append(_) | Body::Heartbeat(_) | Body::Snapshot(_) => {
-                self.core.on_outdated_leader(from);
+                self.core.reply_to_stale_leader(from);
                 false
             }
             Body::Vote(request) => {
@@ -575,7 +575,7 @@ impl Raft {
         for proposal in proposals {
             if self.core.is_too_large(&proposal.payload) {
                 self.core
-                    .emit_proposal_outcome(proposal.id, Err(Refusal::TooLarge));
+                    .emit_proposal_outcome(proposal.id, Err(RejectionReason::TooLarge));
             } else {
                 self.core.forwards.push(proposal);
             }
@@ -592,7 +592,7 @@ impl Raft {
         }
     }
 
-    fn on_transfer(&mut self, id: ProposalId, to: Option<NodeId>) {
+    fn on_transfer_leadership(&mut self, id: ProposalId, to: Option<NodeId>) {
         let leader = self.leader();
         match &mut self.role {
             Role::Leader(role) => role.start_transfer(&mut self.core, id, to),
@@ -612,10 +612,10 @@ impl Raft {
                 // If this node's committed entries conflict with the leader's, the leader's read index is not
                 // valid for the local log.
                 _ if !has_leader || self.core.conflict.is_some() => {
-                    self.core.emit_read_outcome(id, Err(Refusal::NoLeader));
+                    self.core.emit_read_outcome(id, Err(RejectionReason::NoLeader));
                 }
                 _ if self.core.forwarded_reads.count() >= self.core.config.readers_max => {
-                    self.core.emit_read_outcome(id, Err(Refusal::Overloaded));
+                    self.core.emit_read_outcome(id, Err(RejectionReason::Overloaded));
                 }
                 _ => self.core.forwarded_reads.add(id, self.core.now),
             }
@@ -679,7 +679,7 @@ impl Raft {
     }
 
     fn on_snapshot_installed(&mut self, meta: &crate::message::SnapshotMeta) {
-        if !self.core.on_installed(meta) {
+        if !self.core.on_snapshot_loaded(meta) {
             return;
         }
         if let (Role::Follower(_), Some(leader)) = (&self.role, self.leader()) {
@@ -721,7 +721,7 @@ impl Raft {
         }
         self.core.emit_committed_entries();
         self.core.evict_cached_entries();
-        self.core.finalize_write();
+        self.core.finalize_write_batch();
         let now = self.current_role();
         if now != self.reported {
             self.reported = now;
@@ -745,8 +745,8 @@ impl Raft {
     }
 }
 
-fn not_leader_rejection(leader: Option<NodeId>) -> Refusal {
-    leader.map_or(Refusal::NoLeader, Refusal::NotLeader)
+fn not_leader_rejection(leader: Option<NodeId>) -> RejectionReason {
+    leader.map_or(RejectionReason::NoLeader, RejectionReason::NotLeader)
 }
 
 /// Returns whether only a leader sends this kind of message.

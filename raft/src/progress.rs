@@ -219,7 +219,7 @@ impl Progress {
     pub(crate) fn acknowledge(&mut self, index: Index) {
         if index > self.matched {
             self.matched = index;
-            self.inflight.free_to(index);
+            self.inflight.release_up_to(index);
         }
         self.next = self.next.max(self.matched.next());
     }

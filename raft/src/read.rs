@@ -11,12 +11,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::error::Refusal;
+use crate::error::RejectionReason;
 use crate::types::{Boot, Index, NodeId, ReadId};
 
 /// Maximum number of concurrent heartbeat rounds for reads. More would not reduce latency, because the
 /// network delay dominates. With fewer, a read might wait for two round trips.
-const ROUNDS_MAX: usize = 4;
+const CONCURRENT_READ_ROUNDS_MAX: usize = 4;
 
 /// A read that is pending on the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,9 +52,14 @@ impl LeaderReads {
     ///
     /// # Errors
     /// [`Refusal::Overloaded`] if too many reads are pending.
-    pub(crate) fn add(&mut self, reader: PendingRead, now: u64, readers_max: usize) -> Result<(), Refusal> {
+    pub(crate) fn add(
+        &mut self,
+        reader: PendingRead,
+        now: u64,
+        readers_max: usize,
+    ) -> Result<(), RejectionReason> {
         if self.count >= readers_max {
-            return Err(Refusal::Overloaded);
+            return Err(RejectionReason::Overloaded);
         }
         self.count += 1;
         self.waiting.push((now, reader));
@@ -63,7 +68,7 @@ impl LeaderReads {
 
     /// Returns whether a heartbeat round should be started for queued reads.
     pub(crate) fn should_start_round(&self) -> bool {
-        !self.waiting.is_empty() && self.rounds.len() < ROUNDS_MAX
+        !self.waiting.is_empty() && self.rounds.len() < CONCURRENT_READ_ROUNDS_MAX
     }
 
     pub(crate) fn has_queued_reads(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use crate::membership::Configuration;
 use crate::message::SnapshotMeta;
-use crate::types::{Boot, Checksum, EntryId, HardState, Incarnation, Index, LogBase, NodeId, Term};
+use crate::types::{Boot, Checksum, EntryId, HardState, Incarnation, Index, LogPosition, NodeId, Term};
 
 /// Identity of this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub struct RecoveredState {
     /// Term, vote and commit index.
     pub hard_state: HardState,
     /// The last compacted entry.
-    pub base: LogBase,
+    pub base: LogPosition,
     /// First index and term of each run of entries with the same term, ascending; empty for an empty log.
     pub terms: Vec<(Index, Term)>,
     /// Samples of (index, cumulative log size since the compaction point), in ascending order, measured by

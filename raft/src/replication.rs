@@ -9,7 +9,7 @@ use crate::effects::LoadTarget;
 use crate::entry::Entry;
 use crate::input::LoadResult;
 use crate::leader::Leader;
-use crate::message::{Append, Body, HeartbeatReply};
+use crate::message::{AppendRequest, Body, HeartbeatReply};
 use crate::progress::{Progress, ReplicationMode};
 use crate::snapshot_send::OutgoingSnapshot;
 use crate::types::{DiskSpaceLevel, EntryId, Index, LoadId, NodeId};
@@ -255,7 +255,7 @@ fn send_append(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<En
     peer.sent_at = core.now;
     core.send(
         id,
-        Body::Append(Append {
+        Body::Append(AppendRequest {
             previous: EntryId { term, index },
             entries,
             commit,

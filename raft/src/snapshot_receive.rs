@@ -43,7 +43,7 @@ enum InstallStage {
 
 impl Core {
     /// Returns whether the log was reset to a snapshot that the state machine has not loaded yet.
-    pub(crate) fn is_installing(&self) -> bool {
+    pub(crate) fn is_installing_snapshot(&self) -> bool {
         self.receiving.as_ref().is_some_and(|receiving| {
             matches!(
                 receiving.stage,
@@ -67,7 +67,7 @@ impl Core {
             self.reply_installed(from, &chunk.meta);
             return;
         }
-        if self.is_installing() {
+        if self.is_installing_snapshot() {
             self.reply_installing(from, &chunk);
             return;
         }
@@ -204,7 +204,7 @@ impl Core {
     }
 
     /// Handles a snapshot that the state machine has loaded. Returns true if it is the expected one.
-    pub(crate) fn on_installed(&mut self, meta: &SnapshotMeta) -> bool {
+    pub(crate) fn on_snapshot_loaded(&mut self, meta: &SnapshotMeta) -> bool {
         let is_awaited = self
             .receiving
             .as_ref()
@@ -223,7 +223,7 @@ impl Core {
     /// Returns whether the last entry of the snapshot is already committed or in the local log. False while a snapshot
     /// is being installed.
     fn log_covers_snapshot(&self, meta: &SnapshotMeta) -> bool {
-        if self.is_installing() {
+        if self.is_installing_snapshot() {
             return false;
         }
         meta.last.index <= self.committed || self.log.contains_entry(meta.last)

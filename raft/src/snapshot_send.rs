@@ -106,7 +106,7 @@ impl Core {
         {
             return Some(meta.clone());
         }
-        let timeout = u64::from(self.config.election_ticks) * SNAPSHOT_RETRY_TIMEOUTS;
+        let timeout = u64::from(self.config.election_ticks) * SNAPSHOT_RETRY_ELECTION_TIMEOUTS;
         if self
             .pending_snapshot
             .is_none_or(|making| self.now - making.requested_at >= timeout)
@@ -165,13 +165,13 @@ impl Core {
 }
 
 /// Number of election timeouts after which a snapshot that has not been created yet is requested again.
-const SNAPSHOT_RETRY_TIMEOUTS: u64 = 4;
+const SNAPSHOT_RETRY_ELECTION_TIMEOUTS: u64 = 4;
 
 /// Maximum time without a reply, in election timeouts, after which a peer's progress is queried again.
-const PROGRESS_QUERY_TIMEOUTS_MAX: u32 = 20;
+const PROGRESS_QUERY_ELECTION_TIMEOUTS: u32 = 20;
 
 /// Number of election timeouts for which entries are retained for an unresponsive member.
-const UNRESPONSIVE_TIMEOUTS_MAX: u32 = 20;
+const UNRESPONSIVE_ELECTION_TIMEOUTS: u32 = 20;
 
 impl Leader {
     /// Sends the next chunks to a peer in snapshot mode.
@@ -304,7 +304,7 @@ impl Leader {
     /// Queries the progress of peers that have not replied for a long time, since chunks or replies may be lost
     /// silently.
     pub(crate) fn tick_snapshots(&mut self, core: &Core) {
-        let patience_max = core.config.election_ticks * PROGRESS_QUERY_TIMEOUTS_MAX;
+        let patience_max = core.config.election_ticks * PROGRESS_QUERY_ELECTION_TIMEOUTS;
         for peer in self.peers.values_mut() {
             let ReplicationMode::Snapshot(sending) = &mut peer.mode else {
                 continue;
@@ -353,7 +353,10 @@ impl Leader {
 /// The index after which a member still needs the log. `None` if the member has been unresponsive for too long, or if
 /// the index is unknown.
 fn required_log_start(peer: &Progress, core: &Core) -> Option<Index> {
-    if !peer.is_active(core.now, core.config.election_ticks * UNRESPONSIVE_TIMEOUTS_MAX) {
+    if !peer.is_active(
+        core.now,
+        core.config.election_ticks * UNRESPONSIVE_ELECTION_TIMEOUTS,
+    ) {
         return None;
     }
     match &peer.mode {

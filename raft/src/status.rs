@@ -1,6 +1,6 @@
 //! The status of a Raft node, for metrics, health checks and the console.
 
-use crate::conflict::Conflict;
+use crate::conflict::LogConflict;
 use crate::effects::RoleKind;
 use crate::membership::Configuration;
 use crate::types::{Boot, DiskSpaceLevel, Index, NodeId, Term};
@@ -28,7 +28,7 @@ pub struct Status {
     /// detected.
     pub suspicion: Option<Boot>,
     /// Set if this node has committed entries that are missing in its leader's log.
-    pub conflict: Option<Conflict>,
+    pub conflict: Option<LogConflict>,
     /// The current membership.
     pub configuration: Configuration,
     /// Size of the entries appended by this leader but not committed.

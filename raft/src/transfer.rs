@@ -4,7 +4,7 @@
 //! target. If the target has not become the leader within an election timeout, the current leader continues.
 
 use crate::core::Core;
-use crate::error::Refusal;
+use crate::error::RejectionReason;
 use crate::leader::Leader;
 use crate::message::Body;
 use crate::progress::ReplicationMode;
@@ -12,7 +12,7 @@ use crate::types::{DiskSpaceLevel, NodeId, ProposalId};
 
 /// A leadership transfer in progress.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Transfer {
+pub(crate) struct LeadershipTransfer {
     /// The transfer target, which is to become the next leader.
     pub(crate) to: NodeId,
     /// Tick at which the transfer started.
@@ -29,7 +29,7 @@ impl Leader {
         }
     }
 
-    fn try_transfer(&mut self, core: &Core, to: Option<NodeId>) -> Result<(), Refusal> {
+    fn try_transfer(&mut self, core: &Core, to: Option<NodeId>) -> Result<(), RejectionReason> {
         let to = match to {
             Some(to) if to == core.id() => return Ok(()),
             Some(to) => to,
@@ -37,21 +37,21 @@ impl Leader {
                 Some(_) => return Ok(()),
                 None => self
                     .best_transfer_target(core)
-                    .ok_or(Refusal::CannotLead(core.id()))?,
+                    .ok_or(RejectionReason::CannotLead(core.id()))?,
             },
         };
         match self.transfer {
             Some(running) if running.to == to => return Ok(()),
-            Some(_) => return Err(Refusal::Transferring),
+            Some(_) => return Err(RejectionReason::Transferring),
             None => {}
         }
         if !core.configuration().members.contains_key(&to) {
-            return Err(Refusal::UnknownMember(to));
+            return Err(RejectionReason::UnknownMember(to));
         }
         if !self.can_lead(core, to) {
-            return Err(Refusal::CannotLead(to));
+            return Err(RejectionReason::CannotLead(to));
         }
-        self.transfer = Some(Transfer {
+        self.transfer = Some(LeadershipTransfer {
             to,
             started: core.now,
             is_timeout_now_sent: false,
@@ -62,7 +62,7 @@ impl Leader {
     /// Transfers leadership because the disk of this node is nearly full, if another member has enough space.
     pub(crate) fn transfer_on_low_space(&mut self, core: &Core) {
         if self.transfer.is_none() {
-            self.transfer = self.best_transfer_target(core).map(|to| Transfer {
+            self.transfer = self.best_transfer_target(core).map(|to| LeadershipTransfer {
                 to,
                 started: core.now,
                 is_timeout_now_sent: false,
@@ -130,7 +130,7 @@ impl Leader {
         };
         if peer.matched == core.log.last().index && !transfer.is_timeout_now_sent {
             core.send(transfer.to, Body::TimeoutNow);
-            self.transfer = Some(Transfer {
+            self.transfer = Some(LeadershipTransfer {
                 is_timeout_now_sent: true,
                 ..transfer
             });

@@ -107,7 +107,7 @@ pub struct HardState {
 /// The compaction point: the last entry removed from the start of the log. It and all earlier entries are
 /// included in the state machine or a snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct LogBase {
+pub struct LogPosition {
     /// Term and index of the last compacted entry; (0, 0) if the log was never compacted.
     pub id: EntryId,
     /// Checksum of the last compacted entry, from which the checksum chain continues; 0 if the log was never compacted.

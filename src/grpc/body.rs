@@ -21,15 +21,15 @@ use engine::clock;
 /// Timeout from the headers of a request to the end of its message. When it expires, the stream is reset.
 pub(super) const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum total size of the requests that this process is reading or handling. Additional requests are rejected.
-pub(super) const BODIES_BYTES_MAX: usize = 256 << 20;
+pub(super) const TOTAL_BODY_BYTES_MAX: usize = 256 << 20;
 /// Maximum total size of one connection's requests: three of the largest messages, so that no connection can use the
 /// whole budget.
-pub(super) const CONNECTION_BODIES_BYTES_MAX: usize = 32 << 20;
+pub(super) const CONNECTION_BODY_BYTES_MAX: usize = 32 << 20;
 /// A message up to this size is not charged to the memory budget if it arrives in one piece. Incomplete
 /// messages are always charged, even small ones: otherwise a thousand unfinished streams of 64 KiB would use
 /// 64 MiB for a single connection. The flow-control windows do not prevent this, because they are released as
 /// bytes arrive.
-const UNCOUNTED_MESSAGE_BYTES_MAX: usize = 64 << 10;
+const BUDGET_EXEMPT_MESSAGE_BYTES_MAX: usize = 64 << 10;
 /// Minimum number of bytes reserved from the memory budget at a time.
 pub(super) const RESERVATION_STEP_BYTES: usize = 4 << 10;
 /// Granularity of the memory budget, in bytes.
@@ -172,9 +172,9 @@ pub(super) async fn read_unary_message(
         read += chunk.len();
         decoder.push(chunk);
         let frame = decoder.next_frame()?;
-        if frame.is_none() || read > UNCOUNTED_MESSAGE_BYTES_MAX {
+        if frame.is_none() || read > BUDGET_EXEMPT_MESSAGE_BYTES_MAX {
             // Memory is reserved for the announced length before the bytes arrive.
-            room.grow_to(read.max(decoder.buffered_bytes().min(UNCOUNTED_MESSAGE_BYTES_MAX)))?;
+            room.grow_to(read.max(decoder.buffered_bytes().min(BUDGET_EXEMPT_MESSAGE_BYTES_MAX)))?;
         }
         let Some(frame) = frame else { continue };
         let is_compressed = frame.compressed;

@@ -34,7 +34,7 @@ use engine::error::Error;
 use engine::shared_json::SharedJson;
 use engine::shutdown::Shutdown;
 
-/// A request type and its handler. Entries are defined with the `rows!` macro.
+/// A request type and its handler. Entries are defined with the `handler_table!` macro.
 #[derive(Debug)]
 pub struct HandlerEntry {
     /// Name of the request type in the metadata of a payload.
@@ -96,7 +96,7 @@ impl Call {
     /// Fails if this node is lagging and the client is still connected although it was asked to reconnect to another
     /// node. The Go SDK obeys a `ConnectResetRequest` only if its next health check fails, and the Python SDK cannot
     /// parse one.
-    pub(super) fn check_not_asked_to_reconnect(&self) -> Result<(), Failure> {
+    pub(super) fn reject_if_redirected_and_lagging(&self) -> Result<(), Failure> {
         if self.client.is_evacuated.load(Relaxed) {
             self.gateway.readiness.check_not_lagging()?;
         }
@@ -297,7 +297,7 @@ impl EncodedResponse {
             }
             Err(failure) => {
                 let is_temporary = failure.is_temporary();
-                EncodedResponse::failed(failure.render::<R>(request_id), is_temporary)
+                EncodedResponse::from_failure_frame(failure.render::<R>(request_id), is_temporary)
             }
         }
     }
@@ -317,7 +317,7 @@ impl EncodedResponse {
     }
 
     /// A failure that is already encoded.
-    pub(super) fn failed(frame: Bytes, is_temporary: bool) -> EncodedResponse {
+    pub(super) fn from_failure_frame(frame: Bytes, is_temporary: bool) -> EncodedResponse {
         EncodedResponse {
             is_temporary,
             frame: frame.into(),
@@ -391,7 +391,7 @@ pub(super) async fn dispatch_request(
     };
     clients
         .admission
-        .charge(client, tally, response.frame.len() / RESPONSE_BYTES_PER_COST_UNIT);
+        .charge_request_cost(client, tally, response.frame.len() / RESPONSE_BYTES_PER_COST_UNIT);
     response
 }
 
@@ -432,7 +432,7 @@ impl Future for CatchPanic {
 ///
 /// The generated code parses the JSON (responding with 502 if it is malformed), echoes the request ID, and converts a
 /// failure into a response. The type name of the request is also the label of its metrics.
-macro_rules! rows {
+macro_rules! handler_table {
     ($($request:ident => $response:ident: $handler:path;)*) => {
         &[$($crate::grpc::dispatch::HandlerEntry {
             name: stringify!($request),
@@ -453,7 +453,7 @@ macro_rules! rows {
     };
 }
 
-pub(super) use rows;
+pub(super) use handler_table;
 
 /// The error response for a body that cannot be parsed as the declared request type.
 pub(super) fn malformed_body_response(call: &Call, error: &nacos::ReadError) -> EncodedResponse {

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use http::HeaderMap;
 use tracing::warn;
 
-use super::body::{BODIES_BYTES_MAX, MemoryBudget};
+use super::body::{MemoryBudget, TOTAL_BODY_BYTES_MAX};
 use super::connection::{Client, Connections};
 use super::dispatch::HandlerTable;
 use super::handlers;
@@ -60,7 +60,7 @@ impl Gateway {
         let metrics = services.operation.metrics.grpc.clone();
         let table = HandlerTable::new(handlers::handler_entries());
         let gateway = Gateway::from_parts(Some(services.clone()), table, metrics, compresses, stopping);
-        services.clients.set_adapter(gateway.connections.clone());
+        services.clients.set_protocol_adapter(gateway.connections.clone());
         gateway
     }
 
@@ -79,7 +79,7 @@ impl Gateway {
                 .map(|services| Arc::clone(&services.cluster.readiness))
                 .unwrap_or_default(),
             metrics,
-            body_budget: MemoryBudget::new(BODIES_BYTES_MAX),
+            body_budget: MemoryBudget::new(TOTAL_BODY_BYTES_MAX),
             stopping,
             compresses,
             error_log_limiter: FailureLogLimiter::new(),

@@ -60,7 +60,7 @@ pub(super) async fn authorize_request<R: RequiresPermissions>(
     let Some(access) = call.gateway.access_control() else {
         return Ok(());
     };
-    let check = || identify_and_check(call, access, request);
+    let check = || authenticate_and_authorize(call, access, request);
     let (who, authorization) = match super::admission::is_write(call.payload.type_name()) {
         true => access.authorize_write(ApiArea::Applications, check).await?,
         false => (check().await?.0, None),
@@ -70,7 +70,7 @@ pub(super) async fn authorize_request<R: RequiresPermissions>(
 }
 
 /// Returns the client's identity, and whether it sent a password instead of a token.
-async fn identify_and_check<R: RequiresPermissions>(
+async fn authenticate_and_authorize<R: RequiresPermissions>(
     call: &Call,
     access: &Access,
     request: &R,
@@ -244,7 +244,7 @@ fn resource_name_from_spec(json: &Json<'_>) -> String {
     let fields = json
         .0
         .as_ref()
-        .and_then(|value| serde_json::from_str::<domain::ai::Object>(value.get()).ok());
+        .and_then(|value| serde_json::from_str::<domain::ai::JsonObject>(value.get()).ok());
     let name = fields
         .as_ref()
         .and_then(|fields| domain::ai::string_field(fields, "name"));

@@ -25,8 +25,8 @@ use domain::model::ServiceKey;
 
 /// All entries of the handler table.
 pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
-    let named = internal::ROWS.iter().chain(fuzzy::ROWS);
-    let named = named.chain(lock::ROWS).chain(ai::ROWS);
+    let named = internal::HANDLERS.iter().chain(fuzzy::HANDLERS);
+    let named = named.chain(lock::HANDLERS).chain(ai::HANDLERS);
     named
         .chain(config::handler_entries())
         .chain(naming::handler_entries())

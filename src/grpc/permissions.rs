@@ -26,7 +26,7 @@ use engine::clock;
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Interval at which unauthenticated clients are recorded.
-const RECORD_INTERVAL: Duration = Duration::from_secs(60);
+const UNAUTHENTICATED_RECORD_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A client's permissions, combined from all credentials that it has presented on its connection.
 pub(super) struct ClientPermissions<'a> {
@@ -82,12 +82,17 @@ pub(super) async fn monitor_permissions(gateway: Arc<Gateway>) {
         tokio::time::sleep(CHECK_INTERVAL).await;
         if !access.is_recording_unauthorized_requests() {
             noted = None;
-        } else if noted.is_none_or(|noted| clock::now().saturating_duration_since(noted) >= RECORD_INTERVAL) {
+        } else if noted.is_none_or(|noted| {
+            clock::now().saturating_duration_since(noted) >= UNAUTHENTICATED_RECORD_INTERVAL
+        }) {
             noted = Some(clock::now());
             record_unauthenticated_clients(&gateway, access).await;
         }
         // Authentication can also be disabled while the node runs. Nothing is withheld after that.
-        let now = (access.directory(), access.requires_auth(ApiArea::Applications));
+        let now = (
+            access.user_directory(),
+            access.requires_auth(ApiArea::Applications),
+        );
         let is_known = known
             .as_ref()
             .is_some_and(|known| Arc::ptr_eq(&known.0, &now.0) && known.1 == now.1);

@@ -20,9 +20,9 @@ use engine::cluster::BoxFuture;
 use engine::metrics::GrpcMetrics;
 
 /// Number of clients moved at a time, to limit the load on the receiving nodes.
-const MOVE_BATCH_SIZE: usize = 100;
+const REDIRECT_BATCH_SIZE: usize = 100;
 /// Delay between batches.
-const MOVE_BATCH_DELAY: Duration = Duration::from_millis(200);
+const REDIRECT_BATCH_DELAY: Duration = Duration::from_millis(200);
 
 impl Client {
     /// Asks the client to connect to another node. Returns false if the request could not be sent.
@@ -66,7 +66,7 @@ impl ClientConnections for Connections {
             .collect()
     }
 
-    fn filtered(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient> {
+    fn list_matching(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient> {
         self.clients()
             .iter()
             .filter(|client| is_wanted(&client.id, &client.setup.client_ip))
@@ -82,13 +82,13 @@ impl ClientConnections for Connections {
         Box::pin(config_metrics::collect_config_metrics(self, asked))
     }
 
-    fn move_one(&self, id: &str, to: Option<&RedirectTarget>) -> bool {
+    fn redirect_one(&self, id: &str, to: Option<&RedirectTarget>) -> bool {
         let Some(client) = self.find(id) else { return false };
         self.metrics().resets.fetch_add(1, Relaxed);
         client.request_reconnect(to)
     }
 
-    fn move_all_but(&self, keep: usize, to: Option<&RedirectTarget>) -> usize {
+    fn redirect_excess(&self, keep: usize, to: Option<&RedirectTarget>) -> usize {
         let mut clients = self.clients();
         // The newest clients are moved first, because they have the fewest subscriptions and instances.
         clients.sort_by_key(|client| client.registered_ms);
@@ -109,11 +109,11 @@ pub(super) async fn redirect_in_batches(
     metrics: &GrpcMetrics,
     is_wanted: impl Fn() -> bool,
 ) {
-    for batch in clients.chunks(MOVE_BATCH_SIZE).take_while(|_| is_wanted()) {
+    for batch in clients.chunks(REDIRECT_BATCH_SIZE).take_while(|_| is_wanted()) {
         for client in batch {
             metrics.resets.fetch_add(1, Relaxed);
             client.request_reconnect(to);
         }
-        sleep(MOVE_BATCH_DELAY).await;
+        sleep(REDIRECT_BATCH_DELAY).await;
     }
 }

@@ -15,7 +15,7 @@ use proto::nacos::{self, Message as _, Payload, Response as _, code};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::timeout;
 
-use super::body::{self, BodyReservation, CONNECTION_BODIES_BYTES_MAX, Encoding, MemoryBudget};
+use super::body::{self, BodyReservation, CONNECTION_BODY_BYTES_MAX, Encoding, MemoryBudget};
 use super::connection::Client;
 use super::dispatch::{self, Call, EncodedResponse, is_config_request, is_inter_node_request};
 use super::frame::Frame;
@@ -23,12 +23,12 @@ use super::gateway::Gateway;
 use super::message_queue::MessageQueue;
 use super::{admission, redo, stream, unsupported};
 use crate::service::clients::admission::ConnectionSlot;
-use crate::service::clients::load_monitor::REQUESTS_MAX;
+use crate::service::clients::load_monitor::CONCURRENT_GRPC_REQUESTS_MAX;
 use crate::service::clients::request_stats::CountedRequest;
 use engine::clock;
 use engine::cluster::{BoxFuture, PeerRequestExchange};
 use engine::listener::ConnectionHandle;
-use engine::listener::{ConnectionHandler, GrpcStatus, UNIMPLEMENTED, reject_with_status};
+use engine::listener::{ConnectionHandler, GrpcStatus, UNIMPLEMENTED_STATUS, reject_with_status};
 
 pub(super) const UNARY_PATH: &str = "/Request/request";
 pub(super) const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
@@ -93,7 +93,7 @@ impl GrpcSession {
             has_stream: AtomicBool::new(false),
             queue: Mutex::new(None),
             response_budget: Semaphore::new(RESPONSES_BYTES_MAX >> 10),
-            body_budget: MemoryBudget::new(CONNECTION_BODIES_BYTES_MAX),
+            body_budget: MemoryBudget::new(CONNECTION_BODY_BYTES_MAX),
         })
     }
 
@@ -286,7 +286,10 @@ impl GrpcSession {
         // Send a regular failure response: after an `ErrorResponse`, the SDK would retry without a delay.
         let rejection =
             ConfigChangeBatchListenResponse::failure(code::STARTING, dispatch::SERVER_STARTING_MESSAGE);
-        Some(EncodedResponse::failed(nacos::frame(&rejection), true))
+        Some(EncodedResponse::from_failure_frame(
+            nacos::frame(&rejection),
+            true,
+        ))
     }
 
     /// Retries a rejected request. The retry counts as an in-flight request, as admission control requires.
@@ -442,7 +445,7 @@ impl ConnectionHandler for GrpcSession {
             UNARY_PATH => Box::pin(self.handle_unary(request, respond)),
             STREAM_PATH => stream::open_stream(self, request, respond),
             _ => {
-                reject_with_status(respond, UNIMPLEMENTED);
+                reject_with_status(respond, UNIMPLEMENTED_STATUS);
                 Box::pin(std::future::ready(()))
             }
         }
@@ -489,7 +492,7 @@ impl<'a> InFlightGuard<'a> {
     /// Counts a request as in flight. Also returns whether too many requests are in flight.
     fn begin(gateway: &'a Gateway) -> (InFlightGuard<'a>, bool) {
         let before = gateway.metrics.in_flight.fetch_add(1, Ordering::Relaxed);
-        (InFlightGuard(gateway), before >= REQUESTS_MAX)
+        (InFlightGuard(gateway), before >= CONCURRENT_GRPC_REQUESTS_MAX)
     }
 }
 

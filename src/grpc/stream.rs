@@ -32,7 +32,7 @@ use engine::listener::{GrpcStatus, reject_with_status};
 /// A partly received message counts against the memory budget only if it exceeds this size. Regular messages on this
 /// stream are smaller, and must not be rejected when they arrive in two chunks while other clients have exhausted the
 /// budget.
-const UNCOUNTED_BYTES: usize = RESERVATION_STEP_BYTES;
+const BUDGET_EXEMPT_BYTES: usize = RESERVATION_STEP_BYTES;
 /// Maximum number of messages read per poll before yielding to other tasks.
 const MESSAGES_PER_POLL: usize = 32;
 /// Maximum number of labels and abilities in a `ConnectionSetupRequest`. Additional ones are ignored.
@@ -192,7 +192,7 @@ impl ClientStream {
 
     /// Reserves memory and sets a deadline for a partly received message, if there is one.
     fn track_partial_message(&mut self) -> Result<(), StreamEndReason> {
-        if self.decoder.is_between_messages() {
+        if self.decoder.is_at_message_boundary() {
             return Ok(());
         }
         let unfinished = self.unfinished.get_or_insert_with(|| {
@@ -203,7 +203,7 @@ impl ClientStream {
             })
         });
         match self.decoder.buffered_bytes() {
-            ..=UNCOUNTED_BYTES => Ok(()),
+            ..=BUDGET_EXEMPT_BYTES => Ok(()),
             held => unfinished
                 .reservation
                 .grow_to(held)

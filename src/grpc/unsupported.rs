@@ -55,7 +55,7 @@ pub(super) fn reject_unsupported(payload: &Payload) -> Option<EncodedResponse> {
         .and_then(|request| request.request_id);
     let message = "this AI registry API is not supported by this server";
     let response = ErrorResponse::failure(NOT_IMPLEMENTED_CODE, message).with_request_id(id);
-    Some(EncodedResponse::failed(
+    Some(EncodedResponse::from_failure_frame(
         nacos::frame_with_type_name(&answer_type, &response),
         false,
     ))

@@ -17,8 +17,8 @@ use serde_json::{Value, json};
 use super::dialect::Dialect;
 use super::handler_output::HandlerOutput;
 use super::pagination::{PageJson, parse_page};
-use super::reply::{self, JSON_UTF8, Reply, TEXT};
-use super::routes::{Call, Route, rows};
+use super::reply::{self, JSON_UTF8, Reply, TEXT_PLAIN_UTF8};
+use super::routes::{Call, Route, route_table};
 use super::{cookie, guard};
 use crate::service::access::accounts::AccessFilter;
 use crate::service::access::accounts::RolePermission;
@@ -29,10 +29,16 @@ use domain::model::{Page, PageRequest};
 use engine::error::{Error, Result};
 
 /// Routes of this module.
-pub(super) static ROWS: &[&[Route]] = &[AUTH_ROWS, extensions::ROWS, audit::ROWS, oidc::ROWS, users::ROWS];
+pub(super) static ROUTE_TABLE: &[&[Route]] = &[
+    AUTH_ROUTE_TABLE,
+    extensions::ROUTE_TABLE,
+    audit::ROUTE_TABLE,
+    oidc::ROUTE_TABLE,
+    users::ROUTE_TABLE,
+];
 
 #[rustfmt::skip]
-static AUTH_ROWS: &[Route] = rows! {
+static AUTH_ROUTE_TABLE: &[Route] = route_table! {
     Post   "/v1/auth/login"                     Open        Nothing V1 login;
     Post   "/v1/auth/users/login"               Open        Nothing V1 login;
     Post   "/v1/auth/users/admin"               Open        Nothing V1 create_first_admin;
@@ -96,7 +102,7 @@ fn login(call: Call<'_>) -> Result<HandlerOutput> {
                 // Nacos 2 returns a different error message for a blank user name or password.
                 Err(AccessDenied::NoUser) if is_blank => reply::reply(
                     StatusCode::FORBIDDEN,
-                    Some(TEXT),
+                    Some(TEXT_PLAIN_UTF8),
                     AccessDenied::NoUser.to_string(),
                 ),
                 Err(denied) => login_denied_reply(denied),
@@ -145,7 +151,7 @@ fn login_denied_reply(denied: AccessDenied) -> Reply {
         AccessDenied::NoUser => "User not found! Please check user exist or password is right!".to_owned(),
         denied => denied.to_string(),
     };
-    reply::reply(status, Some(TEXT), text)
+    reply::reply(status, Some(TEXT_PLAIN_UTF8), text)
 }
 
 /// POST `/users/admin`: creates the first administrator. Requires the setup code from the log of a node.

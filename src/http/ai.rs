@@ -15,14 +15,14 @@ mod skills;
 use super::routes::Route;
 
 /// Routes of this module.
-pub(super) static ROWS: &[&[Route]] = &[
-    a2a::ROWS,
-    client::ROWS,
-    lifecycle::ROWS,
-    mcp::ROWS,
-    mcp::CLIENT_ROWS,
-    mcp_versions::ROWS,
-    prompt::ROWS,
-    registry::ROWS,
-    skills::ROWS,
+pub(super) static ROUTE_TABLE: &[&[Route]] = &[
+    a2a::ROUTE_TABLE,
+    client::ROUTE_TABLE,
+    lifecycle::ROUTE_TABLE,
+    mcp::ROUTE_TABLE,
+    mcp::CLIENT_ROUTE_TABLE,
+    mcp_versions::ROUTE_TABLE,
+    prompt::ROUTE_TABLE,
+    registry::ROUTE_TABLE,
+    skills::ROUTE_TABLE,
 ];

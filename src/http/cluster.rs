@@ -10,11 +10,11 @@ mod server_list;
 use super::routes::Route;
 
 /// Routes of this module.
-pub(super) static ROWS: &[&[Route]] = &[
-    health::ROWS,
-    loader::ROWS,
-    nodes::ROWS,
-    monitoring::ROWS,
-    server_list::ROWS,
-    maintenance::ROWS,
+pub(super) static ROUTE_TABLE: &[&[Route]] = &[
+    health::ROUTE_TABLE,
+    loader::ROUTE_TABLE,
+    nodes::ROUTE_TABLE,
+    monitoring::ROUTE_TABLE,
+    server_list::ROUTE_TABLE,
+    maintenance::ROUTE_TABLE,
 ];

@@ -29,21 +29,21 @@ mod v3;
 use super::routes::Route;
 
 /// Routes of this module.
-pub(super) static ROWS: &[&[Route]] = &[
-    capacity::ROWS,
-    client_metrics::ROWS,
-    gray::ROWS,
-    history::ROWS,
-    history_v3::ROWS,
-    listener::ROWS,
-    metadata::ROWS,
-    proposals::ROWS,
-    releases::ROWS,
-    removal::ROWS,
-    syntax::ROWS,
-    atomic_changes::ROWS,
-    import_export::ROWS,
-    v1::ROWS,
-    v2::ROWS,
-    v3::ROWS,
+pub(super) static ROUTE_TABLE: &[&[Route]] = &[
+    capacity::ROUTE_TABLE,
+    client_metrics::ROUTE_TABLE,
+    gray::ROUTE_TABLE,
+    history::ROUTE_TABLE,
+    history_v3::ROUTE_TABLE,
+    listener::ROUTE_TABLE,
+    metadata::ROUTE_TABLE,
+    proposals::ROUTE_TABLE,
+    releases::ROUTE_TABLE,
+    removal::ROUTE_TABLE,
+    syntax::ROUTE_TABLE,
+    atomic_changes::ROUTE_TABLE,
+    import_export::ROUTE_TABLE,
+    v1::ROUTE_TABLE,
+    v2::ROUTE_TABLE,
+    v3::ROUTE_TABLE,
 ];

@@ -1,6 +1,6 @@
 //! Decides how up to date this node's state must be for a request.
 
-use super::routes::{Access, Call, RequiredData, Verb};
+use super::routes::{Call, RequiredData, RouteAccess, Verb};
 use engine::error::Result;
 use engine::settings::Consistency;
 
@@ -27,7 +27,7 @@ pub(super) fn needs_linearizable_read(call: &Call<'_>) -> bool {
     let route = call.route;
     match (route.method, route.required_data) {
         (Verb::Get, needs) => {
-            (needs != RequiredData::Nothing || route.access == Access::Users)
+            (needs != RequiredData::Nothing || route.access == RouteAccess::Users)
                 && requested_consistency(call) == Some(Consistency::Linearizable)
         }
         (_, RequiredData::Leader) => true,

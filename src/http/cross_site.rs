@@ -9,7 +9,7 @@ use http::StatusCode;
 use super::cookie::CONSOLE_HEADER;
 use super::reply::Reply;
 use super::request::Request;
-use super::routes::{Access, Call, Route, Verb};
+use super::routes::{Call, Route, RouteAccess, Verb};
 use crate::service::access::Identity;
 
 /// Host name suffixes that no public DNS server can resolve.
@@ -40,8 +40,11 @@ pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
 fn is_write_route(route: &Route) -> bool {
     match route.access {
         // The Nacos routes that move clients to other nodes use GET, although they are writes.
-        Access::OperatorWrite => true,
-        Access::ConfigRead | Access::ConfigList | Access::NamingRead | Access::NamingList => false,
+        RouteAccess::OperatorWrite => true,
+        RouteAccess::ConfigRead
+        | RouteAccess::ConfigList
+        | RouteAccess::NamingRead
+        | RouteAccess::NamingList => false,
         _ => route.method != Verb::Get && !route.path.ends_with("/login"),
     }
 }

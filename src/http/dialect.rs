@@ -7,8 +7,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::form::ApiVersion;
-use super::reply::{self, JSON, JSON_UTF8, Reply, RestResult, ResultV2, TEXT, with_result_code};
-use crate::api_code::{self, CodedError, TextError};
+use super::reply::{self, JSON, JSON_UTF8, Reply, RestResult, ResultV2, TEXT_PLAIN_UTF8, with_result_code};
+use crate::api_code::{self, CodedError, PlainTextError};
 use engine::error::Error;
 use engine::shared_json::{SHARED_JSON_BYTES_MIN, SharedJson};
 
@@ -137,7 +137,7 @@ impl Dialect {
     /// Renders a route-independent rejection: plain text, or `{code,message,data}` in API v3.
     pub(super) fn rejection_reply(self, status: StatusCode, text: &str) -> Reply {
         if self != Dialect::V3 {
-            let content_type = (!text.is_empty()).then_some(TEXT);
+            let content_type = (!text.is_empty()).then_some(TEXT_PLAIN_UTF8);
             return reply::reply(status, content_type, text.to_owned());
         }
         let (code, message) = match status {
@@ -154,13 +154,14 @@ impl Dialect {
         if matches!(error, Error::Illegal(_)) && !matches!(self, Dialect::Plain | Dialect::V3) {
             // In Nacos 2, these errors come from a servlet filter shared by API v1 and v2. The response has a content
             // type only under /v1/cs.
-            let TextError { status: code, text } = api_code::to_v1_error(error);
+            let PlainTextError { status: code, text } = api_code::to_v1_error(error);
             let content_type = (self == Dialect::V1Config).then_some(JSON_UTF8);
             let mut reply = reply::reply(status(code), content_type, text);
             reply::disable_caching(reply.headers_mut());
             return reply;
         }
-        let text = |TextError { status: code, text }| reply::reply(status(code), Some(TEXT), text);
+        let text =
+            |PlainTextError { status: code, text }| reply::reply(status(code), Some(TEXT_PLAIN_UTF8), text);
         let coded =
             |error: CodedError| with_result_code(status(error.status), error.code, error.message, error.data);
         match self {
@@ -173,7 +174,7 @@ impl Dialect {
             }
             Dialect::V2 | Dialect::V2Core => coded(api_code::to_v2_error(error)),
             Dialect::V3 => coded(api_code::to_v3_error(error)),
-            Dialect::Plain => text(TextError {
+            Dialect::Plain => text(PlainTextError {
                 status: api_code::http_status(error),
                 text: api_code::error_message(error),
             }),
@@ -187,7 +188,7 @@ impl Dialect {
         match self {
             Dialect::V1Config | Dialect::V1Naming | Dialect::V1 | Dialect::V1Core => {
                 let text = caused(format!("Request method '{method}' not supported"));
-                reply::reply(StatusCode::INTERNAL_SERVER_ERROR, Some(TEXT), text)
+                reply::reply(StatusCode::INTERNAL_SERVER_ERROR, Some(TEXT_PLAIN_UTF8), text)
             }
             Dialect::V2 | Dialect::V2Core => {
                 let text = caused(format!("Request method '{method}' not supported"));
@@ -195,13 +196,17 @@ impl Dialect {
             }
             Dialect::V3 if path.contains("/v3/console/") => {
                 let text = caused(format!("Request method '{method}' is not supported"));
-                reply::reply(StatusCode::INTERNAL_SERVER_ERROR, Some(TEXT), text)
+                reply::reply(StatusCode::INTERNAL_SERVER_ERROR, Some(TEXT_PLAIN_UTF8), text)
             }
             Dialect::V3 => {
                 let text = format!("Method '{method}' is not supported.");
                 reply::spring_error(StatusCode::METHOD_NOT_ALLOWED, JSON, &text, path)
             }
-            Dialect::Plain => reply::reply(StatusCode::METHOD_NOT_ALLOWED, Some(TEXT), "method not allowed"),
+            Dialect::Plain => reply::reply(
+                StatusCode::METHOD_NOT_ALLOWED,
+                Some(TEXT_PLAIN_UTF8),
+                "method not allowed",
+            ),
         }
     }
 }

@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::guard;
 use super::handler_output::HandlerOutput;
 use super::reply::Reply;
-use super::response_body::Content;
+use super::response_body::ResponseBody;
 use super::routes::Call;
 use crate::service::Services;
 use crate::service::clients::admission::RESPONSE_BYTES_PER_COST_UNIT;
@@ -75,7 +75,7 @@ impl Call<'_> {
                     return Ok(reply);
                 }
                 room.shrink_to(length);
-                Ok(reply.map(|content| Content::Counted(Box::new(content), Arc::new(room))))
+                Ok(reply.map(|content| ResponseBody::Counted(Box::new(content), Arc::new(room))))
             });
             created
                 .await

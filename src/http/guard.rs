@@ -12,7 +12,7 @@ use super::dialect::Dialect;
 use super::form::Params;
 use super::reply::{self, JSON, JSON_UTF8, Reply, with_result_code};
 use super::request::Request;
-use super::routes::{Access, Call, Route, Verb};
+use super::routes::{Call, Route, RouteAccess, Verb};
 use super::server::proxying::ProxyInfo;
 use super::{cookie, names};
 use crate::service::Services;
@@ -32,20 +32,21 @@ use engine::error::Result;
 /// the path: `/v3/admin` belongs to administration and `/v3/console` to access control.
 fn api_area(route: &Route) -> Option<ApiArea> {
     let by_class = match route.access {
-        Access::Open => return None,
-        Access::ConfigRead
-        | Access::ConfigList
-        | Access::ConfigReadOrList
-        | Access::ConfigWrite
-        | Access::NamingRead
-        | Access::NamingList
-        | Access::NamingWrite
-        | Access::Shown
-        | Access::Checked => ApiArea::Applications,
-        Access::NamespaceRead | Access::NamespaceWrite | Access::Operator | Access::OperatorWrite => {
-            ApiArea::Administration
-        }
-        Access::Users | Access::OwnPassword => ApiArea::Access,
+        RouteAccess::Open => return None,
+        RouteAccess::ConfigRead
+        | RouteAccess::ConfigList
+        | RouteAccess::ConfigReadOrList
+        | RouteAccess::ConfigWrite
+        | RouteAccess::NamingRead
+        | RouteAccess::NamingList
+        | RouteAccess::NamingWrite
+        | RouteAccess::Shown
+        | RouteAccess::Checked => ApiArea::Applications,
+        RouteAccess::NamespaceRead
+        | RouteAccess::NamespaceWrite
+        | RouteAccess::Operator
+        | RouteAccess::OperatorWrite => ApiArea::Administration,
+        RouteAccess::Users | RouteAccess::OwnPassword => ApiArea::Access,
     };
     Some(match by_class {
         _ if route.path.starts_with("/v3/console/") => ApiArea::Access,
@@ -59,8 +60,10 @@ fn api_area(route: &Route) -> Option<ApiArea> {
 pub(super) fn is_audited(route: &Route) -> bool {
     match route.access {
         // The Nacos routes that move clients to other nodes use GET, although they are writes.
-        Access::OperatorWrite => true,
-        Access::NamespaceWrite | Access::Users | Access::OwnPassword => route.method != Verb::Get,
+        RouteAccess::OperatorWrite => true,
+        RouteAccess::NamespaceWrite | RouteAccess::Users | RouteAccess::OwnPassword => {
+            route.method != Verb::Get
+        }
         _ => false,
     }
 }
@@ -70,7 +73,7 @@ pub(super) fn is_audited(route: &Route) -> bool {
 fn check_route_permissions(
     access: &service::Access,
     who: &Identity,
-    class: Access,
+    class: RouteAccess,
     params: &Params<'_>,
 ) -> std::result::Result<(), AccessDenied> {
     let permit = |needs: AccessRequirement<'_>| access.check_permission(who, &needs);
@@ -113,32 +116,33 @@ fn check_route_permissions(
         }
     };
     match class {
-        Access::Open => Ok(()),
-        Access::ConfigRead => one_config(Action::Read),
-        Access::ConfigWrite => one_config(Action::Write),
-        Access::ConfigReadOrList if names::is_list_request(params) => permit(AccessRequirement::Login),
-        Access::ConfigReadOrList => one_config(Action::Read),
-        Access::NamingRead => service(Action::Read),
-        Access::NamingWrite => service(Action::Write),
+        RouteAccess::Open => Ok(()),
+        RouteAccess::ConfigRead => one_config(Action::Read),
+        RouteAccess::ConfigWrite => one_config(Action::Write),
+        RouteAccess::ConfigReadOrList if names::is_list_request(params) => permit(AccessRequirement::Login),
+        RouteAccess::ConfigReadOrList => one_config(Action::Read),
+        RouteAccess::NamingRead => service(Action::Read),
+        RouteAccess::NamingWrite => service(Action::Write),
         // Only a login is required here. The handler checks the resource permissions, because only it knows which
         // resources are accessed.
-        Access::Checked
-        | Access::Shown
-        | Access::ConfigList
-        | Access::NamingList
-        | Access::OwnPassword
-        | Access::NamespaceRead => permit(AccessRequirement::Login),
-        Access::NamespaceWrite | Access::Operator | Access::OperatorWrite | Access::Users => {
-            permit(AccessRequirement::Administrator)
-        }
+        RouteAccess::Checked
+        | RouteAccess::Shown
+        | RouteAccess::ConfigList
+        | RouteAccess::NamingList
+        | RouteAccess::OwnPassword
+        | RouteAccess::NamespaceRead => permit(AccessRequirement::Login),
+        RouteAccess::NamespaceWrite
+        | RouteAccess::Operator
+        | RouteAccess::OperatorWrite
+        | RouteAccess::Users => permit(AccessRequirement::Administrator),
     }
 }
 
 /// True if only the handler knows which permissions the request needs.
 pub(super) fn is_checked_by_handler(call: &Call<'_>) -> bool {
     match call.route.access {
-        Access::Checked | Access::Shown | Access::ConfigList | Access::NamingList => true,
-        Access::ConfigReadOrList => names::is_list_request(&call.params),
+        RouteAccess::Checked | RouteAccess::Shown | RouteAccess::ConfigList | RouteAccess::NamingList => true,
+        RouteAccess::ConfigReadOrList => names::is_list_request(&call.params),
         _ => false,
     }
 }
@@ -156,7 +160,7 @@ pub(super) async fn authorize_request(
     let Some(area) = api_area(route) else {
         return Ok((Identity::Anonymous, None));
     };
-    let check = || identify_and_check(services, area, route, request, params);
+    let check = || authenticate_and_authorize(services, area, route, request, params);
     match route.method {
         Verb::Get => check().await.map(|(who, _)| (who, None)),
         _ => services.access.authorize_write(area, check).await,
@@ -164,7 +168,7 @@ pub(super) async fn authorize_request(
 }
 
 /// Returns the client's identity, and whether it sent a password instead of a token.
-async fn identify_and_check(
+async fn authenticate_and_authorize(
     services: &Services,
     area: ApiArea,
     route: &'static Route,
@@ -179,7 +183,7 @@ async fn identify_and_check(
     let basic = basic_auth_credentials(request);
     let credentials = request_credentials(services, request, params, basic.as_ref());
     let (from, by_password) = (trusted_client_ip(request), credentials.token.is_none());
-    if route.access == Access::Shown && services.ai.store.is_public {
+    if route.access == RouteAccess::Shown && services.ai.store.is_public {
         // A client with valid credentials sees more than an anonymous one.
         let who = access.authenticate(&credentials, from).await;
         return Ok((who.unwrap_or_default(), by_password));
@@ -218,7 +222,7 @@ async fn identify_and_check(
     // error messages instead.
     let is_early = denied == AccessDenied::NoUser
         && area != ApiArea::Applications
-        && !access.directory().is_initialized();
+        && !access.user_directory().is_initialized();
     let denied = if is_early {
         AccessDenied::NoAdministrator
     } else {

@@ -8,4 +8,9 @@ mod v3;
 use super::routes::Route;
 
 /// Routes of this module.
-pub(super) static ROWS: &[&[Route]] = &[v1::ROWS, v2::ROWS, v3::ROWS, counts::ROWS];
+pub(super) static ROUTE_TABLE: &[&[Route]] = &[
+    v1::ROUTE_TABLE,
+    v2::ROUTE_TABLE,
+    v3::ROUTE_TABLE,
+    counts::ROUTE_TABLE,
+];

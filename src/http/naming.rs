@@ -1,4 +1,5 @@
-//! Services, instances and their clients, and service discovery for Prometheus (nacos-protocol.md, "Services over HTTP").
+//! Services, instances and their clients, and service discovery for Prometheus (nacos-protocol.md, "Services over
+//! HTTP").
 //!
 //! A handler that all API versions share is defined next to its routes. `v2` and `v3` contain the version-specific
 //! handlers.
@@ -25,18 +26,18 @@ use super::routes::Route;
 pub(super) use json::{HealthJson, InstanceWithHealthJson};
 
 /// Routes of this module.
-pub(super) static ROWS: &[&[Route]] = &[
-    batch::ROWS,
-    heartbeat::ROWS,
-    catalog::ROWS,
-    clients_v2::ROWS,
-    clients_v3::ROWS,
-    cluster::ROWS,
-    health::ROWS,
-    instance::ROWS,
-    operator::ROWS,
-    prometheus::ROWS,
-    service::ROWS,
-    v2::ROWS,
-    v3::ROWS,
+pub(super) static ROUTE_TABLE: &[&[Route]] = &[
+    batch::ROUTE_TABLE,
+    heartbeat::ROUTE_TABLE,
+    catalog::ROUTE_TABLE,
+    clients_v2::ROUTE_TABLE,
+    clients_v3::ROUTE_TABLE,
+    cluster::ROUTE_TABLE,
+    health::ROUTE_TABLE,
+    instance::ROUTE_TABLE,
+    operator::ROUTE_TABLE,
+    prometheus::ROUTE_TABLE,
+    service::ROUTE_TABLE,
+    v2::ROUTE_TABLE,
+    v3::ROUTE_TABLE,
 ];

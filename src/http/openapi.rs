@@ -122,7 +122,7 @@ impl<T: JsonSchema> JsonSchema for JsonEncoded<T> {
 
 /// The parameter names that an operation's handler has read so far in this process, even if the requests did not
 /// include them.
-pub fn parameters_read(operation: &Operation) -> BTreeSet<String> {
+pub fn recorded_parameter_names(operation: &Operation) -> BTreeSet<String> {
     ParameterRecorder::new(operation.method.as_str(), operation.path).names()
 }
 
@@ -148,8 +148,8 @@ macro_rules! parameters {
 }
 pub(super) use parameters;
 
-/// Defines operations. Each has a doc comment, method, path, ID, the type of its JSON body in parentheses, shared groups
-/// of parameters in brackets, its own parameters in braces, and its response.
+/// Defines operations. Each has a doc comment, method, path, ID, the type of its JSON body in parentheses, shared
+/// groups of parameters in brackets, its own parameters in braces, and its response.
 macro_rules! operations {
     ($(
         $(#[doc = $line:literal])+
@@ -170,14 +170,14 @@ pub(super) use operations;
 
 /// Pagination in API v3.
 #[rustfmt::skip]
-pub(super) const PAGE: &[Parameter] = parameters! {
+pub(super) const PAGINATION_PARAMETERS: &[Parameter] = parameters! {
     Optional "pageNo": u32, "Page number, starting at 1.";
     Optional "pageSize": u32, "Number of items per page. The default is 100.";
 };
 
 /// The namespace parameter, for routes that parse it as part of a config name.
 #[rustfmt::skip]
-pub(super) const NAMESPACE: &[Parameter] = parameters! {
+pub(super) const NAMESPACE_PARAMETERS: &[Parameter] = parameters! {
     Optional "namespaceId": String, "The namespace. The default is `public`.";
     Hidden "groupName": String, "Only validated.";
     Hidden "dataId": String, "Only validated.";

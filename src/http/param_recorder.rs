@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 type RouteKey = (&'static str, &'static str);
 
 /// The parameter names recorded per route. The map is bounded, because the names are string literals.
-static NAMES: Mutex<BTreeMap<RouteKey, BTreeSet<String>>> = Mutex::new(BTreeMap::new());
+static RECORDED_PARAMETER_NAMES: Mutex<BTreeMap<RouteKey, BTreeSet<String>>> = Mutex::new(BTreeMap::new());
 
 /// Records the parameter names that one route reads. The default recorder does nothing.
 #[derive(Debug, Default)]
@@ -20,14 +20,18 @@ impl ParameterRecorder {
 
     pub(super) fn record(&self, name: &str) {
         if let Some(route) = self.0 {
-            let mut all = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut all = RECORDED_PARAMETER_NAMES
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
             all.entry(route).or_default().insert(name.to_owned());
         }
     }
 
     /// All names that were recorded for the route in this process.
     pub(super) fn names(&self) -> BTreeSet<String> {
-        let all = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = RECORDED_PARAMETER_NAMES
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         self.0
             .and_then(|route| all.get(&route).cloned())
             .unwrap_or_default()

@@ -9,14 +9,14 @@ use http::{HeaderMap, Response, StatusCode};
 use http_body_util::Full;
 use serde::{Serialize, Serializer};
 
-use super::response_body::{ChunkWriter, Content};
+use super::response_body::{ChunkWriter, ResponseBody};
 use crate::api_code::truncate_input;
 
 /// A response that has not been sent yet.
-pub(super) type Reply = Response<Content>;
+pub(super) type Reply = Response<ResponseBody>;
 
 /// Content type of text responses.
-pub(super) const TEXT: HeaderValue = HeaderValue::from_static("text/plain;charset=UTF-8");
+pub(super) const TEXT_PLAIN_UTF8: HeaderValue = HeaderValue::from_static("text/plain;charset=UTF-8");
 /// Content type of JSON responses under `/v1/cs`, as in Nacos.
 pub(super) const JSON_UTF8: HeaderValue = HeaderValue::from_static("application/json;charset=UTF-8");
 /// Content type of JSON responses outside `/v1/cs`.
@@ -29,7 +29,7 @@ const X_CONTENT_TYPE_OPTIONS: HeaderName = HeaderName::from_static("x-content-ty
 
 /// A response with a body and its content type.
 pub(super) fn reply(status: StatusCode, content_type: Option<HeaderValue>, body: impl Into<Bytes>) -> Reply {
-    let mut reply = Response::new(Content::Full(Full::new(body.into())));
+    let mut reply = Response::new(ResponseBody::Full(Full::new(body.into())));
     *reply.status_mut() = status;
     if let Some(content_type) = content_type {
         reply.headers_mut().insert(CONTENT_TYPE, content_type);
@@ -43,7 +43,7 @@ pub(super) fn reply(status: StatusCode, content_type: Option<HeaderValue>, body:
 
 /// Builds a 200 response with a plain-text body.
 pub(super) fn text(body: impl Into<Bytes>) -> Reply {
-    reply(StatusCode::OK, Some(TEXT), body)
+    reply(StatusCode::OK, Some(TEXT_PLAIN_UTF8), body)
 }
 
 /// Builds a 200 response with a JSON body.
@@ -61,7 +61,11 @@ pub(super) fn json_with_status(
         Ok(body) => reply(status, Some(content_type), body),
         // The response types of this server can always be serialized. If serialization fails anyway, the error is
         // reported.
-        Err(error) => reply(StatusCode::INTERNAL_SERVER_ERROR, Some(TEXT), error.to_string()),
+        Err(error) => reply(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            Some(TEXT_PLAIN_UTF8),
+            error.to_string(),
+        ),
     }
 }
 
@@ -72,11 +76,11 @@ pub(super) fn with_result_code(status: StatusCode, code: i32, message: &str, dat
 
 /// Builds a 200 response with a JSON Lines body, which is streamed while `write` runs.
 pub(super) fn json_lines(write: impl FnOnce(&mut ChunkWriter) -> io::Result<()> + Send + 'static) -> Reply {
-    with_content(JSON_LINES, Content::from_writer(write))
+    with_content(JSON_LINES, ResponseBody::from_writer(write))
 }
 
 /// Builds a 200 response with a complete or streamed body.
-pub(super) fn with_content(content_type: HeaderValue, content: Content) -> Reply {
+pub(super) fn with_content(content_type: HeaderValue, content: ResponseBody) -> Reply {
     let mut reply = Response::new(content);
     reply.headers_mut().insert(CONTENT_TYPE, content_type);
     reply
@@ -85,12 +89,12 @@ pub(super) fn with_content(content_type: HeaderValue, content: Content) -> Reply
 /// Builds a 200 response with a body that consists of these buffers. They are not copied.
 pub(super) fn with_buffers(content_type: HeaderValue, pieces: impl IntoIterator<Item = Bytes>) -> Reply {
     let pieces = pieces.into_iter().filter(|piece| !piece.is_empty());
-    with_content(content_type, Content::Buffers(pieces.collect()))
+    with_content(content_type, ResponseBody::Buffers(pieces.collect()))
 }
 
 /// Builds a 200 response with the given headers.
 pub(super) fn with_headers(headers: HeaderMap, body: Bytes) -> Reply {
-    let mut reply = Response::new(Content::Full(Full::new(body)));
+    let mut reply = Response::new(ResponseBody::Full(Full::new(body)));
     *reply.headers_mut() = headers;
     reply
 }
@@ -102,7 +106,7 @@ pub(super) fn without_body(reply: Reply) -> Reply {
     if let Some(length) = body.size_hint().exact() {
         head.headers.insert(CONTENT_LENGTH, HeaderValue::from(length));
     }
-    Response::from_parts(head, Content::default())
+    Response::from_parts(head, ResponseBody::default())
 }
 
 /// Adds a warning to the response of a change that was applied despite a problem. Non-ASCII characters and `%` are

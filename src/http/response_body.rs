@@ -15,10 +15,10 @@ use crate::service::clients::expensive_reads::ExpensiveReadPermit;
 use engine::error::{Error, Result};
 
 /// Size of each chunk of a streamed body, in bytes.
-const PART_BYTES: usize = 64 << 10;
+const BODY_CHUNK_BYTES: usize = 64 << 10;
 
 /// Maximum number of chunks queued for the client. When the queue is full, the writer blocks.
-const PARTS_MAX: usize = 4;
+const QUEUED_CHUNKS_MAX: usize = 4;
 
 /// Bodies up to this size are buffered and sent with their length. Longer ones are streamed in chunks, so
 /// that the memory use of a response does not depend on the size of a list.
@@ -26,7 +26,7 @@ const BUFFERED_BYTES_MAX: usize = 1 << 20;
 
 /// A response body.
 #[derive(Debug)]
-pub(super) enum Content {
+pub(super) enum ResponseBody {
     /// A complete body.
     Full(Full<Bytes>),
     /// A complete body in several buffers. The large buffer is shared with other responses.
@@ -35,7 +35,7 @@ pub(super) enum Content {
     /// client cannot mistake a truncated response for a complete one.
     Stream(mpsc::Receiver<io::Result<BodyChunk>>),
     /// The body of an expensive read. It holds its permit until the last byte is written to the socket.
-    Counted(Box<Content>, Arc<ExpensiveReadPermit>),
+    Counted(Box<ResponseBody>, Arc<ExpensiveReadPermit>),
 }
 
 /// A chunk of a [`Content::Counted`] body that holds the read permit until it is written to the socket.
@@ -57,22 +57,22 @@ pub(super) enum BodyChunk {
     End,
 }
 
-impl Content {
+impl ResponseBody {
     /// Creates a streamed body and its writer. The writer must be used on a blocking thread.
-    fn streamed() -> (ChunkWriter, Content) {
-        let (parts, receiver) = mpsc::channel(PARTS_MAX);
+    fn streamed() -> (ChunkWriter, ResponseBody) {
+        let (parts, receiver) = mpsc::channel(QUEUED_CHUNKS_MAX);
         let writer = ChunkWriter {
             parts,
             buffer: BytesMut::new(),
         };
-        (writer, Content::Stream(receiver))
+        (writer, ResponseBody::Stream(receiver))
     }
 
     /// A body that `write` produces on a blocking thread while the first chunks are being sent.
     pub(super) fn from_writer(
         write: impl FnOnce(&mut ChunkWriter) -> io::Result<()> + Send + 'static,
-    ) -> Content {
-        let (mut writer, content) = Content::streamed();
+    ) -> ResponseBody {
+        let (mut writer, content) = ResponseBody::streamed();
         tokio::task::spawn_blocking(move || {
             let created = write(&mut writer);
             writer.end(created);
@@ -87,13 +87,13 @@ pub(super) struct AdaptiveBodyWriter {
     buffer: BytesMut,
     /// Receives the body, or an error that occurred before its first chunk. `None` once streaming has
     /// started.
-    content: Option<oneshot::Sender<Result<Content>>>,
+    content: Option<oneshot::Sender<Result<ResponseBody>>>,
     parts: Option<ChunkWriter>,
 }
 
 impl AdaptiveBodyWriter {
     /// Creates a writer and a receiver for its body. The writer blocks, so it must be used on a blocking thread.
-    pub(super) fn new() -> (AdaptiveBodyWriter, oneshot::Receiver<Result<Content>>) {
+    pub(super) fn new() -> (AdaptiveBodyWriter, oneshot::Receiver<Result<ResponseBody>>) {
         let (content, created) = oneshot::channel();
         let draft = AdaptiveBodyWriter {
             buffer: BytesMut::new(),
@@ -116,7 +116,7 @@ impl AdaptiveBodyWriter {
         if let Some(parts) = self.parts {
             return parts.end(created.map_err(io::Error::other));
         }
-        let whole = created.map(|()| Content::Full(Full::new(self.buffer.split().freeze())));
+        let whole = created.map(|()| ResponseBody::Full(Full::new(self.buffer.split().freeze())));
         if let Some(content) = self.content {
             // Sending fails if the client has closed the connection; nothing is left to do then.
             drop(content.send(whole));
@@ -133,7 +133,7 @@ impl Write for AdaptiveBodyWriter {
         if self.buffer.len() > BUFFERED_BYTES_MAX
             && let Some(content) = self.content.take()
         {
-            let (mut parts, body) = Content::streamed();
+            let (mut parts, body) = ResponseBody::streamed();
             let sent = content.send(Ok(body));
             sent.map_err(|_| io::Error::from(io::ErrorKind::BrokenPipe))?;
             parts.buffer = self.buffer.split();
@@ -148,13 +148,13 @@ impl Write for AdaptiveBodyWriter {
     }
 }
 
-impl Default for Content {
-    fn default() -> Content {
-        Content::Full(Full::default())
+impl Default for ResponseBody {
+    fn default() -> ResponseBody {
+        ResponseBody::Full(Full::default())
     }
 }
 
-impl Body for Content {
+impl Body for ResponseBody {
     type Data = Bytes;
     type Error = io::Error;
 
@@ -163,41 +163,45 @@ impl Body for Content {
         context: &mut Context<'_>,
     ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         match &mut *self {
-            Content::Full(whole) => {
+            ResponseBody::Full(whole) => {
                 let frame = ready!(Pin::new(whole).poll_frame(context));
                 Poll::Ready(frame.map(|frame| frame.map_err(|never| match never {})))
             }
-            Content::Buffers(pieces) => Poll::Ready(pieces.pop_front().map(|piece| Ok(Frame::data(piece)))),
-            Content::Stream(parts) => Poll::Ready(match ready!(parts.poll_recv(context)) {
+            ResponseBody::Buffers(pieces) => {
+                Poll::Ready(pieces.pop_front().map(|piece| Ok(Frame::data(piece))))
+            }
+            ResponseBody::Stream(parts) => Poll::Ready(match ready!(parts.poll_recv(context)) {
                 Some(Ok(BodyChunk::Bytes(bytes))) => Some(Ok(Frame::data(bytes))),
                 Some(Ok(BodyChunk::End)) => None,
                 Some(Err(error)) => Some(Err(error)),
                 None => Some(Err(io::ErrorKind::UnexpectedEof.into())),
             }),
-            Content::Counted(content, room) => Pin::new(&mut **content).poll_frame(context).map_ok(|frame| {
-                let _permit = Arc::clone(room);
-                frame.map_data(|bytes| Bytes::from_owner(BytesWithPermit { bytes, _permit }))
-            }),
+            ResponseBody::Counted(content, room) => {
+                Pin::new(&mut **content).poll_frame(context).map_ok(|frame| {
+                    let _permit = Arc::clone(room);
+                    frame.map_data(|bytes| Bytes::from_owner(BytesWithPermit { bytes, _permit }))
+                })
+            }
         }
     }
 
     fn is_end_stream(&self) -> bool {
         match self {
-            Content::Full(whole) => whole.is_end_stream(),
-            Content::Buffers(pieces) => pieces.is_empty(),
-            Content::Stream(_) => false,
-            Content::Counted(content, _) => content.is_end_stream(),
+            ResponseBody::Full(whole) => whole.is_end_stream(),
+            ResponseBody::Buffers(pieces) => pieces.is_empty(),
+            ResponseBody::Stream(_) => false,
+            ResponseBody::Counted(content, _) => content.is_end_stream(),
         }
     }
 
     fn size_hint(&self) -> SizeHint {
         match self {
-            Content::Full(whole) => whole.size_hint(),
-            Content::Buffers(pieces) => {
+            ResponseBody::Full(whole) => whole.size_hint(),
+            ResponseBody::Buffers(pieces) => {
                 SizeHint::with_exact(pieces.iter().map(|piece| piece.len() as u64).sum())
             }
-            Content::Stream(_) => SizeHint::default(),
-            Content::Counted(content, _) => content.size_hint(),
+            ResponseBody::Stream(_) => SizeHint::default(),
+            ResponseBody::Counted(content, _) => content.size_hint(),
         }
     }
 }
@@ -221,7 +225,7 @@ impl ChunkWriter {
 impl Write for ChunkWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.buffer.extend_from_slice(bytes);
-        if self.buffer.len() >= PART_BYTES {
+        if self.buffer.len() >= BODY_CHUNK_BYTES {
             self.flush()?;
         }
         Ok(bytes.len())
@@ -244,7 +248,7 @@ mod tests {
     use super::*;
 
     async fn received_bytes(write: impl FnOnce(ChunkWriter) + Send + 'static) -> io::Result<usize> {
-        let (writer, content) = Content::streamed();
+        let (writer, content) = ResponseBody::streamed();
         let work = tokio::task::spawn_blocking(move || write(writer));
         let body = content.collect().await.map(|body| body.to_bytes().len());
         work.await.expect("no panic");

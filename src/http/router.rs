@@ -22,7 +22,7 @@ pub(super) enum RouteMatch {
 
 type RoutesByMethod = [Option<usize>; Verb::COUNT];
 
-static TABLE: LazyLock<HashMap<&'static str, RoutesByMethod>> = LazyLock::new(|| {
+static ROUTES_BY_PATH: LazyLock<HashMap<&'static str, RoutesByMethod>> = LazyLock::new(|| {
     let mut table: HashMap<&'static str, RoutesByMethod> = HashMap::with_capacity(ROUTES.len());
     for (position, route) in ROUTES.iter().enumerate() {
         let methods = table.entry(route.path).or_insert([None; Verb::COUNT]);
@@ -40,7 +40,7 @@ static TABLE: LazyLock<HashMap<&'static str, RoutesByMethod>> = LazyLock::new(||
 /// Routes with a `{key}` path parameter, which an exact path lookup cannot find.
 static PARAMETERIZED_ROUTES: LazyLock<matchit::Router<&'static RoutesByMethod>> = LazyLock::new(|| {
     let mut router = matchit::Router::new();
-    for (path, methods) in TABLE.iter().filter(|(path, _)| path.contains('{')) {
+    for (path, methods) in ROUTES_BY_PATH.iter().filter(|(path, _)| path.contains('{')) {
         router
             .insert(*path, methods)
             .unwrap_or_else(|error| panic!("{path}: {error}"));
@@ -76,10 +76,10 @@ pub(super) fn find(method: &Method, path: &str) -> RouteMatch {
 }
 
 fn look_up_path(path: &str) -> Option<(&'static RoutesByMethod, &'static Route)> {
-    let exact = TABLE.get(strip_context_path(path));
+    let exact = ROUTES_BY_PATH.get(strip_context_path(path));
     let methods = exact.or_else(|| {
         let path = strip_context_path(path.strip_suffix('/').unwrap_or(path));
-        TABLE
+        ROUTES_BY_PATH
             .get(path)
             .or_else(|| Some(*PARAMETERIZED_ROUTES.at(path).ok()?.value))
     })?;

@@ -23,7 +23,7 @@ pub struct Route {
     /// Path, without the prefix `/nacos`.
     pub path: &'static str,
     /// Permission that a client needs.
-    pub access: Access,
+    pub access: RouteAccess,
     /// Data that the node must have before it can serve the route.
     pub(super) required_data: RequiredData,
     /// Format of responses and errors, and names of parameters.
@@ -36,7 +36,7 @@ impl Route {
     pub(super) fn is_probe(&self) -> bool {
         let ends = ["/health", "/liveness", "/readiness", "/health/server"];
         self.method == Verb::Get
-            && self.access == Access::Open
+            && self.access == RouteAccess::Open
             && ends.iter().any(|end| self.path.ends_with(end))
     }
 
@@ -97,7 +97,7 @@ impl Verb {
 
 /// Permission that a client needs. `http::guard` defines the details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Access {
+pub enum RouteAccess {
     /// No permission is needed. Used for health, state and metrics.
     Open,
     /// Permission to read a config.
@@ -220,16 +220,16 @@ impl Call<'_> {
 pub(super) type Handler = fn(Call<'_>) -> Result<HandlerOutput>;
 
 /// Defines routes, one per line: method, path, required permission, required data, API version, and handler.
-macro_rules! rows {
+macro_rules! route_table {
     ($($verb:ident $path:literal $access:ident $needs:ident $dialect:ident $handler:path;)*) => {
         &[$($crate::http::routes::Route {
             method: $crate::http::routes::Verb::$verb,
             path: $path,
-            access: $crate::http::routes::Access::$access,
+            access: $crate::http::routes::RouteAccess::$access,
             required_data: $crate::http::routes::RequiredData::$needs,
             dialect: $crate::http::dialect::Dialect::$dialect,
             handler: $handler,
         },)*]
     };
 }
-pub(super) use rows;
+pub(super) use route_table;

@@ -17,7 +17,7 @@ mod wire;
 pub use acceptor::{HttpAcceptor, StartupState};
 pub use listener::serve;
 
-use super::routes::{Access, Route};
+use super::routes::{Route, RouteAccess};
 
 /// The set of routes that a port serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +32,7 @@ impl Port {
     fn serves_route(self, route: &Route) -> bool {
         let of_console = ["/v3/console/", "/v3/auth/", "/assets/", "/rnacos"];
         let is_page = route.path == "/" || route.path == "/index.html";
-        let is_health = route.access == Access::Open && route.path.ends_with("/health");
+        let is_health = route.access == RouteAccess::Open && route.path.ends_with("/health");
         self == Port::Main
             || is_page
             || is_health

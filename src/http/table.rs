@@ -8,13 +8,13 @@ use super::{access, ai, cluster, config, console, namespace, naming};
 /// All routes, sorted by path. They are defined next to their handlers.
 pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
     let topics = [
-        config::ROWS,
-        naming::ROWS,
-        namespace::ROWS,
-        cluster::ROWS,
-        access::ROWS,
-        ai::ROWS,
-        console::ROWS,
+        config::ROUTE_TABLE,
+        naming::ROUTE_TABLE,
+        namespace::ROUTE_TABLE,
+        cluster::ROUTE_TABLE,
+        access::ROUTE_TABLE,
+        ai::ROUTE_TABLE,
+        console::ROUTE_TABLE,
     ];
     let mut routes = topics.concat().concat();
     routes.sort_by_key(|route| (route.path, route.method as usize));

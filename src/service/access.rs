@@ -242,8 +242,8 @@ impl Access {
         }
     }
 
-    /// The identity that a token represents, whether or not logins are required. [`Identity::Anonymous`] if the token is
-    /// invalid.
+    /// The identity that a token represents, whether or not logins are required. [`Identity::Anonymous`] if the token
+    /// is invalid.
     pub async fn token_identity(&self, token: Option<&str>, from: IpAddr) -> Identity {
         let credentials = Credentials {
             token,
@@ -389,7 +389,7 @@ impl Access {
     }
 
     /// An immutable snapshot of the current users, roles and permissions.
-    pub fn directory(&self) -> Arc<Directory> {
+    pub fn user_directory(&self) -> Arc<Directory> {
         self.state.access_directory()
     }
 }

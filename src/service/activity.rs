@@ -13,7 +13,7 @@ use super::base::error_mapping::table_read_error;
 use super::search::SearchPattern;
 use super::services::Services;
 use domain::access::{Kind, Resource, VisibilityFilter};
-use domain::ai::owner::owner;
+use domain::ai::owner::ai_config_owner;
 use domain::ai::resource::State;
 use domain::ai::{agent, mcp};
 use domain::kinds::{Action, AuditSubject, StoredKind};
@@ -187,7 +187,7 @@ impl Services {
                 if StoredKind::is_ai_group(group) =>
             {
                 let key = ConfigKey::new(&NamespaceId::new(namespace), group, data_id);
-                name = self.owning_ai_entry(&key)?;
+                name = self.owning_mcp_server_or_agent(&key)?;
                 if let Some(name) = &name {
                     kind = StoredKind::from_config_group(group);
                     version = version_from_config_key(&key, name);
@@ -236,8 +236,8 @@ impl Services {
     }
 
     /// The MCP server or agent that a config belongs to, or belonged to before it was deleted.
-    fn owning_ai_entry(&self, key: &ConfigKey) -> Result<Option<String>> {
-        let of = |attributes: &Attributes| owner(key.group(), attributes).map(str::to_owned);
+    fn owning_mcp_server_or_agent(&self, key: &ConfigKey) -> Result<Option<String>> {
+        let of = |attributes: &Attributes| ai_config_owner(key.group(), attributes).map(str::to_owned);
         if let Some(entry) = self.configs.state.get(key) {
             return Ok(of(&entry.attributes));
         }

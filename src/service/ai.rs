@@ -35,7 +35,7 @@ use self::resources::{AiResourceIndex, AiResources};
 pub use self::store::{AiStore, parse_namespace};
 use super::base::dependencies::SharedDependencies;
 use super::base::readiness::Readiness;
-use domain::ai::Object;
+use domain::ai::JsonObject;
 use engine::error::{Error, Result};
 
 /// The AI registry: agents, MCP servers, prompts and skills.
@@ -86,7 +86,7 @@ impl AiRegistry {
 ///
 /// # Errors
 /// The text is not a JSON object.
-pub fn parse_json_object(name: &'static str, json: &str) -> Result<Object> {
+pub fn parse_json_object(name: &'static str, json: &str) -> Result<JsonObject> {
     serde_json::from_str(json)
         .map_err(|error| Error::Invalid(format!("{name} is not a JSON object: {error}")))
 }

@@ -1,6 +1,6 @@
 //! Clients of this node: which are connected over gRPC, and which cause the most load. Operators can list, move and
-//! rate-limit them. The adapter exposes the connections through [`ClientConnections`], so that other adapters can list them as
-//! well.
+//! rate-limit them. The adapter exposes the connections through [`ClientConnections`], so that other adapters can list
+//! them as well.
 
 pub mod admission;
 pub mod expensive_reads;
@@ -37,7 +37,7 @@ use engine::shared_json::JsonStringCache;
 use engine::shutdown::Shutdown;
 
 /// Maximum number of clients that a node lists.
-pub(super) const LISTED_MAX: usize = 1_000;
+pub(super) const LISTED_CLIENTS_PER_NODE_MAX: usize = 1_000;
 /// Maximum number of clients that a peer returns for a process list, to bound the size of its response.
 const PROCESS_LIST_CLIENTS_MAX: usize = 10_000;
 
@@ -111,13 +111,13 @@ pub trait ClientConnections: Debug + Send + Sync {
 
     /// The clients for which `is_wanted` returns true. It receives the connection ID and the address that the client
     /// reports.
-    fn filtered(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient>;
+    fn list_matching(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient>;
 
     /// Asks a client to connect to another node. Returns false if there is no client with this ID.
-    fn move_one(&self, id: &str, to: Option<&RedirectTarget>) -> bool;
+    fn redirect_one(&self, id: &str, to: Option<&RedirectTarget>) -> bool;
 
     /// Asks all clients beyond the first `keep` to connect to another node, a few at a time. Returns their number.
-    fn move_all_but(&self, keep: usize, to: Option<&RedirectTarget>) -> usize;
+    fn redirect_excess(&self, keep: usize, to: Option<&RedirectTarget>) -> usize;
 }
 
 /// The clients of this node, and queries for the clients of its peers.
@@ -171,7 +171,7 @@ impl Clients {
     }
 
     /// Registers the protocol adapter that owns the client connections. Only the first call has an effect.
-    pub fn set_adapter(&self, clients: Arc<dyn ClientConnections>) {
+    pub fn set_protocol_adapter(&self, clients: Arc<dyn ClientConnections>) {
         // Only one adapter is supported; later calls are ignored.
         let _first = self.connected.set(clients);
     }
@@ -187,7 +187,7 @@ impl Clients {
     /// the client reports.
     pub(super) fn list_filtered(&self, is_wanted: &dyn Fn(&str, &str) -> bool) -> Vec<ConnectedClient> {
         let connected = self.connected.get();
-        connected.map_or_else(Vec::new, |clients| clients.filtered(is_wanted))
+        connected.map_or_else(Vec::new, |clients| clients.list_matching(is_wanted))
     }
 
     /// Up to `max` clients of this node whose address, application, version or ID contains `part`, sorted by address.
@@ -202,8 +202,12 @@ impl Clients {
     /// Clients of all nodes whose address, application, version or ID contains `part`, each with its node ID. At most
     /// 1,000 per node. Also returns the nodes that did not respond.
     pub async fn cluster_clients(&self, part: &str) -> (Vec<(u64, ConnectedClient)>, Vec<u64>) {
-        self.merge_peer_clients(self.find_matching(part, LISTED_MAX), part, LISTED_MAX)
-            .await
+        self.merge_peer_clients(
+            self.find_matching(part, LISTED_CLIENTS_PER_NODE_MAX),
+            part,
+            LISTED_CLIENTS_PER_NODE_MAX,
+        )
+        .await
     }
 
     /// Client processes on all nodes with a connection that matches `part`, sorted by address. Also returns the nodes
@@ -276,7 +280,7 @@ impl Clients {
     pub fn redirect_client(&self, id: &str, to: Option<&str>) -> Result<()> {
         let to = parse_redirect_target(to)?;
         let clients = self.connected.get();
-        match clients.is_some_and(|clients| clients.move_one(id, to.as_ref())) {
+        match clients.is_some_and(|clients| clients.redirect_one(id, to.as_ref())) {
             true => Ok(()),
             false => Err(Error::NotFound(format!("no client is connected with ID {id}"))),
         }
@@ -289,7 +293,7 @@ impl Clients {
     pub fn redirect_excess_clients(&self, keep: usize, to: Option<&str>) -> Result<usize> {
         let to = parse_redirect_target(to)?;
         let clients = self.connected.get();
-        Ok(clients.map_or(0, |clients| clients.move_all_but(keep, to.as_ref())))
+        Ok(clients.map_or(0, |clients| clients.redirect_excess(keep, to.as_ref())))
     }
 }
 

@@ -31,11 +31,11 @@ use super::base::read_index::ReadIndexBatcher;
 use super::metrics::Metrics;
 use super::namespace::Namespaces;
 use super::namespace::quota::Quotas;
-use super::release::{Publication, Release, Releases};
+use super::release::{Release, Releases, ValidatedPublish};
 use domain::access::VisibilityFilter;
 use domain::config::{
-    Authorship, Client, ConfigId, Entry, EntryWithAuthor, Gray, GrayVersions, Publish, PublishPrecondition,
-    Query, Removal, RuleKind, SelectedVersion, VersionSelector,
+    Authorship, Client, ConfigId, Entry, EntryWithAuthor, GrayVersion, GrayVersions, Publish,
+    PublishPrecondition, Query, Removal, RuleKind, SelectedVersion, VersionSelector,
 };
 use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, ConfigType, Md5, Page, PageRequest, reserved_names};
@@ -57,9 +57,9 @@ pub enum ServedVersion {
     /// The stable version.
     Formal(Arc<Entry>),
     /// A gray version that matches the client's address, tag or labels.
-    Matched(Arc<Gray>),
+    Matched(Arc<GrayVersion>),
     /// The gray version for the tag in the request.
-    Tag(Arc<Gray>, String),
+    Tag(Arc<GrayVersion>, String),
 }
 
 impl ServedVersion {
@@ -159,13 +159,18 @@ impl Configs {
     ///
     /// # Errors
     /// The request is invalid; nothing was done.
-    pub fn prepare_publish(&self, mut new: PublishRequest<'_>, caller: &Caller) -> Result<Publication> {
+    pub fn prepare_publish(&self, mut new: PublishRequest<'_>, caller: &Caller) -> Result<ValidatedPublish> {
         let key = self.validated_key(&new)?;
         bugs::inject_publish_bug(&mut new);
         Ok(self.build_publication(key, new, caller))
     }
 
-    fn build_publication(&self, key: ConfigKey, new: PublishRequest<'_>, caller: &Caller) -> Publication {
+    fn build_publication(
+        &self,
+        key: ConfigKey,
+        new: PublishRequest<'_>,
+        caller: &Caller,
+    ) -> ValidatedPublish {
         let version = new.version_selector();
         let PublishRequest {
             name: _,
@@ -224,7 +229,7 @@ impl Configs {
                 ..self.authorship(caller)
             },
         };
-        Publication {
+        ValidatedPublish {
             publish: Box::new(publish),
             is_copy: false,
         }
@@ -269,7 +274,7 @@ impl Configs {
         description: Option<&str>,
         tags: Option<&str>,
         caller: &Caller,
-    ) -> Result<Publication> {
+    ) -> Result<ValidatedPublish> {
         let entry = &known.entry;
         let content = String::from_utf8_lossy(&entry.content);
         let known =
@@ -345,7 +350,7 @@ impl Configs {
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
-    pub async fn publish(&self, publication: Publication, caller: &Caller) -> Result<Option<String>> {
+    pub async fn publish(&self, publication: ValidatedPublish, caller: &Caller) -> Result<Option<String>> {
         Ok(self
             .releases
             .execute(caller, publication.into())
@@ -423,7 +428,7 @@ impl Configs {
     }
 
     /// The beta version of a config.
-    pub fn beta_version(&self, key: &ConfigKey) -> Option<Arc<Gray>> {
+    pub fn beta_version(&self, key: &ConfigKey) -> Option<Arc<GrayVersion>> {
         self.state
             .gray_version(key, VersionSelector::beta("").gray_name())
     }

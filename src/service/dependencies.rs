@@ -29,10 +29,10 @@ const QUERIED_CLIENTS_MAX: usize = 2_000;
 const RESPONSE_BYTES_MAX: usize = 4 << 20;
 
 /// Maximum length of each list in a service dependency report.
-const LISTED_MAX: usize = 200;
+const DEPENDENCY_LIST_LENGTH_MAX: usize = 200;
 
 /// Maximum number of addresses that are listed per application.
-const ADDRESSES_MAX: usize = 5;
+const ADDRESSES_PER_APPLICATION_MAX: usize = 5;
 
 /// A name as sent between nodes: namespace, group, and name of the service or config.
 type QualifiedName = (String, String, String);
@@ -262,18 +262,18 @@ impl Services {
             callers.application = application.to_owned();
             callers.sdk.clone_from(&one.agent);
             callers.count += 1;
-            if callers.addresses.len() < ADDRESSES_MAX {
+            if callers.addresses.len() < ADDRESSES_PER_APPLICATION_MAX {
                 callers.addresses.insert(one.ip.clone());
             }
             for client in process.into_iter().flat_map(|process| &process.connections) {
                 let configs = used.get(&client.1.id).into_iter().flat_map(|one| &one.configs);
-                let room = LISTED_MAX.saturating_sub(callers.configs.len());
+                let room = DEPENDENCY_LIST_LENGTH_MAX.saturating_sub(callers.configs.len());
                 callers.configs.extend(configs.take(room).map(config_key));
             }
         }
         let mut all: Vec<_> = all.into_values().collect();
         all.sort_by_key(|callers| std::cmp::Reverse(callers.count));
-        all.truncate(LISTED_MAX);
+        all.truncate(DEPENDENCY_LIST_LENGTH_MAX);
         all
     }
 
@@ -305,11 +305,11 @@ impl Services {
                 found.configs.extend(links.configs.iter().map(config_key));
             }
         }
-        while found.configs.len() > LISTED_MAX {
+        while found.configs.len() > DEPENDENCY_LIST_LENGTH_MAX {
             found.configs.pop_last();
         }
         self.naming.registry.discovery.with_registry(|registry, _| {
-            let called = called.into_iter().take(LISTED_MAX);
+            let called = called.into_iter().take(DEPENDENCY_LIST_LENGTH_MAX);
             found.called = called
                 .map(|service| (service.clone(), registry.service_counts(&service)))
                 .collect();

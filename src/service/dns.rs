@@ -8,7 +8,7 @@ use super::base::readiness::Readiness;
 use super::naming::ServiceRegistry;
 use domain::model::dns::{NAME_MAX, Namespaces};
 use domain::model::{NamespaceId, ServiceKey};
-use domain::naming::{DnsEntry, DnsNameError, Registry};
+use domain::naming::{DnsLookupResult, DnsNameError, Registry};
 use engine::discovery;
 use engine::metrics;
 use engine::settings;
@@ -103,14 +103,14 @@ impl DnsResolver {
     }
 
     /// Whether a starting node may already serve this DNS entry. It serves the same services as over gRPC.
-    fn can_serve_during_startup(&self, entry: &DnsEntry) -> bool {
+    fn can_serve_during_startup(&self, entry: &DnsLookupResult) -> bool {
         match entry {
             _ if self.readiness.is_loading() => false,
-            DnsEntry::Service(service) | DnsEntry::Srv(service) => {
+            DnsLookupResult::Service(service) | DnsLookupResult::Srv(service) => {
                 self.registry.check_service_readable(&service.key).is_ok()
             }
-            DnsEntry::EmptyNonTerminal => self.registry.check_readable().is_ok(),
-            DnsEntry::Missing => false,
+            DnsLookupResult::EmptyNonTerminal => self.registry.check_readable().is_ok(),
+            DnsLookupResult::Missing => false,
         }
     }
 
@@ -166,7 +166,7 @@ impl DnsResolver {
 
     /// Builds the name index if needed: the registry has none at startup or after a reset.
     fn with_name_index<T>(&self, read: impl FnOnce(&mut Registry) -> T) -> T {
-        self.registry.discovery.update(|registry, _| {
+        self.registry.discovery.update_registry(|registry, _| {
             registry.enable_dns_names(&self.namespaces);
             read(registry)
         })

@@ -68,8 +68,8 @@ use super::base::failure_log::FailureLog;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
 use crate::service::base::caller::Caller;
-pub use domain::follow::{Side, SyncPhase, SyncTask};
 use domain::follow::{SyncEdit, SyncEditRejection, SyncKey, SyncRecord};
+pub use domain::follow::{SyncPhase, SyncSide, SyncTask};
 use domain::state::{Command, NAMING_BATCH_MAX, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -224,8 +224,8 @@ impl RegistrySync {
             user: task.user,
             phase: task.phase.as_str(),
             decides: match task.conflict_winner {
-                Side::Remote => "theirs",
-                Side::Local => "ours",
+                SyncSide::Remote => "theirs",
+                SyncSide::Local => "ours",
             },
             namespaces: task.namespaces.iter().map(ToString::to_string).collect(),
             is_read_only: task.is_read_only,

@@ -28,8 +28,8 @@ use domain::model::GroupedKey;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::{
-    FuzzyPattern, FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges, InFlightPushes, MATCHES_MAX, Outbox,
-    PushFailureAction,
+    FuzzyPattern, FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges, InFlightPushes, MATCHES_PER_PATTERN_MAX,
+    Outbox, PushFailureAction,
 };
 
 pub use self::watchable::Watchable;
@@ -40,7 +40,7 @@ pub const PATTERNS_MAX: usize = 20;
 const BATCH_SIZE: usize = 20;
 /// Maximum number of already known names that a client may send with a fuzzy watch pattern. Additional ones
 /// are ignored.
-const CLIENT_NAMES_MAX: usize = 2 * MATCHES_MAX;
+const KNOWN_NAMES_MAX: usize = 2 * MATCHES_PER_PATTERN_MAX;
 /// Maximum number of attempts to search for the matches of a pattern, if concurrent changes keep invalidating the
 /// result.
 const SEARCH_ATTEMPTS_MAX: usize = 10;
@@ -136,7 +136,7 @@ pub enum FuzzyNotice {
 impl Services {
     /// Creates the empty fuzzy watch state of a connection.
     pub fn open_fuzzy_watch<K: Watchable>(&self) -> FuzzyWatch<K> {
-        FuzzyWatch::new(K::push(self))
+        FuzzyWatch::new(K::watch_registry(self))
     }
 
     /// Adds a fuzzy watch pattern to a connection. `known` lists the names that the client already knows; `visible`
@@ -152,10 +152,10 @@ impl Services {
         initializing: bool,
         visible: VisibilityFilter,
     ) -> Result<PatternWatchResult> {
-        let read_point = self.configs.moment();
+        let read_point = self.configs.current_read_point();
         let pattern = FuzzyPattern::parse(text)
             .ok_or_else(|| Error::Invalid(format!("invalid groupKeyPattern : {text}")))?;
-        let known = known.take(CLIENT_NAMES_MAX).filter_map(K::from_group_key);
+        let known = known.take(KNOWN_NAMES_MAX).filter_map(K::from_group_key);
         let output = PatternWatchRequest {
             known: known.filter(|key| pattern.matches(key)).collect(),
             pattern,
@@ -185,13 +185,13 @@ impl Services {
         text: &str,
         pattern: &FuzzyPattern,
     ) -> Result<()> {
-        let Some(started) = K::push(self).begin_search(text) else {
+        let Some(started) = K::watch_registry(self).begin_search(text) else {
             return Ok(());
         };
         let (services, pattern) = (Arc::clone(self), pattern.clone());
         let found = tokio::task::spawn_blocking(move || K::find_matches(&services, &pattern));
         let found = found.await.map_err(|panic| Error::Internal(panic.to_string()))?;
-        K::push(self).finish_search(text, started, found);
+        K::watch_registry(self).finish_search(text, started, found);
         Ok(())
     }
 
@@ -249,7 +249,7 @@ impl Services {
         let asked = news.requests.iter().map(|(_, output, _)| output.read_point);
         teller.read_point = asked.chain(teller.read_point).max();
         while let Some(asked) = teller.read_point
-            && K::caught_up(self, asked, clock::now() + READ_INDEX_TIMEOUT)
+            && K::wait_until_caught_up(self, asked, clock::now() + READ_INDEX_TIMEOUT)
                 .await
                 .is_err()
         {
@@ -287,12 +287,12 @@ impl Services {
         pattern: &FuzzyPattern,
     ) -> Option<BTreeSet<K>> {
         for _ in 0..SEARCH_ATTEMPTS_MAX {
-            if let Some((keys, _)) = K::push(self).matching_names(text) {
+            if let Some((keys, _)) = K::watch_registry(self).matching_names(text) {
                 return Some(keys);
             }
             self.search_pattern_matches::<K>(text, pattern).await.ok()?;
         }
-        K::push(self).matching_names(text).map(|(keys, _)| keys)
+        K::watch_registry(self).matching_names(text).map(|(keys, _)| keys)
     }
 }
 

@@ -11,7 +11,7 @@ mod source;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use migration::item::{Item, Name, Namespace};
+use migration::item::{Item, ItemName, Namespace};
 use migration::last_synced::{Drift, sync_key_and_md5};
 use migration::notice::Topic;
 pub use migration::report::{ItemImportResult, Outcome};
@@ -88,7 +88,7 @@ impl ImportOptions {
 }
 
 /// The config to which an item belongs. Items of one config are written sequentially.
-fn owning_config((item, _): &(Item, Option<LastSyncedMd5Pair>)) -> Option<&Name> {
+fn owning_config((item, _): &(Item, Option<LastSyncedMd5Pair>)) -> Option<&ItemName> {
     match item {
         Item::Config(it) => Some(&it.name),
         Item::Variant(it) => Some(&it.config.name),
@@ -131,8 +131,8 @@ impl Importer {
     /// Imports items, and returns a result for each.
     ///
     /// # Errors
-    /// A write failed that may succeed later, for example because there is no leader. Some items may have been written; the
-    /// import can be repeated.
+    /// A write failed that may succeed later, for example because there is no leader. Some items may have been written;
+    /// the import can be repeated.
     pub async fn import(&self, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<ItemImportResult>> {
         let Some(registry) = options
             .registry

@@ -24,10 +24,10 @@ use engine::clock;
 use engine::error::{Error, Result};
 
 /// Time for which a free lock is reserved for the first waiting client, before it is offered to the next one.
-const OFFER_TIMEOUT: Duration = Duration::from_secs(5);
+const LOCK_HANDOFF_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Grace period after a client's wait timeout, before the client is removed from the lock's wait queue.
-const WAIT_GRACE: Duration = Duration::from_secs(10);
+const LOCK_WAIT_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 /// Handles lock requests.
 #[derive(Debug)]
@@ -123,9 +123,13 @@ impl TrackedLock {
         let holder = self.lock.holder.iter();
         let holder = holder.map(|holder| (holder.renewed, Duration::from_millis(holder.lease_ms)));
         let waiters = self.lock.waiters.iter();
-        let waiters =
-            waiters.map(|waiter| (waiter.since, Duration::from_millis(waiter.wait_ms) + WAIT_GRACE));
-        let offer = (self.lock.offered != 0).then_some((self.lock.offered, OFFER_TIMEOUT));
+        let waiters = waiters.map(|waiter| {
+            (
+                waiter.since,
+                Duration::from_millis(waiter.wait_ms) + LOCK_WAIT_GRACE_PERIOD,
+            )
+        });
+        let offer = (self.lock.offered != 0).then_some((self.lock.offered, LOCK_HANDOFF_TIMEOUT));
         holder
             .chain(waiters)
             .chain(offer)

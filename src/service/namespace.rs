@@ -12,7 +12,7 @@ use super::base::log::ReplicatedLog;
 use crate::service::base::caller::Caller;
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, validate};
-use domain::namespace::{NamespaceData, NamespaceError, Summary};
+use domain::namespace::{NamespaceError, NamespaceFields, Summary};
 use domain::state::{Command, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -149,7 +149,7 @@ impl Namespaces {
     }
 }
 
-fn validated_namespace(id: NamespaceId, name: &str, description: &str) -> Result<NamespaceData> {
+fn validated_namespace(id: NamespaceId, name: &str, description: &str) -> Result<NamespaceFields> {
     let id_is_possible = validate::namespace_id(id.as_str()).is_ok();
     if !id_is_possible {
         return Err(Error::NamespaceIllegal(format!(
@@ -168,7 +168,7 @@ fn validated_namespace(id: NamespaceId, name: &str, description: &str) -> Result
         )));
     }
     let (name, description) = (name.to_owned(), description.to_owned());
-    Ok(NamespaceData {
+    Ok(NamespaceFields {
         id,
         name,
         description,

@@ -29,7 +29,7 @@ use super::base::log::ReplicatedLog;
 use super::base::readiness::Readiness as LogReadiness;
 use crate::service::base::caller::Caller;
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
-use domain::naming::{Filter, HEARTBEAT_INTERVAL_MS, Instance, Kind, Metadata, Registry};
+use domain::naming::{Filter, HEARTBEAT_INTERVAL_MS, Instance, InstanceKind, Metadata, Registry};
 use engine::discovery::{Discovery, InstanceOperation, OperationKind, OperationResult, Readiness};
 pub use engine::discovery::{ResponseFormat, instance_id};
 use engine::error::{Error, NamingRejection, Result};
@@ -158,7 +158,7 @@ pub struct Deregistration {
     pub endpoint: Endpoint,
     /// The instance kind (ephemeral or persistent) that the client has specified, if any. If it does not
     /// match the instance, the deregistration is ignored, as observed in Nacos.
-    pub kind: Option<Kind>,
+    pub kind: Option<InstanceKind>,
 }
 
 /// Validates a weight. Weights just above 0 are raised to 0.01, as in Nacos, so that the instance gets some traffic.
@@ -295,13 +295,13 @@ impl ServiceRegistry {
             None => self.instance_kind_after_catch_up(&service, &endpoint).await,
         };
         match kind {
-            Kind::Ephemeral => {
+            InstanceKind::Ephemeral => {
                 let what = OperationKind::DeregisterAnywhere;
                 self.apply_instance_operation(service, endpoint, what)
                     .await
                     .map(drop)
             }
-            Kind::Persistent => {
+            InstanceKind::Persistent => {
                 let look = |registry: &Registry, _| registry.find_in_any_cluster(&service, &endpoint, kind);
                 for place in self.discovery.with_registry(look) {
                     self.deregister_persistent(service.clone(), place, caller).await?;
@@ -313,24 +313,24 @@ impl ServiceRegistry {
 
     /// Infers whether an instance is ephemeral or persistent, from the existing instance or else from its
     /// service. `None` if this node knows neither.
-    fn known_instance_kind(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Kind> {
+    fn known_instance_kind(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<InstanceKind> {
         self.discovery.with_registry(|registry, _| {
             let seen = registry.instance(service, endpoint);
             seen.map_or_else(
                 || registry.service_kind(service),
-                |seen| Some(Kind::from_ephemeral(seen.ephemeral)),
+                |seen| Some(InstanceKind::from_ephemeral(seen.ephemeral)),
             )
         })
     }
 
     /// Like [`ServiceRegistry::known_instance_kind`], but first catches up with the log. If the kind is still
     /// unknown, returns the default set by operators.
-    async fn instance_kind_after_catch_up(&self, service: &ServiceKey, endpoint: &Endpoint) -> Kind {
+    async fn instance_kind_after_catch_up(&self, service: &ServiceKey, endpoint: &Endpoint) -> InstanceKind {
         // Without a quorum, fall back to the local state.
         if self.readiness.wait_until_log_readable().await.is_err() || self.log.catch_up().await.is_err() {
             tracing::debug!(%service, "cannot determine whether the instance to deregister is ephemeral or persistent: no quorum");
         }
-        let default = || Kind::from_ephemeral(self.switches().default_instance_ephemeral);
+        let default = || InstanceKind::from_ephemeral(self.switches().default_instance_ephemeral);
         self.known_instance_kind(service, endpoint)
             .unwrap_or_else(default)
     }
@@ -442,12 +442,12 @@ impl ServiceRegistry {
     pub fn check_service_readable(&self, service: &ServiceKey) -> Result<()> {
         if let Err(not_yet) = self.readiness.check_log_readable() {
             return match self.service_kind(service) {
-                Some(Kind::Ephemeral) => check_ready(self.discovery.service_readiness(service)),
-                Some(Kind::Persistent) | None => Err(not_yet),
+                Some(InstanceKind::Ephemeral) => check_ready(self.discovery.service_readiness(service)),
+                Some(InstanceKind::Persistent) | None => Err(not_yet),
             };
         }
         match check_ready(self.discovery.service_readiness(service)) {
-            Err(_) if self.service_kind(service) == Some(Kind::Persistent) => Ok(()),
+            Err(_) if self.service_kind(service) == Some(InstanceKind::Persistent) => Ok(()),
             ready => ready,
         }
     }
@@ -473,10 +473,10 @@ fn check_ready(readiness: Readiness) -> Result<()> {
     )))
 }
 
-pub(super) fn instance_kind_mismatch_error(service: &str, holds: Kind) -> Error {
+pub(super) fn instance_kind_mismatch_error(service: &str, holds: InstanceKind) -> Error {
     let (other, kind) = match holds {
-        Kind::Ephemeral => ("persistent", "ephemeral"),
-        Kind::Persistent => ("ephemeral", "persistent"),
+        InstanceKind::Ephemeral => ("persistent", "ephemeral"),
+        InstanceKind::Persistent => ("ephemeral", "persistent"),
     };
     // The message is copied from Nacos, including the trailing space.
     let text = format!(

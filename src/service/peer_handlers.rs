@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::clients::LISTED_MAX;
+use super::clients::LISTED_CLIENTS_PER_NODE_MAX;
 use super::peer_queries::{PeerQuery, QueriedService, encode_json};
 use super::services::Services;
 use super::webhooks::local_alerts;
@@ -96,12 +96,11 @@ impl Services {
             PeerQuery::DropKept {} => encode_json(&self.naming.proxied.drop_retained_instances_locally()),
             PeerQuery::Departed { at_ms, service, ip } => {
                 let service = service.as_ref().map(QueriedService::key);
-                encode_json(
-                    &self
-                        .clients
-                        .recent_disconnects
-                        .find_closed_around(at_ms, service.as_ref(), &ip),
-                )
+                encode_json(&self.clients.recent_disconnects.find_disconnects_near_time(
+                    at_ms,
+                    service.as_ref(),
+                    &ip,
+                ))
             }
             PeerQuery::Deliveries(hook) => encode_json(&self.operation.webhooks.attempts.for_hook(&hook)),
             PeerQuery::Troubles {} => encode_json(&local_alerts(
@@ -110,9 +109,11 @@ impl Services {
                 &self.naming.proxied,
                 &self.node,
             )),
-            PeerQuery::Clients { part, most } => {
-                encode_json(&self.clients.find_matching(&part, most.unwrap_or(LISTED_MAX)))
-            }
+            PeerQuery::Clients { part, most } => encode_json(
+                &self
+                    .clients
+                    .find_matching(&part, most.unwrap_or(LISTED_CLIENTS_PER_NODE_MAX)),
+            ),
             PeerQuery::KeepClients { keep, to } => {
                 encode_json(&self.clients.redirect_excess_clients(keep, to.as_deref()).ok()?)
             }

@@ -3,8 +3,8 @@
 //!
 //! Most information for operators is the same on every node, but connections and their state are known only to their
 //! own node. The node that receives the request therefore queries all other members concurrently, each over a separate
-//! connection to its peer port ([`Call::Query`]). A member that does not respond within `PEER_QUERY_TIMEOUT` is omitted, and the
-//! response says so if the API allows it.
+//! connection to its peer port ([`Call::Query`]). A member that does not respond within `PEER_QUERY_TIMEOUT` is
+//! omitted, and the response says so if the API allows it.
 //!
 //! Queries and responses are the types below, encoded as JSON. Unknown fields are ignored and unknown queries are
 //! rejected, so nodes of different versions are compatible.
@@ -139,8 +139,9 @@ pub(super) enum PeerQuery {
         /// The instances to report on.
         instances: Vec<InstanceName>,
     },
-    /// The subscriptions of a naming client. Returns a [`NamingClientReport`](super::naming::clients::NamingClientReport), or null
-    /// if the client is not connected to the node.
+    /// The subscriptions of a naming client. Returns a
+    /// [`NamingClientReport`](super::naming::clients::NamingClientReport), or null if the client is not connected to
+    /// the node.
     RegistryClient {
         /// ID of the client.
         id: String,

@@ -17,7 +17,7 @@ use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use super::base::log::ReplicatedLog;
 use super::syntax::SyntaxChecker;
 use domain::access::Action;
-use domain::config::batch::{BatchStepError, StepChange, StepPrecondition};
+use domain::config::batch::{BatchStepError, BatchStepOperation, BatchStepPrecondition};
 use domain::model::NamespaceId;
 use domain::proposal::{
     Edit, Proposal, ProposalError, ProposedChange, ProposedRules, RULES_MAX, ScheduledTime,
@@ -31,7 +31,7 @@ const COMMENT_BYTES_MAX: usize = 4_096;
 /// Maximum number of comments of one user on a proposal.
 const COMMENTS_PER_USER_MAX: usize = 50;
 /// Number of comments on a proposal beyond which only its author, and users who may publish it, can add more.
-const READER_COMMENTS_MAX: usize = 80;
+const UNPRIVILEGED_COMMENTS_MAX: usize = 80;
 /// Maximum length of the patterns in an approval rule, in bytes.
 const PATTERN_BYTES_MAX: usize = 256;
 /// Maximum number of approvals that a rule may require.
@@ -102,11 +102,11 @@ impl Proposals {
         for step in change
             .steps
             .iter_mut()
-            .filter(|step| step.expected == StepPrecondition::Any)
+            .filter(|step| step.expected == BatchStepPrecondition::Any)
         {
             let live = self.state.current_version(&ProposedChange::from_batch_step(step));
-            step.expected = live.map_or(StepPrecondition::Absent, |live| {
-                StepPrecondition::Content(live.md5)
+            step.expected = live.map_or(BatchStepPrecondition::Absent, |live| {
+                BatchStepPrecondition::Content(live.md5)
             });
         }
         validate_edit(change)?;
@@ -195,7 +195,8 @@ impl Proposals {
             known.author == caller.user()
                 || check_proposal_permission(&self.access, caller, known, Action::Write).is_ok()
         };
-        if own.count() >= COMMENTS_PER_USER_MAX || (known.comments.len() >= READER_COMMENTS_MAX && !decides())
+        if own.count() >= COMMENTS_PER_USER_MAX
+            || (known.comments.len() >= UNPRIVILEGED_COMMENTS_MAX && !decides())
         {
             let id = known.id;
             return Err(Error::Invalid(format!(
@@ -315,7 +316,7 @@ impl Proposals {
             .read_storage(move |state| state.proposal_contents(id))
             .await?
         {
-            if let StepChange::Publish(mut publish) = step.change {
+            if let BatchStepOperation::Publish(mut publish) = step.change {
                 let checked = self.checks.check_syntax(&mut publish, false).await;
                 checked.map_err(|error| match error {
                     Error::Invalid(reason) => Error::Invalid(format!(
@@ -337,7 +338,7 @@ impl Proposals {
             && self
                 .state
                 .approval_rules()
-                .are_new_rules_at_least_as_strict(&namespace, rules)
+                .is_at_least_as_strict(&namespace, rules)
         {
             return Err(Error::NotFound(format!(
                 "no namespace has the ID {namespace}: run `rnacos namespace ls` to list the IDs"

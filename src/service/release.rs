@@ -19,7 +19,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use self::model::ReleaseEntryKind;
-pub use self::model::{Publication, Release};
+pub use self::model::{Release, ValidatedPublish};
 use super::access::{Access, AccessRequirement};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
@@ -30,7 +30,7 @@ use super::proposals::Proposals;
 use super::syntax::SyntaxChecker;
 use domain::access::{Action, Resource};
 use domain::config::GrayError;
-use domain::config::batch::{BatchStepError, StepChange};
+use domain::config::batch::{BatchStepError, BatchStepOperation};
 use domain::model::ConfigKey;
 use domain::proposal::{Edit, ScheduledTime};
 use domain::state::{BATCH_STEPS_MAX, Feature, Outcome, ProposalEdit, Reader};
@@ -157,8 +157,8 @@ impl Releases {
     /// Rejects a release if the total config size would exceed this node's memory; all configs are kept in memory.
     fn check_memory(&self, release: &Release) -> Result<()> {
         let publishes = release.steps.iter().filter_map(|step| match &step.change {
-            StepChange::Publish(publish) => Some(publish),
-            StepChange::Remove(_) => None,
+            BatchStepOperation::Publish(publish) => Some(publish),
+            BatchStepOperation::Remove(_) => None,
         });
         let added: usize = publishes.clone().map(|publish| publish.content.len()).sum();
         let (stored, limit) = (self.state.config_bytes(), self.memory_bytes / 4 * 3);
@@ -211,7 +211,7 @@ impl Releases {
                 self.log
                     .check_namespace_writable(caller, &step.key().namespace_id())?;
             }
-            let StepChange::Publish(publish) = &mut step.change else {
+            let BatchStepOperation::Publish(publish) = &mut step.change else {
                 continue;
             };
             let checked = self.syntax.check_syntax(publish, release.is_copy).await;

@@ -6,7 +6,7 @@ use tokio::sync::Semaphore;
 
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
-use super::base::documents::Documents;
+use super::base::documents::SettingsDocumentStore;
 use super::base::error_mapping::table_read_error;
 use super::base::log::ReplicatedLog;
 use super::namespace::Namespaces;
@@ -27,7 +27,7 @@ const ENCRYPTED_PREFIX: &str = "cipher-";
 pub struct SyntaxChecker {
     log: ReplicatedLog,
     state: Arc<Reader>,
-    documents: Documents,
+    documents: SettingsDocumentStore,
     namespaces: Namespaces,
 }
 
@@ -37,7 +37,7 @@ impl SyntaxChecker {
         SyntaxChecker {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
-            documents: Documents::new(&shared.log, &shared.state),
+            documents: SettingsDocumentStore::new(&shared.log, &shared.state),
             namespaces: Namespaces::new(shared),
         }
     }

@@ -38,7 +38,7 @@ use self::attempts::DeliveryAttemptLog;
 pub use self::delivery::run_delivery_loop;
 pub use self::filter::{WebhookEventKind, WebhookFilter};
 pub use self::format::Format;
-use self::hook::DeliveryPosition;
+use self::hook::DeliveryCursor;
 pub use self::hook::{Webhook, WebhookUpdate};
 pub use self::localization::Language;
 pub use self::monitor::AlertMonitor;
@@ -48,7 +48,7 @@ use self::sender::WebhookSender;
 pub use self::sender::{EgressSettings, ReceiverResponse};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
-use super::base::documents::{self, ATTEMPTS_MAX, Documents};
+use super::base::documents::{self, ATTEMPTS_MAX, SettingsDocumentStore};
 use super::base::error_mapping::table_read_error;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
@@ -66,7 +66,7 @@ use engine::metrics::{MetricsWriter, names};
 pub struct Webhooks {
     log: ReplicatedLog,
     state: Arc<Reader>,
-    documents: Documents,
+    documents: SettingsDocumentStore,
     wakeups: Arc<WebhookWaker>,
     node: Arc<ThisNode>,
     peers: PeerQuerier,
@@ -132,7 +132,7 @@ impl Webhooks {
         Webhooks {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
-            documents: Documents::new(&shared.log, &shared.state),
+            documents: SettingsDocumentStore::new(&shared.log, &shared.state),
             wakeups,
             node: Arc::clone(&shared.node),
             peers: shared.peers.clone(),
@@ -158,13 +158,13 @@ impl Webhooks {
 
     fn statuses(&self, end: u64) -> impl Iterator<Item = HookStatus> {
         (1..=HOOKS_MAX).filter_map(move |number| {
-            let hook = self.hook(number).transpose()?;
-            let progress = hook.clone().and_then(|_| self.delivery_position(number));
-            let progress = progress.unwrap_or_else(|error| DeliveryPosition {
+            let hook = self.find_webhook(number).transpose()?;
+            let progress = hook.clone().and_then(|_| self.delivery_cursor(number));
+            let progress = progress.unwrap_or_else(|error| DeliveryCursor {
                 next: end,
                 error: error.to_string(),
                 is_stopped: true,
-                ..DeliveryPosition::default()
+                ..DeliveryCursor::default()
             });
             let hook = hook.unwrap_or_else(|_| Webhook {
                 name: number.to_string(),
@@ -190,11 +190,11 @@ impl Webhooks {
     /// Whether a webhook is enabled. A webhook that cannot be read counts as enabled, so that its task
     /// reports the error.
     fn is_enabled(&self, number: u32) -> bool {
-        self.hook(number)
+        self.find_webhook(number)
             .map_or(true, |hook| hook.is_some_and(|hook| hook.is_on))
     }
 
-    fn has_hooks(&self) -> bool {
+    fn has_enabled_webhooks(&self) -> bool {
         (1..=HOOKS_MAX).any(|number| self.is_enabled(number))
     }
 
@@ -210,19 +210,17 @@ impl Webhooks {
         }
     }
 
-    fn hook(&self, number: u32) -> Result<Option<Webhook>> {
+    fn find_webhook(&self, number: u32) -> Result<Option<Webhook>> {
         self.documents.get::<Webhook>(&number)
     }
 
-    fn require_hook(&self, number: u32) -> Result<Webhook> {
-        self.hook(number)?.ok_or_else(|| hook_not_found(number))
+    fn require_webhook(&self, number: u32) -> Result<Webhook> {
+        self.find_webhook(number)?
+            .ok_or_else(|| webhook_not_found(number))
     }
 
-    fn delivery_position(&self, number: u32) -> Result<DeliveryPosition> {
-        Ok(self
-            .documents
-            .get::<DeliveryPosition>(&number)?
-            .unwrap_or_default())
+    fn delivery_cursor(&self, number: u32) -> Result<DeliveryCursor> {
+        Ok(self.documents.get::<DeliveryCursor>(&number)?.unwrap_or_default())
     }
 
     /// Adds a webhook, which is notified of changes from now on. Returns its ID and its secret, which is
@@ -251,7 +249,7 @@ impl Webhooks {
             // ID first, the stored position skips no change that its webhook must receive.
             let end = self.next_audit_row_id().await?;
             let (number, position, free) = self.find_free_webhook_id()?;
-            let start = DeliveryPosition::restart_from_row(end, &position);
+            let start = DeliveryCursor::restart_from_row(end, &position);
             if self.documents.replace(caller, &position, Some(&start)).await?
                 && self.documents.replace(caller, &free, Some(&hook)).await?
             {
@@ -270,7 +268,7 @@ impl Webhooks {
             free.ok_or_else(|| Error::Invalid(format!("the maximum of {HOOKS_MAX} webhooks is reached")))?;
         Ok((
             number,
-            all.get::<DeliveryPosition>(&number),
+            all.get::<DeliveryCursor>(&number),
             all.get::<Webhook>(&number),
         ))
     }
@@ -301,18 +299,18 @@ impl Webhooks {
     /// # Errors
     /// There is no webhook with this ID, a value is invalid, or the Raft write fails.
     pub async fn update(&self, number: u32, change: WebhookUpdate, caller: &Caller) -> Result<()> {
-        let before = self.require_hook(number)?;
+        let before = self.require_webhook(number)?;
         let was_on = before.is_on;
         if self.apply_change(before, &change)?.is_on && !was_on {
             // Changes that were made while the webhook was disabled are not sent.
             let end = self.next_audit_row_id().await?;
-            let start = |seen: &DocumentSnapshot| Ok(Some(DeliveryPosition::restart_from_row(end, seen)));
+            let start = |seen: &DocumentSnapshot| Ok(Some(DeliveryCursor::restart_from_row(end, seen)));
             self.documents
-                .update::<DeliveryPosition>(caller, &number, start)
+                .update::<DeliveryCursor>(caller, &number, start)
                 .await?;
         }
         let changed = |seen: &DocumentSnapshot| {
-            let hook = documents::parse_document(seen)?.ok_or_else(|| hook_not_found(number))?;
+            let hook = documents::parse_document(seen)?.ok_or_else(|| webhook_not_found(number))?;
             self.apply_change(hook, &change).map(Some)
         };
         self.documents.update::<Webhook>(caller, &number, changed).await
@@ -326,7 +324,7 @@ impl Webhooks {
         let removed = |seen: &DocumentSnapshot| {
             seen.exists()
                 .then_some(None)
-                .ok_or_else(|| hook_not_found(number))
+                .ok_or_else(|| webhook_not_found(number))
         };
         self.documents.update::<Webhook>(caller, &number, removed).await
     }
@@ -338,22 +336,22 @@ impl Webhooks {
     /// # Errors
     /// There is no webhook with this ID, or the Raft write fails.
     pub async fn resume(&self, number: u32, skips: bool, caller: &Caller) -> Result<()> {
-        self.require_hook(number)?;
+        self.require_webhook(number)?;
         let end = self.next_audit_row_id().await?;
         let resumed = |seen: &DocumentSnapshot| {
-            let (next, missed) = match (documents::parse_document::<DeliveryPosition>(seen), skips) {
+            let (next, missed) = match (documents::parse_document::<DeliveryCursor>(seen), skips) {
                 (Ok(Some(before)), true) => (end, before.missed + end.saturating_sub(before.next)),
                 (Ok(Some(before)), false) => (before.next, before.missed),
                 (Err(error), false) => return Err(error),
                 (Ok(None) | Err(_), _) => (end, 0),
             };
-            Ok(Some(DeliveryPosition {
+            Ok(Some(DeliveryCursor {
                 missed,
-                ..DeliveryPosition::restart_from_row(next, seen)
+                ..DeliveryCursor::restart_from_row(next, seen)
             }))
         };
         self.documents
-            .update::<DeliveryPosition>(caller, &number, resumed)
+            .update::<DeliveryCursor>(caller, &number, resumed)
             .await
     }
 
@@ -362,7 +360,7 @@ impl Webhooks {
     /// # Errors
     /// There is no webhook with this ID. An unresponsive receiver is not an error.
     pub async fn send_test_message(&self, number: u32) -> Result<ReceiverResponse> {
-        let hook = self.require_hook(number)?;
+        let hook = self.require_webhook(number)?;
         let message = message::test_message(&self.node, clock::wall_ms());
         self.rate_limiter.record_test_message(&hook, clock::now());
         Ok(WebhookSender::new(&hook, &self.egress).send(&message).await)
@@ -374,6 +372,6 @@ impl Webhooks {
     }
 }
 
-fn hook_not_found(number: u32) -> Error {
+fn webhook_not_found(number: u32) -> Error {
     Error::NotFound(format!("webhook {number} not found"))
 }

@@ -177,7 +177,7 @@ impl BackupFile {
     }
 
     /// Opens the stream of rows, and returns it with the log position of the backup.
-    fn stream(&self) -> Result<(SnapshotStream<impl Read + use<>>, raft::LogBase), OpenError> {
+    fn stream(&self) -> Result<(SnapshotStream<impl Read + use<>>, raft::LogPosition), OpenError> {
         let error = |source| StorageError::file("cannot read", &self.path, source);
         let mut file = File::open(&self.path).map_err(error)?;
         let head_bytes = 20 + self.manifest.len() as u64;

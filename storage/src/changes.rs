@@ -4,7 +4,7 @@ use std::ops::Range;
 
 /// Rows in the order in which they were written. A key may occur several times.
 #[derive(Debug, Default)]
-pub(crate) struct Changes {
+pub(crate) struct RowChanges {
     pub(crate) keys: Vec<u8>,
     pub(crate) values: Vec<u8>,
     pub(crate) rows: Vec<RowRanges>,
@@ -28,7 +28,7 @@ impl RowRanges {
 /// Buffer capacity reserved per key, in bytes. Sized for config keys, which are the most common.
 const TYPICAL_KEY_BYTES: usize = 64;
 
-impl Changes {
+impl RowChanges {
     /// Reserves capacity for `rows` additional rows with values of this total size.
     pub(crate) fn reserve(&mut self, rows: usize, value_bytes: usize) {
         self.keys.reserve(rows * TYPICAL_KEY_BYTES);

@@ -15,7 +15,7 @@ use std::fs::{File, OpenOptions};
 use std::path::{Path, PathBuf};
 
 use bytes::BufMut;
-use raft::{Boot, Checksum, EntryId, Incarnation, Index, LogBase, NodeId, Term};
+use raft::{Boot, Checksum, EntryId, Incarnation, Index, LogPosition, NodeId, Term};
 
 use crate::ClusterId;
 use crate::codec::FieldReader;
@@ -54,12 +54,12 @@ pub struct LogCheckpoint {
     /// The vote in `term`, if there is one.
     pub vote: Option<NodeId>,
     /// Last log entry known to be fsynced. The log either contains this entry or has been compacted past it.
-    pub synced: LogBase,
+    pub synced: LogPosition,
     /// Last entry of the newest snapshot to which the log was reset; (0, 0) if there is none.
     pub snapshot: EntryId,
     /// The cluster to which this node belonged before it was forced to become the only member of a new one
-    /// ([`crate::recover::force_single_node`]). Members of the previous cluster that connect to it receive instructions for
-    /// rejoining.
+    /// ([`crate::recover::force_single_node`]). Members of the previous cluster that connect to it receive instructions
+    /// for rejoining.
     pub former_cluster_id: Option<ClusterId>,
     /// Whether this node is suspect (may have lost data) because its data directory is an older copy
     /// (`DataDir::mark_as_stale_copy`). In this case the other members have the missing entries, even members that are
@@ -147,7 +147,7 @@ pub fn decode_slot(bytes: &[u8]) -> Result<(u64, LogCheckpoint), SlotError> {
         synced: {
             let index = Index(fields.u64());
             let term = Term(fields.u64());
-            LogBase {
+            LogPosition {
                 id: EntryId { term, index },
                 checksum: Checksum(fields.u32()),
             }

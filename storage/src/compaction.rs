@@ -4,8 +4,8 @@
 //! worker would poison the database if the disk fills up or a table is corrupt. So this database has no worker, and
 //! this thread performs all compactions. If a compaction fails, the old tables stay valid.
 //!
-//! With enough space, `compaction/plan.rs` selects the compaction. When space is low, everything is compacted as soon as
-//! there is a new run. Without space for that, the compaction is *blocked*, and deletions stay in memory until they
+//! With enough space, `compaction/plan.rs` selects the compaction. When space is low, everything is compacted as soon
+//! as there is a new run. Without space for that, the compaction is *blocked*, and deletions stay in memory until they
 //! shrink the compaction enough to fit. Corrupt tables are not compacted.
 
 mod plan;
@@ -21,7 +21,7 @@ use crate::incremental_sync::sync_new_tables;
 use crate::space::InsufficientSpace;
 use crate::store::Store;
 pub(crate) use plan::GARBAGE_BYTES_MIN;
-use plan::{COMPACTION_HEADROOM_BYTES, CompactionPlan, LEVELED_TRIGGER_RUNS, SCAN_BYTES_MAX};
+use plan::{COMPACTION_HEADROOM_BYTES, CompactionPlan, LEVELED_TRIGGER_RUNS, SCAN_MEMORY_BYTES_MAX};
 
 /// Interval at which the compaction thread checks for work without being woken.
 const COMPACTION_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -116,7 +116,7 @@ impl Store {
         let garbage = self.is_idle().then(|| self.garbage_bytes.load(Relaxed));
         let ample_bytes =
             levels.compaction_output_bytes_max(levels.default_compaction_plan()) + COMPACTION_HEADROOM_BYTES;
-        let is_tight = self.largest_rows_bytes.load(Relaxed) >= SCAN_BYTES_MAX
+        let is_tight = self.largest_rows_bytes.load(Relaxed) >= SCAN_MEMORY_BYTES_MAX
             || self.disk_budget.check_space_for_compaction(ample_bytes).is_err();
         let due = match self.must_compact_large_rows() {
             true => Some(CompactionPlan::All),

@@ -8,8 +8,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use raft::{
-    Boot, Checksum, Configuration, Entry, EntryId, EntryKind, HardState, Incarnation, Index, LogBase, NodeId,
-    Term,
+    Boot, Checksum, Configuration, Entry, EntryId, EntryKind, HardState, Incarnation, Index, LogPosition,
+    NodeId, Term,
 };
 
 use crate::checkpoint::{CheckpointFile, CheckpointSlots, LogCheckpoint};
@@ -35,7 +35,7 @@ pub(crate) struct InitialContents {
 
 impl InitialContents {
     /// The last log entry of a newly initialized directory; it counts as synced and committed.
-    fn last_entry(&self) -> LogBase {
+    fn last_entry(&self) -> LogPosition {
         self.first.as_ref().map_or(self.base.base, entry_position)
     }
 }
@@ -119,7 +119,7 @@ impl DataDir {
 
     /// Reads the identity of the node that owns the directory.
     pub(crate) fn read(paths: Paths, lock: DataDirLock, faults: Faults) -> Result<DataDir, OpenError> {
-        let slots = CheckpointSlots::read(&paths.mark_file())?;
+        let slots = CheckpointSlots::read(&paths.checkpoint_file())?;
         let has_started = matches!(slots, CheckpointSlots::Read { mark, .. } if mark.boot.0 > 0);
         let format = match FormatFile::load(&paths) {
             Err(OpenError::FormatDamaged { .. }) if has_started => None,
@@ -171,7 +171,11 @@ impl DataDir {
         if self.stage()? != InitStage::Empty {
             return Err(self.wrong_stage_error("empty"));
         }
-        for leftover in [self.paths.wal(), self.paths.state_dir(), self.paths.mark_file()] {
+        for leftover in [
+            self.paths.wal(),
+            self.paths.state_dir(),
+            self.paths.checkpoint_file(),
+        ] {
             dir::move_to_quarantine(&self.paths, &leftover)?;
         }
         let mark = LogCheckpoint {
@@ -180,8 +184,8 @@ impl DataDir {
             incarnation,
             ..LogCheckpoint::default()
         };
-        CheckpointFile::create(&self.paths.mark_file(), mark, &self.faults)?;
-        self.slots = CheckpointSlots::read(&self.paths.mark_file())?;
+        CheckpointFile::create(&self.paths.checkpoint_file(), mark, &self.faults)?;
+        self.slots = CheckpointSlots::read(&self.paths.checkpoint_file())?;
         self.check_failpoint(FailPoint::FormationMark)
     }
 
@@ -235,7 +239,7 @@ impl DataDir {
         let CheckpointSlots::Read { mark, sequence, .. } = self.slots else {
             return Err(self.wrong_stage_error("begun"));
         };
-        let mut file = CheckpointFile::open(&self.paths.mark_file(), mark, sequence, &self.faults)?;
+        let mut file = CheckpointFile::open(&self.paths.checkpoint_file(), mark, sequence, &self.faults)?;
         let synced = beginning.last_entry();
         let cluster_id_known = Some(cluster_id);
         file.write_both_slots(LogCheckpoint {
@@ -252,7 +256,7 @@ impl DataDir {
         };
         format.store(&self.paths, &self.faults)?;
         self.format = Some(format);
-        self.slots = CheckpointSlots::read(&self.paths.mark_file())?;
+        self.slots = CheckpointSlots::read(&self.paths.checkpoint_file())?;
         Ok(())
     }
 
@@ -278,7 +282,7 @@ impl DataDir {
             });
         };
         let boot = mark.boot.max(seen);
-        let mut file = CheckpointFile::open(&self.paths.mark_file(), mark, sequence, &self.faults)?;
+        let mut file = CheckpointFile::open(&self.paths.checkpoint_file(), mark, sequence, &self.faults)?;
         file.write_both_slots(LogCheckpoint {
             boot,
             suspicion: Some(Boot(boot.0 + 1)),

@@ -71,7 +71,7 @@ impl Paths {
     }
 
     /// The log checkpoint file, which records the node's identity, vote and last fsynced log position.
-    pub fn mark_file(&self) -> PathBuf {
+    pub fn checkpoint_file(&self) -> PathBuf {
         self.root.join("mark")
     }
 
@@ -217,7 +217,7 @@ const KNOWN_FILE_NAMES: [&str; 12] = [
 /// is recognised by its Raft store, which has the files `index`, `log_N` and `snapshot_N` directly in the data
 /// directory. Hidden files and the `lost+found` of a volume are ignored.
 pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
-    if exists(&paths.format_file())? || exists(&paths.mark_file())? {
+    if exists(&paths.format_file())? || exists(&paths.checkpoint_file())? {
         return Ok(());
     }
     let listing = fs::read_dir(&paths.root);

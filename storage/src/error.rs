@@ -333,7 +333,7 @@ pub enum OpenError {
 /// Reason why entries or a snapshot chunk could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The entry was compacted or does not exist yet.
+    /// The log entry was compacted or does not exist yet.
     #[error("entry {asked} is not in the Raft log, which starts at index {first}")]
     Compacted {
         /// First index of the requested range.

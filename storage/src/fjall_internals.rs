@@ -17,7 +17,7 @@
 //! | `next_table_id` | Tables that are written later have this number or a higher one. |
 //!
 //! Two more assumptions concern documented calls: an ingestion first writes the memtable into a table, and a manifest
-//! can list at most [`RUNS_LISTED_MAX`] runs.
+//! can list at most [`MANIFEST_SORTED_RUNS_MAX`] runs.
 //!
 //! NOTE: lsm-tree locks the entire keyspace while it syncs a manifest. Reads and writes of that keyspace wait for these
 //! five syncs.
@@ -31,7 +31,7 @@ use fjall::{AbstractTree, Database, DatabaseBuilder, Keyspace, Snapshot};
 
 /// Maximum number of sorted runs. A manifest stores the count in one byte, and becomes unreadable if there
 /// are more.
-pub(crate) const RUNS_LISTED_MAX: usize = 255;
+pub(crate) const MANIFEST_SORTED_RUNS_MAX: usize = 255;
 
 /// Maximum size of an SST file written by a compaction.
 const TABLE_BYTES_MAX: u64 = 64 << 20;

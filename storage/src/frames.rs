@@ -62,8 +62,8 @@ impl FrameFile {
         }))
     }
 
-    /// Creates an empty file that replaces the one at `path` when [`FrameFile::replace_original`] is called. Performs blocking
-    /// I/O.
+    /// Creates an empty file that replaces the one at `path` when [`FrameFile::replace_original`] is called. Performs
+    /// blocking I/O.
     ///
     /// # Errors
     /// An I/O error.

@@ -5,10 +5,10 @@
 //! the oldest entries, or prevent the deletion of those entries.
 
 use bytes::{BufMut, Bytes};
-use raft::{Boot, Configuration, HardState, Index, LogBase, NodeId, Term};
+use raft::{Boot, Configuration, HardState, Index, LogPosition, NodeId, Term};
 
 use crate::codec::FieldReader;
-use crate::log::log_base;
+use crate::log::log_position;
 
 /// Term, vote and commit index, and the boot number (restart counter) at which they were written.
 ///
@@ -68,7 +68,7 @@ impl HardStateRecord {
 /// | 29 + n | 4 | crc32 of the preceding bytes |
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CompactionRecord {
-    pub(crate) base: LogBase,
+    pub(crate) base: LogPosition,
     pub(crate) membership: Option<(Index, Configuration)>,
 }
 
@@ -76,7 +76,7 @@ impl CompactionRecord {
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = Vec::with_capacity(64);
         out.put_u8(1);
-        encode_log_base(&mut out, self.base);
+        encode_log_position(&mut out, self.base);
         out.put_u64_le(self.membership.as_ref().map_or(0, |(since, _)| since.0));
         if let Some((_, configuration)) = &self.membership {
             out.put_slice(&configuration.encode());
@@ -89,7 +89,7 @@ impl CompactionRecord {
         if fields.0.len() < 29 || fields.u8() != 1 {
             return None;
         }
-        let base = decode_log_base(&mut fields);
+        let base = decode_log_position(&mut fields);
         let since = Index(fields.u64());
         let membership = match fields.0 {
             [] => None,
@@ -100,16 +100,16 @@ impl CompactionRecord {
 }
 
 /// Appends index, term and checksum: 20 bytes.
-pub(crate) fn encode_log_base(out: &mut impl BufMut, base: LogBase) {
+pub(crate) fn encode_log_position(out: &mut impl BufMut, base: LogPosition) {
     out.put_u64_le(base.id.index.0);
     out.put_u64_le(base.id.term.0);
     out.put_u32_le(base.checksum.0);
 }
 
-pub(crate) fn decode_log_base(fields: &mut FieldReader<'_>) -> LogBase {
+pub(crate) fn decode_log_position(fields: &mut FieldReader<'_>) -> LogPosition {
     let index = fields.u64();
     let term = fields.u64();
-    log_base(index, term, fields.u32())
+    log_position(index, term, fields.u32())
 }
 
 /// Appends the crc32 of the given bytes.

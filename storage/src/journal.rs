@@ -54,7 +54,7 @@ const SEQUENCE_GAP_MAX: u64 = 1 << 32;
 
 /// Maximum cost of the search for an intact batch after a corrupt one, as a multiple of the searched bytes. Only input
 /// crafted to look like nested batches reaches this limit. It is then treated as corruption, which is the safe choice.
-const SEARCH_WORK_MAX: usize = 16;
+const BATCH_SEARCH_COST_FACTOR: usize = 16;
 
 /// Size of the chunks in which files are read.
 const READ_CHUNK_BYTES: usize = 1 << 20;
@@ -310,7 +310,7 @@ fn walk_items<'a>(items: &'a [u8], on_item: &mut dyn FnMut(BatchItem<'a>)) {
 fn count_intact_batches(bytes: &[u8]) -> u64 {
     let mut work_left = bytes
         .len()
-        .saturating_mul(SEARCH_WORK_MAX)
+        .saturating_mul(BATCH_SEARCH_COST_FACTOR)
         .saturating_add(1 << 16);
     let mut found = 0;
     let mut position = 0;

@@ -95,7 +95,7 @@ pub use error_hints::DatabaseError;
 pub use frames::FrameFile;
 pub use incremental_sync::IncrementalSyncFile;
 pub use log::LogReader;
-pub use metrics::{BATCH_BUCKETS, Histogram, SYNC_BUCKETS_US, WriterMetrics};
+pub use metrics::{BATCH_SIZE_BUCKETS, Histogram, SYNC_BUCKETS_US, WriterMetrics};
 pub use recovery_finding::RecoveryFinding;
 pub use seeded_hash::RandomSeedHashBuilder;
 pub use snapshot::{SnapshotFile, Snapshots};
@@ -141,7 +141,7 @@ pub struct Options {
 }
 
 /// Reads the membership from the state tables.
-pub type ReadMembership = fn(&TablesView) -> Result<Option<raft::Configuration>, StorageError>;
+pub type MembershipReaderFn = fn(&TablesView) -> Result<Option<raft::Configuration>, StorageError>;
 
 /// Information about the contents of the state tables that a repair needs.
 #[derive(Clone, Copy, Debug, Default)]
@@ -150,7 +150,7 @@ pub struct StateLayout {
     pub discardable: &'static [(Table, &'static str)],
     /// Reads the cluster membership at the applied log position from the state tables. Used when all other copies of
     /// the membership are lost.
-    pub membership: Option<ReadMembership>,
+    pub membership: Option<MembershipReaderFn>,
 }
 
 /// An open data directory, split into components for different threads. The directory stays locked until all

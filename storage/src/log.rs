@@ -18,7 +18,7 @@ use std::time::Duration;
 use bytes::{BufMut, Bytes, BytesMut};
 use fjall::config::{BlockSizePolicy, FilterPolicy};
 use fjall::{Database, KeyspaceCreateOptions, PersistMode, Readable};
-use raft::{Checksum, Entry, EntryId, Index, LogBase, Term};
+use raft::{Checksum, Entry, EntryId, Index, LogPosition, Term};
 
 use crate::dir::DataDirLock;
 use crate::error::{ReadError, StorageError};
@@ -54,7 +54,7 @@ const CACHE_BYTES: u64 = 1 << 20;
 
 /// Keys of the keyspace `hard`, which stores the Raft hard state and the compaction point.
 const HARD_STATE_KEY: &[u8] = b"hard";
-const LOG_BASE_KEY: &[u8] = b"base";
+const COMPACTION_POINT_KEY: &[u8] = b"base";
 
 /// The open write-ahead log. Clones share the same database.
 #[derive(Clone)]
@@ -154,7 +154,7 @@ impl Wal {
                 batch.insert(hard, HARD_STATE_KEY, record.encode());
             }
             if let Some(record) = &change.base {
-                batch.insert(hard, LOG_BASE_KEY, record.encode());
+                batch.insert(hard, COMPACTION_POINT_KEY, record.encode());
             }
             batch.commit()
         })
@@ -194,7 +194,7 @@ impl Wal {
     ) -> Result<Option<(HardStateRecord, CompactionRecord)>, StorageError> {
         self.with_keyspaces(|open| {
             let hard = open.hard.keyspace.get(HARD_STATE_KEY)?;
-            let base = open.hard.keyspace.get(LOG_BASE_KEY)?;
+            let base = open.hard.keyspace.get(COMPACTION_POINT_KEY)?;
             let hard = hard.and_then(|value| HardStateRecord::decode(&value));
             Ok(hard.zip(base.and_then(|value| CompactionRecord::decode(&value))))
         })
@@ -217,7 +217,7 @@ impl Wal {
     }
 
     /// Reads the entries after `base`, and verifies their checksum chain.
-    pub(crate) fn scan_and_verify_entries(&self, base: LogBase, keep_above: Index) -> LogScan {
+    pub(crate) fn scan_and_verify_entries(&self, base: LogPosition, keep_above: Index) -> LogScan {
         let mut chain = LogScan::new(base);
         let walked = self.with_keyspaces(|open| {
             for row in open.rows_after_index(base.id.index) {
@@ -391,16 +391,16 @@ impl LogReader {
 }
 
 /// Returns the ID and checksum of an entry as a log position.
-pub(crate) fn entry_position(entry: &Entry) -> LogBase {
-    LogBase {
+pub(crate) fn entry_position(entry: &Entry) -> LogPosition {
+    LogPosition {
         id: entry.id,
         checksum: entry.checksum,
     }
 }
 
 /// Creates a log base (compaction point) from plain numbers.
-pub(crate) fn log_base(index: u64, term: u64, checksum: u32) -> LogBase {
-    LogBase {
+pub(crate) fn log_position(index: u64, term: u64, checksum: u32) -> LogPosition {
+    LogPosition {
         id: EntryId {
             term: Term(term),
             index: Index(index),

@@ -9,7 +9,7 @@ pub const SYNC_BUCKETS_US: [u64; 14] = [
 ];
 
 /// Upper bounds of the buckets for batch sizes, in entries. There is one more bucket for larger values.
-pub const BATCH_BUCKETS: [u64; 9] = [1, 2, 4, 8, 16, 64, 256, 1_024, 4_096];
+pub const BATCH_SIZE_BUCKETS: [u64; 9] = [1, 2, 4, 8, 16, 64, 256, 1_024, 4_096];
 
 /// A histogram with non-cumulative bucket counts, plus the count and sum of all values. The last bucket holds the
 /// values above all bounds.
@@ -95,7 +95,7 @@ impl WriterMetrics {
             persists: AtomicU64::new(0),
             entries: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
-            batch_entries: Histogram::new(&BATCH_BUCKETS),
+            batch_entries: Histogram::new(&BATCH_SIZE_BUCKETS),
             mark_writes: AtomicU64::new(0),
             free_bytes: AtomicU64::new(0),
             excess_bytes: AtomicU64::new(0),

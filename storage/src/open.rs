@@ -486,7 +486,7 @@ fn load_checkpoint_file(
     memberships: &Memberships,
     findings: &mut Vec<RecoveryFinding>,
 ) -> Result<(LogCheckpoint, CheckpointFile, bool), OpenError> {
-    let path = dir.paths.mark_file();
+    let path = dir.paths.checkpoint_file();
     if let CheckpointSlots::Read {
         mark,
         sequence,

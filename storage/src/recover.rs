@@ -49,7 +49,7 @@ fn has_unrepairable_corruption(opened: &OpenedStorage) -> bool {
         && !opened.tables.verifier().verify_now().state.is_empty()
 }
 
-/// Result of [`accept_loss`] or [`force_single_node`].
+/// Result of [`accept_data_loss`] or [`force_single_node`].
 #[derive(Clone, Debug)]
 pub struct RecoveryReport {
     /// Problems that were found, and how they were handled.
@@ -72,7 +72,7 @@ pub struct RecoveryReport {
 ///
 /// # Errors
 /// The directory is in use or belongs to a newer version, or rows of any other table are unreadable.
-pub fn accept_loss(dir: impl AsRef<Path>, layout: StateLayout) -> Result<RecoveryReport, OpenError> {
+pub fn accept_data_loss(dir: impl AsRef<Path>, layout: StateLayout) -> Result<RecoveryReport, OpenError> {
     let dir = dir.as_ref();
     if let Some(report) = quarantine_unknown_data(dir)? {
         return Ok(report);
@@ -113,7 +113,7 @@ fn quarantine_unknown_data(dir: &Path) -> Result<Option<RecoveryReport>, OpenErr
         paths.state_dir(),
         paths.snapshots(),
         paths.members_file(),
-        paths.mark_file(),
+        paths.checkpoint_file(),
     ] {
         if let Some(moved) = dir::move_to_quarantine(paths, &path)? {
             findings.push(RecoveryFinding::StateMoved {
@@ -139,7 +139,7 @@ fn quarantine_unknown_data(dir: &Path) -> Result<Option<RecoveryReport>, OpenErr
 /// must rejoin with empty data directories.
 ///
 /// # Errors
-/// As [`accept_loss`], or the node does not know any membership.
+/// As [`accept_data_loss`], or the node does not know any membership.
 pub fn force_single_node(
     dir: impl AsRef<Path>,
     cluster_id: ClusterId,

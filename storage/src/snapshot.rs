@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use raft::{ChunkWrite, Configuration, Index, LogBase, SnapshotMeta};
+use raft::{ChunkWrite, Configuration, Index, LogPosition, SnapshotMeta};
 
 use crate::dir;
 use crate::error::StorageError;
@@ -30,7 +30,7 @@ pub use stream::{BLOCK_BYTES, SnapshotStream, StreamError};
 
 /// A received file is synced each time it has grown by this much, so that the last chunk need not wait for the entire
 /// file to be synced.
-const RECEIVE_SYNC_BYTES: u64 = 16 << 20;
+const RECEIVE_SYNC_INTERVAL_BYTES: u64 = 16 << 20;
 
 /// While a snapshot is being created, the free disk space is checked each time the file has grown by this much.
 const SPACE_CHECK_INTERVAL_BYTES: u64 = 16 << 20;
@@ -39,8 +39,8 @@ const SPACE_CHECK_INTERVAL_BYTES: u64 = 16 << 20;
 const ROW_OVERHEAD_BYTES: usize = 8;
 
 /// Names of the temporary files of snapshots that are being created or received.
-const CREATING_FILE: &str = "making.tmp";
-const RECEIVING_FILE: &str = "receiving.tmp";
+const CREATION_TEMP_FILE: &str = "making.tmp";
+const RECEIVE_TEMP_FILE: &str = "receiving.tmp";
 
 /// Callback that receives the complete key and the value of a row.
 pub(crate) type RowCallback<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), StorageError> + 'a;
@@ -79,7 +79,7 @@ impl Snapshots {
             let path = entry.map_err(error)?.path();
             match path.extension().and_then(|extension| extension.to_str()) {
                 // Delete the temporary file of an unfinished snapshot.
-                Some("tmp") if path.ends_with(CREATING_FILE) || path.ends_with(RECEIVING_FILE) => {
+                Some("tmp") if path.ends_with(CREATION_TEMP_FILE) || path.ends_with(RECEIVE_TEMP_FILE) => {
                     dir::remove(&path)?
                 }
                 Some("snapshot") => match SnapshotFile::open(&path) {
@@ -153,11 +153,11 @@ impl Snapshots {
     /// Writes a snapshot with the rows that `fill` passes to its callback, in ascending order and with complete keys.
     pub(crate) fn create_from_rows<E: From<StorageError>>(
         &self,
-        point: LogBase,
+        point: LogPosition,
         configuration: &Configuration,
         fill: impl FnOnce(&mut RowCallback<'_>) -> Result<(), E>,
     ) -> Result<SnapshotMeta, E> {
-        let tmp = self.0.dir.join(CREATING_FILE);
+        let tmp = self.0.dir.join(CREATION_TEMP_FILE);
         let created = self.write(&tmp, point, configuration, fill);
         if created.is_err() {
             remove_unfinished_file(&tmp);
@@ -171,7 +171,7 @@ impl Snapshots {
         if self
             .0
             .disk_budget
-            .check_space_for_snapshot(view.size_bytes_max())
+            .check_space_for_snapshot(view.size_upper_bound_bytes())
             .is_ok()
         {
             return Ok(());
@@ -197,7 +197,7 @@ impl Snapshots {
     fn write<E: From<StorageError>>(
         &self,
         tmp: &Path,
-        point: LogBase,
+        point: LogPosition,
         configuration: &Configuration,
         fill: impl FnOnce(&mut RowCallback<'_>) -> Result<(), E>,
     ) -> Result<SnapshotMeta, E> {
@@ -304,11 +304,11 @@ impl Snapshots {
                 .disk_budget
                 .check_space_for_snapshot(chunk.meta.size_bytes.saturating_mul(2))?;
             *receiver = Some(SnapshotReceiver::create(
-                &self.0.dir.join(RECEIVING_FILE),
+                &self.0.dir.join(RECEIVE_TEMP_FILE),
                 chunk.meta.clone(),
             )?);
         }
-        let path = self.0.dir.join(RECEIVING_FILE);
+        let path = self.0.dir.join(RECEIVE_TEMP_FILE);
         let Some(active) = receiver.as_mut().filter(|active| active.meta == chunk.meta) else {
             return Err(StorageError::SnapshotDamaged {
                 path,
@@ -316,7 +316,9 @@ impl Snapshots {
             });
         };
         if active.is_due_for_sync(chunk) {
-            self.0.disk_budget.check_space_for_snapshot(RECEIVE_SYNC_BYTES)?;
+            self.0
+                .disk_budget
+                .check_space_for_snapshot(RECEIVE_SYNC_INTERVAL_BYTES)?;
         }
         active.append(chunk)?;
         if !chunk.last {
@@ -424,7 +426,7 @@ impl SnapshotReceiver {
 
     /// Returns whether the file must be synced after this chunk.
     fn is_due_for_sync(&self, chunk: &ChunkWrite) -> bool {
-        chunk.offset + chunk.data.len() as u64 - self.synced.min(chunk.offset) >= RECEIVE_SYNC_BYTES
+        chunk.offset + chunk.data.len() as u64 - self.synced.min(chunk.offset) >= RECEIVE_SYNC_INTERVAL_BYTES
     }
 
     /// Appends the new part of a chunk. A duplicate chunk has no effect.
@@ -446,7 +448,7 @@ impl SnapshotReceiver {
         self.file.write_all_at(&new, self.offset).map_err(error)?;
         self.hasher.update(&new);
         self.offset += new.len() as u64;
-        if self.offset - self.synced >= RECEIVE_SYNC_BYTES {
+        if self.offset - self.synced >= RECEIVE_SYNC_INTERVAL_BYTES {
             self.file.sync_data().map_err(error)?;
             self.synced = self.offset;
         }
@@ -473,7 +475,7 @@ impl SnapshotReceiver {
             StreamError::Damaged(reason) => damaged(reason),
             StreamError::Io(source) => StorageError::file("cannot read", &self.path, source),
         })?;
-        let point = LogBase {
+        let point = LogPosition {
             id: self.meta.last,
             checksum: self.meta.checksum,
         };
@@ -552,8 +554,8 @@ impl SnapshotFile {
     }
 
     /// Log position of the snapshot.
-    pub fn log_position(&self) -> LogBase {
-        LogBase {
+    pub fn log_position(&self) -> LogPosition {
+        LogPosition {
             id: self.meta.last,
             checksum: self.meta.checksum,
         }

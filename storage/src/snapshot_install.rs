@@ -1,12 +1,12 @@
 //! Snapshot installation: replaces the rows of the state tables with those of a snapshot.
 
 use bytes::Bytes;
-use raft::LogBase;
+use raft::LogPosition;
 
 use crate::codec::FieldReader;
 use crate::error::StorageError;
 use crate::fault::FailPoint;
-use crate::hard_state::{decode_log_base, verify_and_strip_crc};
+use crate::hard_state::{decode_log_position, verify_and_strip_crc};
 use crate::snapshot::SnapshotFile;
 use crate::store::Store;
 use crate::table::{INSTALL_MARKER_KEY, Rows, Tables};
@@ -21,7 +21,7 @@ impl Tables {
     ///
     /// # Errors
     /// The snapshot is corrupt, there is not enough disk space, or the disk failed.
-    pub fn install(&self, file: &SnapshotFile) -> Result<LogBase, StorageError> {
+    pub fn install(&self, file: &SnapshotFile) -> Result<LogPosition, StorageError> {
         let point = file.log_position();
         let unfinished = self.interrupted_install_position()?.is_some();
         if self.applied_position() == point && !unfinished {
@@ -55,13 +55,13 @@ impl Tables {
 
     /// The log position of a snapshot whose installation was interrupted. Version 0.1 replaced the rows in many
     /// steps and marked the tables during that time.
-    pub(crate) fn interrupted_install_position(&self) -> Result<Option<LogBase>, StorageError> {
+    pub(crate) fn interrupted_install_position(&self) -> Result<Option<LogPosition>, StorageError> {
         let value = self.store().tree.keyspace.get(INSTALL_MARKER_KEY);
         let Some(value) = value.map_err(|source| self.store().convert_error(source))? else {
             return Ok(None);
         };
         let body = verify_and_strip_crc(&value).ok_or(StorageError::StateRecord { what: "install" })?;
-        Ok(Some(decode_log_base(&mut FieldReader(body))))
+        Ok(Some(decode_log_position(&mut FieldReader(body))))
     }
 }
 
@@ -125,10 +125,10 @@ impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Iterator for Snap
 mod journaled {
     use bytes::Bytes;
     use fjall::PersistMode;
-    use raft::LogBase;
+    use raft::LogPosition;
 
     use crate::error::StorageError;
-    use crate::hard_state::{append_crc, encode_log_base};
+    use crate::hard_state::{append_crc, encode_log_position};
     use crate::table::{APPLIED_POSITION_KEY, INSTALL_MARKER_KEY, Tables, encode_applied_position};
     use crate::write_buffer::{RowChange, WriteBuffer};
 
@@ -137,9 +137,9 @@ mod journaled {
         ///
         /// # Errors
         /// A failed write.
-        pub fn begin_install_journaled(&self, point: LogBase) -> Result<(), StorageError> {
+        pub fn begin_install_journaled(&self, point: LogPosition) -> Result<(), StorageError> {
             let mut marker = Vec::new();
-            encode_log_base(&mut marker, point);
+            encode_log_position(&mut marker, point);
             self.write_rows(vec![(
                 Bytes::from_static(&INSTALL_MARKER_KEY),
                 Some(append_crc(marker)),
@@ -166,7 +166,7 @@ mod journaled {
         ///
         /// # Errors
         /// A failed write.
-        pub fn commit_journaled(self, point: LogBase) -> Result<(), StorageError> {
+        pub fn commit_journaled(self, point: LogPosition) -> Result<(), StorageError> {
             let (tables, changes) = self.into_parts();
             tables.sync()?;
             // fjall gives all operations of a batch the same sequence number. With two operations on one key, either

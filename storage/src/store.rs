@@ -40,15 +40,15 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use fjall::Snapshot;
-use raft::{Index, LogBase};
+use raft::{Index, LogPosition};
 
-use crate::changes::Changes;
+use crate::changes::RowChanges;
 use crate::compaction::{BlockedCompaction, GARBAGE_BYTES_MIN, LiveRowsSize};
 use crate::database;
 use crate::dir::DataDirLock;
 use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
-use crate::fjall_internals::{self, LsmTree, RUNS_LISTED_MAX};
+use crate::fjall_internals::{self, LsmTree, MANIFEST_SORTED_RUNS_MAX};
 use crate::log::IDLE_FLUSH_BYTES_MIN;
 use crate::space::{DiskBudget, InsufficientSpace};
 use crate::table::{APPLIED_POSITION_KEY, TablesContext, encode_applied_position};
@@ -64,18 +64,18 @@ const WRITE_BUFFER_BYTES: usize = 8 << 20;
 const FLUSH_BACKLOG_FACTOR: usize = 8;
 const FREE_SPACE_DIVISOR: u64 = 32;
 
-/// Size of the buffered rows above which commits are throttled to [`THROTTLED_BYTES_PER_S`]. Otherwise writers would hit the
-/// limit at full speed, and then all stall until they time out.
+/// Size of the buffered rows above which commits are throttled to [`THROTTLED_BYTES_PER_S`]. Otherwise writers would
+/// hit the limit at full speed, and then all stall until they time out.
 const THROTTLE_THRESHOLD_BYTES: usize = 2 * WRITE_BUFFER_BYTES;
 const THROTTLED_BYTES_PER_S: f64 = 4e6;
 
 /// When disk space is low, a flush must wait for the previous compaction, and the write buffer may meanwhile grow to
 /// this multiple of the normal size. So deletions can continue, and history rows that are deleted during this time are
 /// never written to disk.
-const LOW_SPACE_FACTOR: usize = 32;
+const LOW_SPACE_BUFFER_FACTOR: usize = 32;
 
 /// Number of sorted runs at which flushes stall while compaction is impossible. It leaves a margin to
-/// [`RUNS_LISTED_MAX`].
+/// [`MANIFEST_SORTED_RUNS_MAX`].
 const UNCOMPACTED_RUNS_MAX: usize = 200;
 
 /// Number of additional sorted runs that may be stored if their deletions make the compaction fit on the disk.
@@ -123,17 +123,17 @@ pub(crate) struct Store {
 /// State of the write buffers, which hold rows that are not flushed to fjall yet.
 struct BufferState {
     /// The applied log position, including the buffered rows.
-    applied: LogBase,
+    applied: LogPosition,
     active: Arc<WriteBuffer>,
     /// Fill level of the active write buffer ([`WriteBuffer::put`]).
     active_bytes: usize,
     /// The sealed write buffer that is being flushed, with its applied log position.
-    flushing: Option<(Arc<WriteBuffer>, LogBase)>,
+    flushing: Option<(Arc<WriteBuffer>, LogPosition)>,
     /// The applied log position stored in fjall.
-    stored: LogBase,
+    stored: LogPosition,
     /// The position up to which the rows are durable. (0, 0) until rows are first stored or synced after startup,
     /// because the page cache does not prove that earlier data is on disk.
-    durable: LogBase,
+    durable: LogPosition,
     /// Set if there is not enough disk space for the sealed write buffer.
     flush_blocked: Option<InsufficientSpace>,
     /// Whether the node is idle. False after startup and after a write buffer has filled up, until the next pause in
@@ -167,7 +167,7 @@ struct Failure {
 pub(crate) struct BufferedView {
     pub(crate) active: WriteBufferView,
     pub(crate) flushing: Option<Arc<WriteBuffer>>,
-    pub(crate) applied: LogBase,
+    pub(crate) applied: LogPosition,
 }
 
 impl BufferedView {
@@ -245,7 +245,7 @@ impl Drop for RunningStore {
 }
 
 impl Store {
-    pub(crate) fn new(tree: LsmTree, applied: LogBase, context: &TablesContext) -> Store {
+    pub(crate) fn new(tree: LsmTree, applied: LogPosition, context: &TablesContext) -> Store {
         // Rows that fjall has recovered from its journal count as not stored, so that the first sync writes them into a
         // table. After a failed sync of the previous process, syncing the journal would prove nothing.
         let has_journal_rows = fjall_internals::memtables_bytes(&tree.db) > 0;
@@ -259,11 +259,11 @@ impl Store {
                 active_bytes: 0,
                 flushing: None,
                 stored: if has_journal_rows {
-                    LogBase::default()
+                    LogPosition::default()
                 } else {
                     applied
                 },
-                durable: LogBase::default(),
+                durable: LogPosition::default(),
                 flush_blocked: None,
                 is_idle: false,
                 busy_at: Instant::now(),
@@ -289,17 +289,17 @@ impl Store {
         self.buffers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn wait<'a>(&self, layers: MutexGuard<'a, BufferState>) -> MutexGuard<'a, BufferState> {
+    fn wait_for_buffer_change<'a>(&self, layers: MutexGuard<'a, BufferState>) -> MutexGuard<'a, BufferState> {
         self.changed.wait(layers).unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The applied log position, including buffered rows.
-    pub(crate) fn applied_position(&self) -> LogBase {
+    pub(crate) fn applied_position(&self) -> LogPosition {
         self.lock_buffers().applied
     }
 
     /// The position up to which the rows are durable.
-    pub(crate) fn durable_position(&self) -> LogBase {
+    pub(crate) fn durable_position(&self) -> LogPosition {
         self.lock_buffers().durable
     }
 
@@ -337,10 +337,10 @@ impl Store {
     ///
     /// # Panics
     /// If `point` is not higher than the current applied position: each range must be applied once and in order.
-    pub(crate) fn commit(&self, changes: Changes, point: LogBase) -> Result<(), StorageError> {
+    pub(crate) fn commit(&self, changes: RowChanges, point: LogPosition) -> Result<(), StorageError> {
         let mut layers = self.lock_buffers();
         while layers.failure.is_none() && layers.must_wait_for_flush(self.buffered_bytes_max()) {
-            layers = self.wait(layers);
+            layers = self.wait_for_buffer_change(layers);
         }
         if layers.is_flush_lagging() {
             layers = self.throttle_commit(layers, &changes);
@@ -369,7 +369,7 @@ impl Store {
     fn throttle_commit<'a>(
         &self,
         layers: MutexGuard<'a, BufferState>,
-        changes: &Changes,
+        changes: &RowChanges,
     ) -> MutexGuard<'a, BufferState> {
         let pause = Duration::from_secs_f64(changes.size_bytes() as f64 / THROTTLED_BYTES_PER_S);
         let waited = self.changed.wait_timeout_while(layers, pause, |layers| {
@@ -381,7 +381,7 @@ impl Store {
     /// Maximum size of the active write buffer while the previous one is being flushed.
     fn buffered_bytes_max(&self) -> usize {
         if self.disk_budget.is_low_on_space() {
-            WRITE_BUFFER_BYTES * LOW_SPACE_FACTOR
+            WRITE_BUFFER_BYTES * LOW_SPACE_BUFFER_FACTOR
         } else {
             let part = usize::try_from(self.disk_budget.last_free_bytes() / FREE_SPACE_DIVISOR)
                 .unwrap_or(usize::MAX);
@@ -391,8 +391,9 @@ impl Store {
 
     /// Flushes all buffered rows and waits until they are durable.
     ///
-    /// [`StorageError::InsufficientSpace`] is not fatal. The rows are in the log, and are flushed when there is enough space.
-    pub(crate) fn sync(&self) -> Result<LogBase, StorageError> {
+    /// [`StorageError::InsufficientSpace`] is not fatal. The rows are in the log, and are flushed when there is enough
+    /// space.
+    pub(crate) fn sync(&self) -> Result<LogPosition, StorageError> {
         self.check_failpoint(FailPoint::StateSync)?;
         let mut layers = self.lock_buffers();
         let target = layers.applied;
@@ -409,12 +410,12 @@ impl Store {
                 layers.seal();
                 self.changed.notify_all();
             }
-            layers = self.wait(layers);
+            layers = self.wait_for_buffer_change(layers);
         }
     }
 
     /// Called after a snapshot installation, when everything up to `point` is durable and no rows are buffered.
-    pub(crate) fn on_snapshot_installed(&self, point: LogBase) {
+    pub(crate) fn on_snapshot_installed(&self, point: LogPosition) {
         let mut layers = self.lock_buffers();
         assert!(
             layers.flushing.is_none(),
@@ -542,7 +543,7 @@ impl Store {
         loop {
             let mut layers = self.lock_buffers();
             while layers.flushing.is_none() && !layers.idle_flush_requested && !layers.closing {
-                layers = self.wait(layers);
+                layers = self.wait_for_buffer_change(layers);
             }
             if layers.closing {
                 return Ok(());
@@ -631,7 +632,7 @@ impl Store {
 
     /// Writes the rows and the applied log position as one sorted run. If the volume fills meanwhile, the write buffer
     /// stays sealed.
-    fn flush_buffer_to_sst(&self, gather: &WriteBuffer, point: LogBase) -> Result<(), StorageError> {
+    fn flush_buffer_to_sst(&self, gather: &WriteBuffer, point: LogPosition) -> Result<(), StorageError> {
         self.check_failpoint(FailPoint::StateCommit)?;
         let (bytes, replaced_bytes) = (gather.bytes() as u64, self.estimate_overwritten_bytes(gather));
         let mut largest_bytes = 0;
@@ -684,13 +685,15 @@ impl Store {
     /// nothing has changed.
     pub(crate) fn write_sorted_run(
         &self,
-        point: LogBase,
+        point: LogPosition,
         bytes: u64,
         changes: impl Iterator<Item = Result<RowChange, StorageError>>,
     ) -> Result<(), StorageError> {
         let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
         // Count two new sorted runs, because rows recovered from the fjall journal file are flushed as a separate run.
-        if self.tree.levels().runs + 2 > RUNS_LISTED_MAX || self.lock_buffers().unfinished_from.is_some() {
+        if self.tree.levels().runs + 2 > MANIFEST_SORTED_RUNS_MAX
+            || self.lock_buffers().unfinished_from.is_some()
+        {
             return Err(InsufficientSpace::disk_full(bytes).into());
         }
         let error = |source| self.convert_error(source);

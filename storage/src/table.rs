@@ -13,15 +13,15 @@ use std::time::{Duration, Instant};
 use bytes::{BufMut, Bytes, BytesMut};
 use fjall::config::{BlockSizePolicy, PartitioningPolicy};
 use fjall::{KeyspaceCreateOptions, Readable};
-use raft::LogBase;
+use raft::LogPosition;
 
-use crate::changes::Changes;
+use crate::changes::RowChanges;
 use crate::codec::FieldReader;
 use crate::dir::{self, DataDirLock, Paths};
 use crate::error::StorageError;
 use crate::fault::Faults;
 use crate::fjall_internals::LsmTree;
-use crate::hard_state::{append_crc, decode_log_base, encode_log_base, verify_and_strip_crc};
+use crate::hard_state::{append_crc, decode_log_position, encode_log_position, verify_and_strip_crc};
 use crate::space::DiskBudget;
 use crate::store::{BufferedView, RunningStore, Store};
 use crate::verify::Verifier;
@@ -93,8 +93,8 @@ impl Tables {
                 Some(applied) => applied,
                 None => return Ok(None),
             },
-            None if data.is_empty().map_err(error)? => LogBase::default(),
-            None if data.get(INSTALL_MARKER_KEY).map_err(error)?.is_some() => LogBase::default(),
+            None if data.is_empty().map_err(error)? => LogPosition::default(),
+            None if data.get(INSTALL_MARKER_KEY).map_err(error)?.is_some() => LogPosition::default(),
             None => return Ok(None),
         };
         let store = Store::new(LsmTree::new(db, data), applied, context);
@@ -106,13 +106,13 @@ impl Tables {
     }
 
     /// Position of the last log entry applied to the tables.
-    pub fn applied_position(&self) -> LogBase {
+    pub fn applied_position(&self) -> LogPosition {
         self.store().applied_position()
     }
 
     /// The position up to which the rows are known to be durable. It advances with each [`Tables::sync`], and whenever
     /// a full write buffer has been flushed.
-    pub fn durable_position(&self) -> LogBase {
+    pub fn durable_position(&self) -> LogPosition {
         self.store().durable_position()
     }
 
@@ -141,7 +141,7 @@ impl Tables {
     pub fn batch(&self) -> TablesBatch {
         TablesBatch {
             tables: self.clone(),
-            changes: Changes::default(),
+            changes: RowChanges::default(),
         }
     }
 
@@ -159,8 +159,9 @@ impl Tables {
     /// Makes all rows up to the applied log position durable and returns that position.
     ///
     /// # Errors
-    /// [`StorageError::InsufficientSpace`], after which the rows are flushed later. Any other failed write or sync is fatal.
-    pub fn sync(&self) -> Result<LogBase, StorageError> {
+    /// [`StorageError::InsufficientSpace`], after which the rows are flushed later. Any other failed write or sync is
+    /// fatal.
+    pub fn sync(&self) -> Result<LogPosition, StorageError> {
         self.store().sync()
     }
 
@@ -178,7 +179,7 @@ impl Tables {
 /// Changes from applying one range of entries. If several affect the same row, the last one wins.
 pub struct TablesBatch {
     tables: Tables,
-    changes: Changes,
+    changes: RowChanges,
 }
 
 impl TablesBatch {
@@ -213,12 +214,12 @@ impl TablesBatch {
     ///
     /// # Panics
     /// If `applied` is not higher than the current position: each range must be applied once and in order.
-    pub fn commit(self, applied: LogBase) -> Result<(), StorageError> {
+    pub fn commit(self, applied: LogPosition) -> Result<(), StorageError> {
         self.tables.store().commit(self.changes, applied)
     }
 
     #[cfg(any(debug_assertions, feature = "fault"))]
-    pub(crate) fn into_parts(self) -> (Tables, Changes) {
+    pub(crate) fn into_parts(self) -> (Tables, RowChanges) {
         (self.tables, self.changes)
     }
 }
@@ -232,7 +233,7 @@ pub struct TablesView {
 
 impl TablesView {
     /// Log position of this view.
-    pub fn applied_position(&self) -> LogBase {
+    pub fn applied_position(&self) -> LogPosition {
         self.buffered.applied
     }
 
@@ -272,7 +273,7 @@ impl TablesView {
     }
 
     /// Upper bound on the total size of all rows, including deleted and overwritten rows.
-    pub(crate) fn size_bytes_max(&self) -> u64 {
+    pub(crate) fn size_upper_bound_bytes(&self) -> u64 {
         self.tables.size_bytes() + self.buffered.bytes()
     }
 
@@ -394,15 +395,15 @@ fn row_key(table: Table, key: &[u8]) -> Bytes {
 }
 
 /// Encodes the applied log position: version, index, term, checksum and crc32.
-pub(crate) fn encode_applied_position(applied: LogBase) -> Bytes {
+pub(crate) fn encode_applied_position(applied: LogPosition) -> Bytes {
     let mut out = vec![1];
-    encode_log_base(&mut out, applied);
+    encode_log_position(&mut out, applied);
     append_crc(out)
 }
 
-fn decode_applied_position(bytes: &[u8]) -> Option<LogBase> {
+fn decode_applied_position(bytes: &[u8]) -> Option<LogPosition> {
     let mut fields = FieldReader(verify_and_strip_crc(bytes)?);
-    (fields.0.len() == 21 && fields.u8() == 1).then(|| decode_log_base(&mut fields))
+    (fields.0.len() == 21 && fields.u8() == 1).then(|| decode_log_position(&mut fields))
 }
 
 /// Returns whether this is a complete key as found in snapshots, and not the key of an internal row.

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
-use crate::changes::{Changes, RowRanges};
+use crate::changes::{RowChanges, RowRanges};
 use crate::seeded_hash::RandomSeedHashBuilder;
 
 /// Approximate memory for a row besides its key and value.
@@ -181,7 +181,7 @@ impl WriteBuffer {
     /// Writes the rows of a commit. If several have the same key, the last one wins.
     ///
     /// Returns the fill level of the write buffer: its size, or a fraction of its memory use if that is larger.
-    pub(crate) fn put(&self, mut changes: Changes) -> usize {
+    pub(crate) fn put(&self, mut changes: RowChanges) -> usize {
         changes.values.shrink_to_fit();
         let mut rows = self.write();
         rows.values.push(changes.values.into());
@@ -363,7 +363,7 @@ mod tests {
             let mut model: BTreeMap<Bytes, Option<Bytes>> = BTreeMap::new();
             let mut views: Vec<(WriteBufferView, BTreeMap<Bytes, Option<Bytes>>)> = Vec::new();
             for commit in 1..60u64 {
-                let mut changes = Changes::default();
+                let mut changes = RowChanges::default();
                 for _ in 0..next(6) {
                     let key = key(1 + next(2) as u8, next(12) as u8);
                     let value = (next(4) > 0).then(|| Bytes::from(vec![next(256) as u8; next(9) as usize]));
@@ -405,7 +405,7 @@ mod tests {
         let gather = WriteBuffer::default();
         let mut filled = 0;
         for _ in 0..1_000 {
-            let mut changes = Changes::default();
+            let mut changes = RowChanges::default();
             changes.put(1, b"k", |out| out.extend([7; 1_000]));
             filled = gather.put(changes);
         }

@@ -38,7 +38,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use raft::{
-    Body, Boot, ChunkWrite, DiskSpaceLevel, Entry, HardState, Index, LogBase, Message, NodeId, Persist,
+    Body, Boot, ChunkWrite, DiskSpaceLevel, Entry, HardState, Index, LogPosition, Message, NodeId, Persist,
     SnapshotMeta, Token,
 };
 
@@ -65,7 +65,7 @@ use crate::verify::VerifierThread;
 const BATCH_BYTES_MAX: usize = 16 << 20;
 
 /// Maximum number of writes ([`Persist`]) in one batch.
-const BATCH_PERSISTS_MAX: usize = 4_096;
+const WRITES_PER_BATCH_MAX: usize = 4_096;
 
 /// Number of log bytes after which the recorded fsync position is advanced.
 const SYNCED_POSITION_LAG_BYTES: u64 = 8 << 20;
@@ -162,9 +162,9 @@ pub(crate) struct WriterState {
     /// Term, vote and commit index as stored in the log.
     pub(crate) hard: HardState,
     /// The last compacted entry.
-    pub(crate) base: LogBase,
+    pub(crate) base: LogPosition,
     /// The last durable entry, or the compaction point if the log is empty.
-    pub(crate) last: LogBase,
+    pub(crate) last: LogPosition,
     /// The membership in effect at the compaction point, and every later one in the log.
     pub(crate) memberships: Memberships,
     /// First index of the log, shared with the readers.
@@ -394,7 +394,7 @@ impl<'a> Writer<'a> {
         let mut next = Some(first);
         while let Some(persist) = next {
             self.add_to_batch(persist, &mut fold, &mut responses)?;
-            next = if bytes < BATCH_BYTES_MAX && responses.len() < BATCH_PERSISTS_MAX {
+            next = if bytes < BATCH_BYTES_MAX && responses.len() < WRITES_PER_BATCH_MAX {
                 queue
                     .try_recv()
                     .ok()

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 
 use bytes::Bytes;
-use raft::{Index, LogBase};
+use raft::{Index, LogPosition};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use storage::fault::{FailPoint, Faults};
@@ -18,7 +18,7 @@ use crate::support::{Node, copy_directory, incompressible_bytes, init_data_dir, 
 type Model = BTreeMap<(Table, Vec<u8>), Bytes>;
 
 /// Creates a data directory whose log has this many entries. Returns their positions, by index.
-fn init_dir_with_log(dir: &Path, entries: u64) -> Vec<LogBase> {
+fn init_dir_with_log(dir: &Path, entries: u64) -> Vec<LogPosition> {
     init_data_dir(dir, &[1]);
     let mut node = Node::open(dir);
     let payloads = vec![&b"x"[..]; usize::try_from(entries).unwrap() - 1];
@@ -29,11 +29,11 @@ fn init_dir_with_log(dir: &Path, entries: u64) -> Vec<LogBase> {
         .unwrap();
     assert_eq!(read.len() as u64, entries);
     node.close();
-    let points = read.iter().map(|entry| LogBase {
+    let points = read.iter().map(|entry| LogPosition {
         id: entry.id,
         checksum: entry.checksum,
     });
-    std::iter::once(LogBase::default()).chain(points).collect()
+    std::iter::once(LogPosition::default()).chain(points).collect()
 }
 
 fn all_rows(tables: &TablesView) -> Model {
@@ -45,7 +45,7 @@ fn all_rows(tables: &TablesView) -> Model {
 }
 
 /// Applies a random commit to both the tables and the model.
-fn commit_random_changes(tables: &Tables, model: &mut Model, random: &mut StdRng, point: LogBase) {
+fn commit_random_changes(tables: &Tables, model: &mut Model, random: &mut StdRng, point: LogPosition) {
     let mut batch = tables.batch();
     for _ in 0..random.random_range(1..20) {
         let table = Table(random.random_range(1..4));
@@ -169,7 +169,7 @@ fn failed_flush_is_fatal_and_reported_to_all_callers() {
     assert!(node.tables.sync().is_err());
     let batch = node.tables.batch();
     assert!(batch.commit(node.log_position(3)).is_err());
-    assert_eq!(node.tables.durable_position(), LogBase::default());
+    assert_eq!(node.tables.durable_position(), LogPosition::default());
     node.close();
     let node = Node::open(dir.path());
     assert_eq!(node.recovered.applied, Index(0), "nothing was stored");
@@ -256,7 +256,7 @@ fn slow_flush_does_not_stop_commits() {
     };
     commit_during_blocked_flush(large, 30, 27, |node, _| {
         assert!(node.tables.applied_position().id.index.0 >= 27);
-        assert_eq!(node.tables.durable_position(), LogBase::default());
+        assert_eq!(node.tables.durable_position(), LogPosition::default());
     });
 }
 

@@ -23,7 +23,7 @@ struct SampleDataDir {
     journal: PathBuf,
 }
 
-const ENTRIES: u64 = 12;
+const SAMPLE_ENTRY_COUNT: u64 = 12;
 
 fn sample_data_dir(ids: &[u64], marked: bool) -> SampleDataDir {
     let dir = temp_dir();
@@ -103,7 +103,7 @@ fn open_outcome(dir: &Path) -> OpenOutcome {
     }
     let node = Node::start(opened);
     let last = node.recovered.last.index.0;
-    if last != ENTRIES + 1 {
+    if last != SAMPLE_ENTRY_COUNT + 1 {
         return OpenOutcome::SilentLoss { last };
     }
     for (n, payload) in node.payloads()[1..].iter().enumerate() {
@@ -457,7 +457,7 @@ fn single_node_with_data_loss_starts_only_after_accept_loss() {
     let seen = storage::recover::inspect(dir.path()).unwrap();
     assert!(seen.is_only_voter);
     assert!(seen.to_string().contains("SUSPECT"), "{seen}");
-    let report = storage::recover::accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
+    let report = storage::recover::accept_data_loss(dir.path(), storage::StateLayout::default()).unwrap();
     assert_eq!(
         (report.last.index, report.synced_before),
         (Index(9), Some(Index(13)))
@@ -574,7 +574,7 @@ fn single_node_without_checkpoint_and_log_gets_unused_restart_counter() {
     std::fs::remove_file(dir.path().join("mark")).unwrap();
     std::fs::remove_dir_all(dir.path().join("wal")).unwrap();
     assert!(!storage::recover::is_data_intact(dir.path(), storage::StateLayout::default()).unwrap());
-    let report = storage::recover::accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
+    let report = storage::recover::accept_data_loss(dir.path(), storage::StateLayout::default()).unwrap();
     assert!(report.boot > Boot(1_000_000), "{:?}", report.boot);
     let node = Node::open(dir.path());
     assert_eq!(node.recovered.applied, Index(2));
@@ -599,7 +599,7 @@ fn only_voter_keeps_membership_after_losing_log() {
     .unwrap();
     std::fs::remove_file(dir.path().join("mark")).unwrap();
     std::fs::remove_dir_all(dir.path().join("wal")).unwrap();
-    storage::recover::accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
+    storage::recover::accept_data_loss(dir.path(), storage::StateLayout::default()).unwrap();
     let opened = open(dir.path()).unwrap();
     let (_, configuration) = opened.recovered.configurations.last().unwrap();
     assert_eq!(configuration.voters, [NodeId(1)].into());
@@ -671,7 +671,8 @@ fn missing_checkpoint_file_flags_data_loss_on_member_and_stops_single_node() {
             if ids.len() == 1 {
                 let error = open(sample.dir.path()).err().expect("it may have lost its end");
                 assert!(matches!(error, OpenError::MarkLost { .. }), "{error}");
-                storage::recover::accept_loss(sample.dir.path(), storage::StateLayout::default()).unwrap();
+                storage::recover::accept_data_loss(sample.dir.path(), storage::StateLayout::default())
+                    .unwrap();
             }
             let opened = open(sample.dir.path()).unwrap();
             assert_eq!(opened.recovered.last.index, Index(13));

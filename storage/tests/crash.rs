@@ -377,13 +377,13 @@ fn initialization_survives_crash_at_every_step() {
                     .begin_init(crate::support::NODE, crate::support::INCARNATION, None)
                     .unwrap();
                 directory
-                    .finish_init(crate::support::CLUSTER, Some(&members(&[1])))
+                    .finish_init(crate::support::TEST_CLUSTER_ID, Some(&members(&[1])))
                     .unwrap();
             }
             storage::InitStage::Started { incarnation, .. } => {
                 assert_eq!(incarnation, crate::support::INCARNATION);
                 directory
-                    .finish_init(crate::support::CLUSTER, Some(&members(&[1])))
+                    .finish_init(crate::support::TEST_CLUSTER_ID, Some(&members(&[1])))
                     .unwrap();
             }
             storage::InitStage::Formed => {}

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use raft::{Checksum, Entry, EntryId, EntryKind, Index, LogBase, NodeId, Persist, Term};
+use raft::{Checksum, Entry, EntryId, EntryKind, Index, LogPosition, NodeId, Persist, Term};
 use storage::checkpoint::{LogCheckpoint, decode_slot, encode_slot};
 use storage::codec::{CodecError, HEADER_BYTES, decode, decode_slice, encode};
 use storage::{ClusterId, InitStage, Table};
@@ -86,7 +86,7 @@ fn checkpoint_slot_matches_golden_bytes() {
         suspicion: Some(raft::Boot(5)),
         term: Term(6),
         vote: Some(NodeId(7)),
-        synced: LogBase {
+        synced: LogPosition {
             id: EntryId {
                 index: Index(8),
                 term: Term(9),

@@ -3,7 +3,7 @@
 use raft::{NodeId, Persist};
 use storage::{DataDir, InitStage, OpenError};
 
-use crate::support::{CLUSTER, INCARNATION, NODE, Node, init_data_dir, members, open, temp_dir};
+use crate::support::{INCARNATION, NODE, Node, TEST_CLUSTER_ID, init_data_dir, members, open, temp_dir};
 
 #[test]
 fn bootstrap_and_joining_nodes_initialize_directories() {
@@ -20,11 +20,11 @@ fn bootstrap_and_joining_nodes_initialize_directories() {
     drop(directory);
     let mut directory = DataDir::open(dir.path()).unwrap();
     assert_eq!(directory.stage().unwrap(), started);
-    directory.finish_init(CLUSTER, None).unwrap();
+    directory.finish_init(TEST_CLUSTER_ID, None).unwrap();
     assert_eq!(directory.stage().unwrap(), InitStage::Formed);
     drop(directory);
     let opened = open(dir.path()).unwrap();
-    assert_eq!(opened.cluster_id, CLUSTER);
+    assert_eq!(opened.cluster_id, TEST_CLUSTER_ID);
     assert_eq!(opened.recovered.configurations, vec![]);
     assert_eq!(opened.recovered.last.index.0, 0);
     drop(opened);
@@ -45,7 +45,7 @@ fn out_of_order_init_steps_are_rejected() {
     let dir = temp_dir();
     let mut directory = DataDir::open(dir.path()).unwrap();
     assert!(matches!(
-        directory.finish_init(CLUSTER, None),
+        directory.finish_init(TEST_CLUSTER_ID, None),
         Err(OpenError::WrongStage { .. })
     ));
     drop(directory);
@@ -229,7 +229,7 @@ fn data_without_identity_files_is_rejected_and_untouched() {
     assert!(!dir.path().join("aside").exists());
     drop(directory);
     // The operator can accept the loss: the data is quarantined, and the directory is usable again.
-    let report = storage::recover::accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
+    let report = storage::recover::accept_data_loss(dir.path(), storage::StateLayout::default()).unwrap();
     assert!(!report.findings.is_empty());
     assert_eq!(
         DataDir::open(dir.path()).unwrap().stage().unwrap(),
@@ -247,7 +247,9 @@ fn leftovers_of_interrupted_initialization_are_quarantined() {
     }
     let mut directory = DataDir::open(dir.path()).unwrap();
     assert_eq!(directory.stage().unwrap(), InitStage::Empty);
-    directory.begin_init(NODE, INCARNATION, Some(CLUSTER)).unwrap();
+    directory
+        .begin_init(NODE, INCARNATION, Some(TEST_CLUSTER_ID))
+        .unwrap();
     let kept = std::fs::read_dir(dir.path().join("aside")).unwrap().count();
     assert_eq!(kept, 2, "wal and state");
 }

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use raft::{Checksum, Index, LogBase};
+use raft::{Checksum, Index, LogPosition};
 use storage::{RecoveryFinding, Table};
 
 use crate::support::{Node, init_data_dir, newest_journal, open, read_sparse, temp_dir};
@@ -112,7 +112,7 @@ fn diverged_state_is_quarantined_and_is_reported_as_data_loss() {
     let mut node = Node::open(dir.path());
     node.append(1, &[b"entry 7"]).unwrap();
     let point = node.log_position(7);
-    let other = LogBase {
+    let other = LogPosition {
         checksum: Checksum(point.checksum.0 ^ 1),
         ..point
     };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::support::{Node, init_data_dir, members, temp_dir};
-use raft::{DiskSpaceLevel, Index, LogBase, NodeId, Persist, Term};
+use raft::{DiskSpaceLevel, Index, LogPosition, NodeId, Persist, Term};
 use storage::{ReadError, Table, Volume, WriterEvent};
 
 #[test]
@@ -251,7 +251,7 @@ fn row_batch_is_atomic_and_last_operation_wins() {
     batch.put(Table(3), b"gone", "x");
     batch.delete(Table(3), b"gone");
     let view = node.tables.view();
-    let point = LogBase {
+    let point = LogPosition {
         id: raft::EntryId {
             term: Term(1),
             index: Index(1),
@@ -264,7 +264,7 @@ fn row_batch_is_atomic_and_last_operation_wins() {
     let rows: Vec<_> = node.tables.scan(Table(3), b"").map(Result::unwrap).collect();
     assert_eq!(rows, [("k".into(), "last".into())]);
     assert_eq!(view.get(Table(3), b"k").unwrap(), None, "a view does not move");
-    assert_eq!(view.applied_position(), LogBase::default());
+    assert_eq!(view.applied_position(), LogPosition::default());
 }
 
 /// Writes 300 MiB of entries to a log that retains 16 MiB. The disk usage must stay bounded.

@@ -15,22 +15,22 @@ use storage::{SnapshotFile, StorageError, Table, WriterEvent};
 
 use crate::support::{Node, copy_directory, init_data_dir, members, open, temp_dir};
 
-const ROWS: u64 = 20;
+const SNAPSHOT_ROW_COUNT: u64 = 20;
 
 /// A node with 20 applied entries and a snapshot of them.
 fn node_with_snapshot() -> (tempfile::TempDir, Node, SnapshotMeta) {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1, 2]);
     let mut node = Node::open(dir.path());
-    for n in 2..=ROWS {
+    for n in 2..=SNAPSHOT_ROW_COUNT {
         node.append(1, &[format!("row {n}").as_bytes()]).unwrap();
     }
-    node.apply_through_index(ROWS);
+    node.apply_through_index(SNAPSHOT_ROW_COUNT);
     let meta = node
         .snapshots
         .create_from_view(&node.tables.view(), &members(&[1, 2]))
         .unwrap();
-    assert_eq!(meta.last.index, Index(ROWS));
+    assert_eq!(meta.last.index, Index(SNAPSHOT_ROW_COUNT));
     (dir, node, meta)
 }
 
@@ -87,7 +87,7 @@ fn receive_chunks(node: &mut Node, pieces: &[ChunkWrite]) -> Result<(), String> 
 }
 
 fn reset_log_to_snapshot(node: &mut Node, meta: &SnapshotMeta) -> Result<(), String> {
-    node.last = raft::LogBase {
+    node.last = raft::LogPosition {
         id: meta.last,
         checksum: meta.checksum,
     };
@@ -117,19 +117,22 @@ fn snapshot_is_transferred_in_chunks_and_replaces_log_and_rows() {
     assert_eq!(node.snapshots.latest().as_ref(), Some(&meta));
     reset_log_to_snapshot(&mut node, &meta).unwrap();
     let file = node.snapshots.file(&meta).unwrap();
-    assert_eq!(node.tables.install(&file).unwrap().id.index, Index(ROWS));
+    assert_eq!(
+        node.tables.install(&file).unwrap().id.index,
+        Index(SNAPSHOT_ROW_COUNT)
+    );
     assert_eq!(rows(&node), rows(&source));
     assert_eq!(node.tables.get(Table(9), b"only here").unwrap(), None);
     node.append(2, &[b"next"]).unwrap();
     node.close();
     let node = Node::open(dir.path());
-    assert_eq!(node.recovered.base.id.index, Index(ROWS));
-    assert_eq!(node.recovered.last.index, Index(ROWS + 1));
-    assert_eq!(node.recovered.applied, Index(ROWS));
+    assert_eq!(node.recovered.base.id.index, Index(SNAPSHOT_ROW_COUNT));
+    assert_eq!(node.recovered.last.index, Index(SNAPSHOT_ROW_COUNT + 1));
+    assert_eq!(node.recovered.applied, Index(SNAPSHOT_ROW_COUNT));
     assert_eq!(node.recovered.suspicion, None, "{:?}", node.findings);
     assert_eq!(
         node.recovered.configurations,
-        vec![(Index(ROWS), members(&[1, 2]))]
+        vec![(Index(SNAPSHOT_ROW_COUNT), members(&[1, 2]))]
     );
 }
 
@@ -153,7 +156,7 @@ fn install_started_by_earlier_version_is_finished() {
     node.close();
     for is_finished in [false, true] {
         let node = Node::open(dir.path());
-        assert_eq!(node.recovered.applied, Index(ROWS));
+        assert_eq!(node.recovered.applied, Index(SNAPSHOT_ROW_COUNT));
         assert_eq!(rows(&node), rows(&source));
         assert_eq!(node.findings.is_empty(), is_finished, "{:?}", node.findings);
         node.close();
@@ -163,7 +166,7 @@ fn install_started_by_earlier_version_is_finished() {
 /// The recorded fsync position is beyond the snapshot, so it must be lowered to the snapshot first.
 #[test]
 fn install_discarding_synced_entries_is_not_data_loss() {
-    install_with_crashes(ROWS + 10);
+    install_with_crashes(SNAPSHOT_ROW_COUNT + 10);
 }
 
 fn install_with_crashes(last: u64) {
@@ -207,14 +210,14 @@ fn install_with_crashes(last: u64) {
             "image {n} at {point:?}: {:?}",
             node.findings
         );
-        let at_snapshot = node.recovered.applied == Index(ROWS);
+        let at_snapshot = node.recovered.applied == Index(SNAPSHOT_ROW_COUNT);
         assert!(
             at_snapshot || !acknowledged,
             "image {n} at {point:?}: the reset is forgotten"
         );
         if at_snapshot {
             assert_eq!(rows(&node), rows(&source), "image {n} at {point:?}");
-            assert_eq!(node.recovered.last.index, Index(ROWS));
+            assert_eq!(node.recovered.last.index, Index(SNAPSHOT_ROW_COUNT));
         } else {
             assert_eq!(node.recovered.last.index, Index(last), "image {n} at {point:?}");
             assert_eq!(node.recovered.applied, Index(4), "image {n} at {point:?}");
@@ -230,7 +233,7 @@ fn state_behind_log_without_snapshot_is_reported_as_data_loss() {
     node.close();
     let mut node = Node::open(dir.path());
     node.tables.sync().unwrap();
-    let compact_to = Some(node.log_position(ROWS));
+    let compact_to = Some(node.log_position(SNAPSHOT_ROW_COUNT));
     node.persist(Persist {
         compact_to,
         ..Persist::default()
@@ -243,7 +246,7 @@ fn state_behind_log_without_snapshot_is_reported_as_data_loss() {
     let opened = open(dir.path()).unwrap();
     assert_eq!(
         (opened.recovered.suspicion, opened.recovered.applied),
-        (None, Index(ROWS))
+        (None, Index(SNAPSHOT_ROW_COUNT))
     );
     drop(opened);
     // If the snapshot is lost too, the state cannot be rebuilt.
@@ -274,7 +277,7 @@ fn every_snapshot_bit_flip_is_detected() {
         }
         Ok(rows)
     };
-    assert_eq!(read(&bytes), Ok(ROWS));
+    assert_eq!(read(&bytes), Ok(SNAPSHOT_ROW_COUNT));
     for bit in 0..bytes.len() * 8 {
         let mut flipped = bytes.clone();
         flipped[bit / 8] ^= 1 << (bit % 8);
@@ -388,7 +391,7 @@ fn newer_snapshot_replaces_and_closes_older_one() {
     let (dir, mut node, old) = node_with_snapshot();
     node.snapshots.read_chunk(&old, 0, 50).unwrap().unwrap();
     node.append(1, &[b"one more"]).unwrap();
-    node.apply_through_index(ROWS + 1);
+    node.apply_through_index(SNAPSHOT_ROW_COUNT + 1);
     let new = node
         .snapshots
         .create_from_view(&node.tables.view(), &members(&[1, 2]))
@@ -424,7 +427,7 @@ fn older_snapshot_left_by_crash_is_removed_at_startup() {
         .path();
     let bytes = std::fs::read(&old_path).unwrap();
     node.append(1, &[b"one more"]).unwrap();
-    node.apply_through_index(ROWS + 1);
+    node.apply_through_index(SNAPSHOT_ROW_COUNT + 1);
     let new = node
         .snapshots
         .create_from_view(&node.tables.view(), &members(&[1, 2]))

@@ -125,19 +125,19 @@ fn deleted_rows_free_space_on_small_volume() {
 
 #[test]
 fn old_versions_of_large_row_do_not_accumulate() {
-    const RUNS: u64 = 24;
+    const SORTED_RUN_COUNT: u64 = 24;
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1]);
     let mut node = start(dir.path(), 10_000 * MIB);
     let state = dir.path().join("state");
-    for run in 0..RUNS {
+    for run in 0..SORTED_RUN_COUNT {
         apply(&mut node, 0, Some(vec![run as u8; 8 << 20].into()));
         node.tables.sync().unwrap();
         assert!(allocated_bytes(&state) < 170 * MIB, "run {run}");
     }
     wait_until("the runs are merged", || allocated_bytes(&state) < 32 * MIB);
     let row = node.tables.get(Table(6), &0u64.to_be_bytes()).unwrap();
-    assert_eq!(row.unwrap()[0], RUNS as u8 - 1);
+    assert_eq!(row.unwrap()[0], SORTED_RUN_COUNT as u8 - 1);
     node.close();
 }
 

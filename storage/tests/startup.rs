@@ -5,19 +5,19 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use raft::{Index, Persist};
-use storage::recover::{accept_loss, inspect, is_data_intact, unquarantine};
+use storage::recover::{accept_data_loss, inspect, is_data_intact, unquarantine};
 use storage::{DataDir, OpenError, Options, RecoveryFinding, Table};
 
 use crate::support::{
-    CLUSTER, INCARNATION, NODE, Node, copy_directory, incompressible_bytes, init_data_dir, members, open,
-    options, read_without_trailing_zeros, temp_dir, wait_until,
+    INCARNATION, NODE, Node, TEST_CLUSTER_ID, copy_directory, incompressible_bytes, init_data_dir, members,
+    open, options, read_without_trailing_zeros, temp_dir, wait_until,
 };
 
 const SINGLE_NODE: &[u64] = &[1];
 const THREE_NODES: &[u64] = &[1, 2, 3];
 
 /// Number of entries after the initial membership entry. Each becomes a row of table 1.
-const ROWS: u64 = 400;
+const SAMPLE_ROW_COUNT: u64 = 400;
 
 /// The data directory of a stopped node that has applied all entries and flushed them to an SST file. With `is_cut`,
 /// the log is compacted, so the state cannot be rebuilt from it.
@@ -25,16 +25,18 @@ fn sample_data_dir(ids: &[u64], is_cut: bool) -> tempfile::TempDir {
     let dir = temp_dir();
     init_data_dir(dir.path(), ids);
     let mut node = Node::open(dir.path());
-    let payloads: Vec<_> = (0..ROWS).map(|row| incompressible_bytes(row, 1_000)).collect();
+    let payloads: Vec<_> = (0..SAMPLE_ROW_COUNT)
+        .map(|row| incompressible_bytes(row, 1_000))
+        .collect();
     node.append(
         1,
         &payloads.iter().map(|payload| &payload[..]).collect::<Vec<_>>(),
     )
     .unwrap();
-    node.apply_through_index(ROWS + 1);
+    node.apply_through_index(SAMPLE_ROW_COUNT + 1);
     node.tables.sync().unwrap();
     if is_cut {
-        let compact_to = Some(node.log_position(ROWS));
+        let compact_to = Some(node.log_position(SAMPLE_ROW_COUNT));
         node.persist(Persist {
             compact_to,
             ..Persist::default()
@@ -115,7 +117,7 @@ fn no_table_is_deleted_whichever_file_is_missing() {
             let before = table_contents(copy.path());
             match open(copy.path()) {
                 Ok(opened) if opened.recovered.suspicion.is_none() => {
-                    assert_eq!(readable_rows(&opened.tables), ROWS + 1, "{name:?}");
+                    assert_eq!(readable_rows(&opened.tables), SAMPLE_ROW_COUNT + 1, "{name:?}");
                 }
                 Ok(_) => assert_eq!(ids, THREE_NODES, "{name:?}"),
                 Err(error) => assert_eq!(ids, SINGLE_NODE, "{name:?}: {error}"),
@@ -138,14 +140,17 @@ fn single_node_starts_once_missing_file_is_restored() {
         let error = open(dir.path()).err().expect(name);
         assert!(matches!(error, OpenError::SingleNodeCorrupt { .. }), "{error}");
         std::fs::rename(&kept, &path).unwrap();
-        assert_eq!(readable_rows(&open(dir.path()).unwrap().tables), ROWS + 1);
+        assert_eq!(
+            readable_rows(&open(dir.path()).unwrap().tables),
+            SAMPLE_ROW_COUNT + 1
+        );
     }
     std::fs::remove_file(dir.path().join("state/keyspaces/1/current")).unwrap();
     assert_eq!(
-        accept_loss(dir.path(), storage::StateLayout::default())
+        accept_data_loss(dir.path(), storage::StateLayout::default())
             .unwrap()
             .applied,
-        Index(ROWS + 1)
+        Index(SAMPLE_ROW_COUNT + 1)
     );
 }
 
@@ -188,7 +193,7 @@ fn stray_files_are_kept_and_do_not_block_startup() {
     let opened = open(dir.path()).unwrap();
     assert_eq!(
         (opened.recovered.suspicion, readable_rows(&opened.tables)),
-        (None, ROWS + 1)
+        (None, SAMPLE_ROW_COUNT + 1)
     );
     let kept = list_recursively(dir.path())
         .into_iter()
@@ -206,7 +211,7 @@ fn total_data_loss_is_reported_by_inspect_and_leaves_empty_log() {
             .to_string()
             .contains("discards ALL configs")
     );
-    let recovery = accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
+    let recovery = accept_data_loss(dir.path(), storage::StateLayout::default()).unwrap();
     assert_eq!(recovery.last.index, Index(0));
 }
 
@@ -224,7 +229,7 @@ fn complete_log_rebuilds_state_with_bit_flip() {
     let recovered = opened.recovered;
     assert_eq!(
         (recovered.suspicion, recovered.applied, recovered.last.index),
-        (None, Index(0), Index(ROWS + 1))
+        (None, Index(0), Index(SAMPLE_ROW_COUNT + 1))
     );
 }
 
@@ -273,7 +278,7 @@ fn running_member_detects_bit_flip_and_repair_keeps_files() {
     assert!(back.is_suspect, "it may have acknowledged more in between");
     assert_eq!(
         (back.recovery.applied, back.recovery.last.index),
-        (Index(ROWS + 1), Index(ROWS + 1))
+        (Index(SAMPLE_ROW_COUNT + 1), Index(SAMPLE_ROW_COUNT + 1))
     );
     assert_eq!(inspect(dir.path()).unwrap().quarantined_names.len(), 2);
 }
@@ -286,8 +291,10 @@ fn log_from_before_reinitialization_is_restored_with_advice() {
     anew.members
         .values_mut()
         .for_each(|member| member.incarnation = incarnation);
-    directory.begin_init(NODE, incarnation, Some(CLUSTER)).unwrap();
-    directory.finish_init(CLUSTER, Some(&anew)).unwrap();
+    directory
+        .begin_init(NODE, incarnation, Some(TEST_CLUSTER_ID))
+        .unwrap();
+    directory.finish_init(TEST_CLUSTER_ID, Some(&anew)).unwrap();
     drop(directory);
     std::fs::create_dir_all(dir.path().join("aside")).unwrap();
     for (name, aside) in [("wal", "aside/000001-wal"), ("state", "aside/000002-state")] {
@@ -305,9 +312,9 @@ fn single_node_survives_bit_flip_and_loses_only_the_corrupt_block() {
     let dir = sample_data_dir(SINGLE_NODE, true);
     flip_middle_bit(&largest_table(&dir.path().join("state")));
     let readable = readable_rows(&open(dir.path()).unwrap().tables);
-    assert!((1..ROWS).contains(&readable));
+    assert!((1..SAMPLE_ROW_COUNT).contains(&readable));
     assert!(!is_data_intact(dir.path(), storage::StateLayout::default()).unwrap());
-    let rejected = accept_loss(
+    let rejected = accept_data_loss(
         dir.path(),
         storage::StateLayout {
             discardable: &[(Table(2), "others")],
@@ -321,7 +328,7 @@ fn single_node_survives_bit_flip_and_loses_only_the_corrupt_block() {
     );
     assert!(inspect(dir.path()).unwrap().quarantined_names.is_empty());
 
-    let report = accept_loss(
+    let report = accept_data_loss(
         dir.path(),
         storage::StateLayout {
             discardable: &[(Table(1), "rows")],
@@ -338,9 +345,9 @@ fn single_node_survives_bit_flip_and_loses_only_the_corrupt_block() {
     );
     assert!(is_data_intact(dir.path(), storage::StateLayout::default()).unwrap());
     let opened = open(dir.path()).unwrap();
-    assert_eq!(opened.recovered.applied, Index(ROWS + 1));
+    assert_eq!(opened.recovered.applied, Index(SAMPLE_ROW_COUNT + 1));
     // Only the corrupt block, which holds 16 rows, is lost.
-    assert!((ROWS - 20..ROWS).contains(&readable_rows(&opened.tables)));
+    assert!((SAMPLE_ROW_COUNT - 20..SAMPLE_ROW_COUNT).contains(&readable_rows(&opened.tables)));
     for row in opened.tables.scan(Table(1), &[]).skip(1) {
         let (key, value) = row.unwrap();
         assert_eq!(

@@ -8,13 +8,13 @@ use std::process::Command;
 use tempfile::TempDir;
 
 use support::ports;
-use support::process::{Node, output};
+use support::process::{Node, run_and_capture_output};
 use support::wait::wait_until_blocking;
 
 /// Writes the settings of three nodes, each in its own directory. Returns their HTTP ports.
 fn write_node_settings(dir: &Path, more: &str) -> [u16; 3] {
-    let http = [(); 3].map(|()| ports::free());
-    let grpc = [(); 3].map(|()| ports::free());
+    let http = [(); 3].map(|()| ports::next_free_port());
+    let grpc = [(); 3].map(|()| ports::next_free_port());
     let members = grpc.map(|port| format!("127.0.0.1:{port}"));
     for (place, (http, address)) in http.iter().zip(&members).enumerate() {
         let dir = dir.join(format!("node-{place}"));
@@ -65,7 +65,7 @@ fn static_peer_list_bootstraps_one_cluster_and_wiped_node_rejoins() {
         let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
         program.env_clear().args(["-e", "env"]).current_dir(place(number));
         let log = place(number).join("log");
-        let node = Node::run(program, http[number], &log);
+        let node = Node::start_with_command(program, http[number], &log);
         wait_until_blocking("the node says that it waits", || {
             fs::read_to_string(&log)
                 .expect("a log")
@@ -129,7 +129,7 @@ fn static_peer_list_bootstraps_one_cluster_and_wiped_node_rejoins() {
 #[test]
 fn nodes_joining_first_node_form_cluster_on_ipv6() {
     let dir = TempDir::new().expect("a directory");
-    let ports = [(); 3].map(|()| (ports::free(), ports::free()));
+    let ports = [(); 3].map(|()| (ports::next_free_port(), ports::next_free_port()));
     let program = |id: usize, (http, grpc): (u16, u16), join: u16| {
         let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
         let settings = format!(
@@ -143,17 +143,18 @@ fn nodes_joining_first_node_form_cluster_on_ipv6() {
         program
     };
     let of = |id: usize| program(id, ports[id - 1], ports[0].1);
-    let rejected = output(&mut program(2, ports[1], ports[1].1));
+    let rejected = run_and_capture_output(&mut program(2, ports[1], ports[1].1));
     let said = String::from_utf8_lossy(&rejected.stderr);
     assert!(
         said.contains("own address") && said.contains("RNACOS_RAFT_MEMBERS"),
         "{said}"
     );
 
-    let nodes = [3, 2, 1].map(|id| Node::run(of(id), ports[id - 1].0, &dir.path().join(format!("log{id}"))));
+    let nodes = [3, 2, 1]
+        .map(|id| Node::start_with_command(of(id), ports[id - 1].0, &dir.path().join(format!("log{id}"))));
     let run = |id: usize, line: &str| {
         wait_until_blocking(line, || {
-            let done = output(of(id).args(line.split(' ')));
+            let done = run_and_capture_output(of(id).args(line.split(' ')));
             let printed = String::from_utf8_lossy(&done.stdout).into_owned();
             done.status.success().then_some(printed).ok_or(done)
         })

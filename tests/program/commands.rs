@@ -30,18 +30,18 @@ use tempfile::TempDir;
 
 use self::run::{run, run_expecting_failure, start_node_in_temp_dir, try_run};
 use support::ports;
-use support::process::{Node, output, wait_for_port};
+use support::process::{Node, run_and_capture_output, wait_for_port};
 use support::wait::wait_until_blocking;
 
 /// A backup from an earlier version. It has two configs, a namespace and a persistent instance.
-const EARLIER_BACKUP: &str = concat!(
+const OLD_VERSION_BACKUP: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/tests/fixtures/backups/level-2.backup"
 );
 
 /// Starts a node with its own gRPC port and the additional settings `more`. Also returns its HTTP port.
 fn start_node_with_grpc(dir: &Path, more: &str) -> (Node, u16) {
-    let (http, grpc) = (ports::free(), ports::free());
+    let (http, grpc) = (ports::next_free_port(), ports::next_free_port());
     let settings = format!(
         "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT={grpc}\nRNACOS_HTTP_CONSOLE_PORT=0\n\
          RNACOS_DATA_DIR=db\n{more}"
@@ -130,7 +130,7 @@ fn backup_during_writes_is_consistent() {
 fn backup_corruption_is_detected_at_any_offset() {
     let dir = TempDir::new().expect("a directory");
     let path = dir.path().join("damaged.backup");
-    let whole = fs::read(EARLIER_BACKUP).expect("a backup");
+    let whole = fs::read(OLD_VERSION_BACKUP).expect("a backup");
     let is_whole = |bytes: &[u8]| {
         fs::write(&path, bytes).expect("a file");
         Backup::open(&path).and_then(|backup| backup.verify()).is_ok()
@@ -153,7 +153,7 @@ fn old_backup_is_restored_without_overwriting_data() {
     node.stop();
     assert!(run_expecting_failure(dir, &["health"]).contains("no server answers"));
     for more in [&["--dry-run"][..], &[]] {
-        let reported = run_expecting_failure(dir, &[&["restore", EARLIER_BACKUP], more].concat());
+        let reported = run_expecting_failure(dir, &[&["restore", OLD_VERSION_BACKUP], more].concat());
         assert!(reported.contains("already contains node data"), "{reported}");
     }
     fs::remove_dir_all(dir.join("db")).expect("it is there");
@@ -164,7 +164,7 @@ fn old_backup_is_restored_without_overwriting_data() {
     fs::create_dir(dir.join("db/wal")).expect("a directory");
     let reported = run_expecting_failure(dir, &[]);
     assert!(reported.contains("run `rnacos restore` again"), "{reported}");
-    run(dir, &["restore", EARLIER_BACKUP]);
+    run(dir, &["restore", OLD_VERSION_BACKUP]);
 
     let node = Node::start(dir, "env", wait_for_free_http_port(dir));
     node.wait_until_ready();
@@ -177,7 +177,7 @@ fn old_backup_is_restored_without_overwriting_data() {
     // Individual configs are restored as ordinary writes, here into another namespace.
     let put_back = [
         "restore",
-        EARLIER_BACKUP,
+        OLD_VERSION_BACKUP,
         "--configs-of",
         "public",
         "--as",
@@ -215,7 +215,7 @@ fn concurrent_edits_lose_no_changes() {
             .env_clear()
             .env("PATH", "/usr/bin:/bin")
             .env("EDITOR", editor);
-        output(
+        run_and_capture_output(
             command
                 .args(["-e", "env", "config", "edit", "app.yaml"])
                 .current_dir(dir),

@@ -1,8 +1,8 @@
 //! The contract of the CLI with scripts: exit codes, JSON documents, table columns and defaults. Human-readable
 //! messages are not part of it.
 //!
-//! `tests/fixtures/released/f9e5643.commands.txt` is what version 0.4 does for the cases in `contract/cases.txt`. To record
-//! it again, set `RECORD_WITH` to the path of that program. JSON documents may gain fields.
+//! `tests/fixtures/released/f9e5643.commands.txt` is what version 0.4 does for the cases in `contract/cases.txt`. To
+//! record it again, set `RECORD_WITH` to the path of that program. JSON documents may gain fields.
 
 mod observe;
 

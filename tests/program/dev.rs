@@ -11,7 +11,7 @@ use std::sync::mpsc;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-use support::process::{binary_path, output, wait_for_output};
+use support::process::{binary_path, run_and_capture_output, wait_for_output};
 use support::wait::TEST_TIMEOUT;
 
 /// A working directory with configs. The command creates its temporary directories in the `tmp` subdirectory.
@@ -41,7 +41,7 @@ impl ProjectDir {
     /// Runs a command that must succeed, and returns its output.
     #[track_caller]
     fn run_ok(&self, arguments: &str) -> String {
-        let done = output(&mut self.rnacos_command(arguments));
+        let done = run_and_capture_output(&mut self.rnacos_command(arguments));
         assert!(done.status.success(), "{done:?}");
         String::from_utf8(done.stdout).expect("a text")
     }
@@ -151,7 +151,11 @@ fn flags_enable_auth_and_signal_stops_server() {
         project.run_ok(&format!("{get} --user nacos --password only-for-tests")),
         "port: 80\n"
     );
-    assert!(!output(&mut project.rnacos_command(&get)).status.success());
+    assert!(
+        !run_and_capture_output(&mut project.rnacos_command(&get))
+            .status
+            .success()
+    );
     kill_process(Pid::from_child(&server), Signal::INT).expect("it runs");
     let done = project.wait_for_exit(server);
     assert!(done.status.success(), "{done:?}");

@@ -308,7 +308,7 @@ async fn backups_contain_declared_object_types() {
         let file = storage::backup::BackupFile::open(&path).expect("it opens");
         for row in file.rows().expect("rows") {
             let (table, key, _) = row.expect("a row");
-            found.insert(match StoredKind::from_row(table, &key).expect("a kind") {
+            found.insert(match StoredKind::for_row(table, &key).expect("a kind") {
                 StoredKind::Config => {
                     StoredKind::from_config_group(ConfigKey::from_bytes(&key).expect("a key").group())
                 }

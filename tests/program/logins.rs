@@ -25,7 +25,7 @@ const BACKUP_WITHOUT_SECRET: &str = concat!(
 
 /// Writes the settings of a server that requires authentication. Returns its HTTP port.
 fn write_settings(dir: &Path) -> u16 {
-    let [http, grpc] = [ports::free(), ports::free()];
+    let [http, grpc] = [ports::next_free_port(), ports::next_free_port()];
     let settings = format!(
         "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT={grpc}\nRNACOS_HTTP_CONSOLE_PORT=0\n\
          RNACOS_DATA_DIR=db\nRNACOS_ENABLE_OPEN_API_AUTH=true\nRNACOS_INIT_ADMIN_PASSWORD=Str0ng-and-long-1\n"

@@ -4,7 +4,7 @@ use std::process::{Command, Output, Stdio};
 
 use serde_json::{Value, json};
 use support::accounts::{access_token_for, create_user, post_with_token, server_with_auth};
-use support::process::{output, wait_for_output};
+use support::process::{run_and_capture_output, wait_for_output};
 use support::test_server::TestServer;
 
 const PROPOSALS_PATH: &str = "/nacos/v3/console/rnacos/proposals";
@@ -74,7 +74,7 @@ impl ProposalFixture {
     /// Runs `rnacos config …` as a script does.
     fn try_run(&self, token: &str, arguments: &str) -> Output {
         let mut command = self.command(env!("CARGO_BIN_EXE_rnacos"), token);
-        output(command.arg("config").args(arguments.split(' ')))
+        run_and_capture_output(command.arg("config").args(arguments.split(' ')))
     }
 
     #[track_caller]

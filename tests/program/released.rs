@@ -16,11 +16,13 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::upgrades::{assert_data_intact, server_command, start};
-use support::process::{Node, RELEASED_FIXTURES_DIR, output, unpack_release_fixture, wait_for_port};
+use support::process::{
+    Node, RELEASED_FIXTURES_DIR, run_and_capture_output, unpack_release_fixture, wait_for_port,
+};
 use support::wait::wait_until_blocking;
 
 /// The released commits, oldest first.
-const RELEASES: [&str; 4] = ["64e7c5f", "3f045f5", "c6013ff", "f9e5643"];
+const RELEASE_COMMITS: [&str; 4] = ["64e7c5f", "3f045f5", "c6013ff", "f9e5643"];
 
 /// Starts nodes with their original env files, replays the recorded requests, compares the responses, and stops the
 /// nodes.
@@ -47,7 +49,7 @@ fn assert_data_dirs_open_intact(dir: &Path, nodes: &[(&str, u16)]) {
 
 #[test]
 fn stopped_node_of_each_release_opens_intact() {
-    for release in RELEASES {
+    for release in RELEASE_COMMITS {
         assert_data_dirs_open_intact(
             &unpack_release_fixture(release).path().join("one"),
             &[("env1", 18_700)],
@@ -58,7 +60,7 @@ fn stopped_node_of_each_release_opens_intact() {
 #[test]
 fn killed_cluster_of_each_release_opens_intact() {
     let nodes = [("env1", 18_710), ("env2", 18_711), ("env3", 18_712)];
-    for release in RELEASES {
+    for release in RELEASE_COMMITS {
         assert_data_dirs_open_intact(&unpack_release_fixture(release).path().join("three"), &nodes);
     }
 }
@@ -75,7 +77,7 @@ fn assert_backup_restores_intact(release: &str, backup: &str) {
     let dir = unpacked.path().join("one");
     fs::remove_dir_all(dir.join("db1")).expect("the folder of the node");
     let (mut restore, _) = server_command(&dir, &[]);
-    let restored = output(restore.args(["restore", backup]));
+    let restored = run_and_capture_output(restore.args(["restore", backup]));
     assert!(restored.status.success(), "{restored:?}");
     // A restored cluster takes no action by itself: its webhooks are disabled, and its proposals are no longer
     // scheduled.
@@ -104,7 +106,7 @@ fn assert_backup_restores_intact(release: &str, backup: &str) {
 }
 
 fn released_api_surfaces() -> impl Iterator<Item = Value> {
-    RELEASES.iter().map(|release| {
+    RELEASE_COMMITS.iter().map(|release| {
         let file = PathBuf::from(RELEASED_FIXTURES_DIR).join(format!("{release}.surface.json"));
         serde_json::from_str(&fs::read_to_string(file).expect("the surface")).expect("JSON")
     })
@@ -119,7 +121,7 @@ fn json_strings(value: &Value) -> impl Iterator<Item = &str> {
 fn released_settings_and_flags_still_exist() {
     let help = |arguments: &[&str]| {
         let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-        output(program.args(arguments).arg("--help"))
+        run_and_capture_output(program.args(arguments).arg("--help"))
     };
     let all = String::from_utf8(help(&[]).stdout).expect("text");
     let surfaces: Vec<Value> = released_api_surfaces().collect();

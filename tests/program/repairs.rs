@@ -5,7 +5,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use support::process::{Node, binary_path, output};
+use support::process::{Node, binary_path, run_and_capture_output};
 use support::wait::wait_until_blocking;
 
 const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=DEFAULT_GROUP";
@@ -31,7 +31,7 @@ fn start(directory: &Path, port: u16) -> Node {
 }
 
 fn run(directory: &Path, arguments: &[&str]) -> Output {
-    output(
+    run_and_capture_output(
         Command::new(binary_path())
             .env_clear()
             .current_dir(directory)

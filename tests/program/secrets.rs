@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use support::ports;
-use support::process::{Node, output};
+use support::process::{Node, run_and_capture_output};
 use support::wait::wait_until_blocking;
 use tempfile::TempDir;
 
@@ -16,13 +16,13 @@ const WEBHOOK_SECRET: &str = "whsec_c2VjcmV0LW9mLXRoZS13ZWJob29rLTEyMzQ1Njc4";
 
 /// Starts a node that requires authentication, with its log in the file `log`.
 fn start() -> (TempDir, Node) {
-    let (dir, http) = (TempDir::new().expect("a directory"), ports::free());
+    let (dir, http) = (TempDir::new().expect("a directory"), ports::next_free_port());
     let settings = format!(
         "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT=0\nRNACOS_HTTP_CONSOLE_PORT=0\n\
          RNACOS_DATA_DIR=db\nRNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\nRNACOS_WEBHOOK_NETWORKS=127.0.0.0/8\n"
     );
     fs::write(dir.path().join("env"), settings).expect("a file");
-    let node = Node::run(rnacos_command(dir.path()), http, &dir.path().join("log"));
+    let node = Node::start_with_command(rnacos_command(dir.path()), http, &dir.path().join("log"));
     node.wait_until_ready();
     wait_until_blocking("the administrator exists", || {
         let login = format!("/nacos/v1/auth/login?username=nacos&password={PASSWORD}");
@@ -46,7 +46,7 @@ fn combined_output(output: &Output) -> String {
 
 #[track_caller]
 fn run(dir: &Path, arguments: &str) -> String {
-    let output = output(rnacos_command(dir).args(arguments.split(' ')));
+    let output = run_and_capture_output(rnacos_command(dir).args(arguments.split(' ')));
     assert!(
         output.status.success(),
         "{arguments}: {}",
@@ -124,7 +124,7 @@ fn replica_cluster_leaks_no_secret() {
 #[test]
 fn errors_and_help_do_not_echo_credentials() {
     let (dir, _node) = start();
-    let nobody = format!("127.0.0.1:{}", ports::free());
+    let nobody = format!("127.0.0.1:{}", ports::next_free_port());
     for url in [
         format!("http://ann:{PASSWORD_IN_URL}@{nobody}"),
         format!("ftp://ann:{PASSWORD_IN_URL}@{nobody}"),
@@ -139,14 +139,14 @@ fn errors_and_help_do_not_echo_credentials() {
             format!("config get a --url {url}"),
             format!("--http-proxy {url} --oidc-issuer {url} --ldap-url {url} --print-settings"),
         ] {
-            let output = output(rnacos_command(dir.path()).args(arguments.split(' ')));
+            let output = run_and_capture_output(rnacos_command(dir.path()).args(arguments.split(' ')));
             let printed = combined_output(&output);
             assert!(
                 !output.status.success() && !printed.contains(PASSWORD_IN_URL),
                 "{arguments}: {printed}"
             );
         }
-        let help = output(
+        let help = run_and_capture_output(
             rnacos_command(dir.path())
                 .env("RNACOS_URL", &url)
                 .args(["config", "get", "--help"]),

@@ -9,16 +9,16 @@ use std::process::Command;
 use serde_json::Value;
 
 use support::ports;
-use support::process::{Node, output, unpack_release_fixture, wait_for_port};
+use support::process::{Node, run_and_capture_output, unpack_release_fixture, wait_for_port};
 
-const RELEASE: &str = "3f045f5";
+const OLD_RELEASE_COMMIT: &str = "3f045f5";
 
 /// Cluster token of the data directory fixtures from earlier releases.
 const CLUSTER_TOKEN: &str = "0123456789abcdef0123";
 
 /// Builds the server command with the fixture node's settings, new ports and extra environment variables.
 pub(crate) fn server_command(dir: &Path, environment: &[(&str, &str)]) -> (Command, u16) {
-    let [http, grpc] = [ports::free(), ports::free()];
+    let [http, grpc] = [ports::next_free_port(), ports::next_free_port()];
     let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
     program.env_clear().args(["-e", "env1"]).current_dir(dir);
     program.env("RNACOS_HTTP_PORT", http.to_string());
@@ -31,14 +31,14 @@ pub(crate) fn server_command(dir: &Path, environment: &[(&str, &str)]) -> (Comma
 
 pub(crate) fn start(dir: &Path, environment: &[(&str, &str)]) -> Node {
     let (program, http) = server_command(dir, environment);
-    let node = Node::run(program, http, &dir.join("log"));
+    let node = Node::start_with_command(program, http, &dir.join("log"));
     node.wait_until_ready();
     node
 }
 
 /// Starts a server that must fail to start. Returns the error message.
 fn start_expecting_error(dir: &Path, environment: &[(&str, &str)]) -> String {
-    let output = output(&mut server_command(dir, environment).0);
+    let output = run_and_capture_output(&mut server_command(dir, environment).0);
     assert!(!output.status.success(), "it must not start");
     String::from_utf8(output.stderr).expect("text")
 }
@@ -56,7 +56,7 @@ fn read_log(dir: &Path) -> String {
 
 #[test]
 fn directory_with_quotes_in_name_stays_in_use() {
-    let unpacked = unpack_release_fixture(RELEASE);
+    let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("one");
     fs::rename(dir.join("db1"), dir.join("\"db1\"")).expect("a name");
     let quoted = [("RNACOS_DATA_DIR", "\"db1\"")];
@@ -81,7 +81,7 @@ fn directory_with_quotes_in_name_stays_in_use() {
 
 #[test]
 fn data_next_to_quoted_directory_stays_in_use() {
-    let unpacked = unpack_release_fixture(RELEASE);
+    let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("one");
     let other = dir.join("\"db1\"");
     fs::create_dir(&other).expect("a directory");
@@ -96,7 +96,7 @@ fn data_next_to_quoted_directory_stays_in_use() {
 /// token, as the earlier release did.
 #[test]
 fn nodes_with_quoted_cluster_token_interoperate() {
-    let unpacked = unpack_release_fixture(RELEASE);
+    let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("three");
     let nodes = [("env1", 18_710), ("env2", 18_711), ("env3", 18_712)];
     for (file, http) in nodes {
@@ -113,7 +113,7 @@ fn nodes_with_quoted_cluster_token_interoperate() {
         if file == "env1" {
             program.env("RNACOS_CLUSTER_TOKEN", format!("\"{CLUSTER_TOKEN}\""));
         }
-        Node::run(program, http, &dir.join("log"))
+        Node::start_with_command(program, http, &dir.join("log"))
     });
     for node in &started {
         node.wait_until_ready();
@@ -124,7 +124,7 @@ fn nodes_with_quoted_cluster_token_interoperate() {
 
 #[test]
 fn secrets_keep_quotes_if_unquoted_value_is_invalid() {
-    let unpacked = unpack_release_fixture(RELEASE);
+    let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("one");
     // Without the quotes, one secret is too short, and the other is the well-known value from tutorials.
     let environment = [
@@ -145,7 +145,7 @@ fn secrets_keep_quotes_if_unquoted_value_is_invalid() {
 
 #[test]
 fn password_stored_with_quotes_keeps_quotes() {
-    let unpacked = unpack_release_fixture(RELEASE);
+    let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("one");
     let node = start(&dir, &[]);
     let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
@@ -172,14 +172,14 @@ fn password_stored_with_quotes_keeps_quotes() {
     let command = command
         .env("RNACOS_USER", "\"nacos\"")
         .env("RNACOS_PASSWORD", "\"Long-enough-1\"");
-    assert!(output(command).status.success());
+    assert!(run_and_capture_output(command).status.success());
     node.stop();
     assert!(read_log(&dir).contains("the password of nacos starts and ends with a quote"));
 }
 
 #[test]
 fn nacos_auth_variables_block_startup_only_for_new_clusters() {
-    let unpacked = unpack_release_fixture(RELEASE);
+    let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("one");
     // The recorded node enables authentication with the rnacos setting, which would take precedence over the Nacos
     // variables.
@@ -201,13 +201,13 @@ fn nacos_auth_variables_block_startup_only_for_new_clusters() {
             .and_then(|(_, value)| value?.to_str())
             .expect("an address")
             .to_owned();
-        let node = Node::run(program, http, &dir.join("log"));
+        let node = Node::start_with_command(program, http, &dir.join("log"));
         node.wait_until_ready();
         let mut status = Command::new(env!("CARGO_BIN_EXE_rnacos"));
         let status = status
             .env_clear()
             .args(["-e", "env1", "cluster", "status", "--at", &address]);
-        let status = output(status.current_dir(&dir)).stdout;
+        let status = run_and_capture_output(status.current_dir(&dir)).stdout;
         let status = String::from_utf8(status).expect("text");
         assert!(status.contains(sentence), "{status}");
         node.stop();
@@ -217,7 +217,7 @@ fn nacos_auth_variables_block_startup_only_for_new_clusters() {
 
 #[test]
 fn v1_namespace_parameter_is_fallback_in_v3() {
-    let unpacked = unpack_release_fixture(RELEASE);
+    let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("one");
     let node = start(&dir, &[]);
     let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
@@ -237,7 +237,7 @@ fn v1_namespace_parameter_is_fallback_in_v3() {
 
 #[test]
 fn invalid_configured_password_does_not_block_access() {
-    let unpacked = unpack_release_fixture(RELEASE);
+    let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("one");
     let long = "x".repeat(73);
     let environment = [("RNACOS_INIT_ADMIN_PASSWORD", long.as_str())];

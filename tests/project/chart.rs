@@ -8,8 +8,8 @@ use std::process::Command;
 
 use crate::docs::pages::{checksum, read, repository_root, text_files, write};
 
-const CHART: &str = "packaging/helm";
-const MANIFEST: &str = "packaging/kubernetes/rnacos.yaml";
+const CHART_DIR: &str = "packaging/helm";
+const MANIFEST_PATH: &str = "packaging/kubernetes/rnacos.yaml";
 
 const MANIFEST_HEADER: &str = "\
 # A cluster of three nodes. docs/operations/kubernetes.md, \"Without Helm\", tells how to use this file.
@@ -18,15 +18,15 @@ const MANIFEST_HEADER: &str = "\
 
 #[test]
 fn plain_manifest_matches_chart_output() {
-    let manifest = read(MANIFEST);
+    let manifest = read(MANIFEST_PATH);
     let advice = format!(
-        "{MANIFEST} is not the output of {CHART}. Change only the chart. Then, with `helm` on the PATH, run: \
+        "{MANIFEST_PATH} is not the output of {CHART_DIR}. Change only the chart. Then, with `helm` on the PATH, run: \
          REWRITE=1 cargo test --workspace --test project chart"
     );
     if std::env::var_os("REWRITE").is_some()
         && let Some(objects) = render_chart()
     {
-        return write(MANIFEST, &prepend_header(&objects));
+        return write(MANIFEST_PATH, &prepend_header(&objects));
     }
     let objects = manifest.find("---\n").map_or("", |start| &manifest[start..]);
     assert!(manifest == prepend_header(objects), "{advice}");
@@ -34,12 +34,12 @@ fn plain_manifest_matches_chart_output() {
 
 #[test]
 fn chart_version_matches_server() {
-    let chart = read(format!("{CHART}/Chart.yaml"));
+    let chart = read(format!("{CHART_DIR}/Chart.yaml"));
     for field in ["version", "appVersion"] {
         let line = format!("{field}: {}", env!("CARGO_PKG_VERSION"));
         assert!(
             chart.lines().any(|it| it == line),
-            "write `{line}` in {CHART}/Chart.yaml"
+            "write `{line}` in {CHART_DIR}/Chart.yaml"
         );
     }
 }
@@ -47,7 +47,7 @@ fn chart_version_matches_server() {
 /// Renders the chart with default values; `None` if Helm is not installed.
 fn render_chart() -> Option<String> {
     let mut helm = Command::new("helm");
-    helm.args(["template", "nacos", CHART, "--kube-version", "1.30.0"]);
+    helm.args(["template", "nacos", CHART_DIR, "--kube-version", "1.30.0"]);
     let output = match helm.current_dir(repository_root()).output() {
         Err(error) if error.kind() == ErrorKind::NotFound => return None,
         output => output.expect("helm starts"),
@@ -66,7 +66,7 @@ fn render_chart() -> Option<String> {
 fn prepend_header(objects: &str) -> String {
     let chart = text_files()
         .into_iter()
-        .filter(|(path, _)| path.starts_with(CHART));
+        .filter(|(path, _)| path.starts_with(CHART_DIR));
     let all: String = chart.map(|(_, text)| text).chain([objects.to_owned()]).collect();
     format!("{MANIFEST_HEADER}{}\n{objects}", checksum(&all))
 }

@@ -12,7 +12,7 @@ mod versions;
 use std::fs;
 use std::path::Path;
 
-const ALERTS: &str = "docs/reference/alerts.md";
+const ALERTS_PAGE_PATH: &str = "docs/reference/alerts.md";
 
 /// Returns each generated table: its page, the name in its `<!-- NAME:begin -->` marker, and its expected text.
 fn generated_tables() -> [(&'static str, &'static str, String); 10] {
@@ -40,7 +40,7 @@ fn generated_tables() -> [(&'static str, &'static str, String); 10] {
         (
             "docs/reference/feature-levels.md",
             "features",
-            domain::state::Feature::markdown(),
+            domain::state::Feature::markdown_table(),
         ),
         (
             "docs/reference/limits.md",
@@ -50,7 +50,7 @@ fn generated_tables() -> [(&'static str, &'static str, String); 10] {
         (
             "docs/internals/storage-format.md",
             "kinds",
-            domain::kinds::kinds_markdown(),
+            domain::kinds::object_kinds_markdown(),
         ),
     ]
 }
@@ -82,7 +82,7 @@ fn generated_tables_are_up_to_date() {
 
 #[test]
 fn alerts_use_existing_metrics() {
-    let alerts = pages::read(ALERTS);
+    let alerts = pages::read(ALERTS_PAGE_PATH);
     let words = alerts.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let mut names: Vec<&str> = words
         .filter(|word| word.starts_with("rnacos_") || word.starts_with("process_"))
@@ -111,11 +111,11 @@ fn strip_markdown(text: &str) -> String {
 
 /// Converts the table of alerts to Prometheus rules.
 fn prometheus_rules() -> String {
-    let text = pages::read(ALERTS);
+    let text = pages::read(ALERTS_PAGE_PATH);
     let (_, alerts) = text.split_once("\n| Alert |").expect("a table of alerts");
     let alerts = alerts.split("\n\n").next().unwrap_or(alerts);
     let mut rules = format!(
-        "# Generated from {ALERTS}: REWRITE=1 cargo test --workspace --test project docs\n\
+        "# Generated from {ALERTS_PAGE_PATH}: REWRITE=1 cargo test --workspace --test project docs\n\
          groups:\n  - name: rnacos\n    rules:\n"
     );
     for row in alerts.lines().skip(2) {

@@ -13,14 +13,14 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 use rnacos::http::openapi;
-use rnacos::http::routes::{Access, Route, Verb};
+use rnacos::http::routes::{Route, RouteAccess, Verb};
 use rnacos::http::table::{self, ROUTES};
 use serde_json::{Value, json};
 
 use schemas::Schemas;
 
 /// Recorded requests and their responses.
-const SUITES: &[(&str, &str)] = &[
+const RECORDED_SUITES: &[(&str, &str)] = &[
     (
         include_str!("../suites/oracle/cases_base.json"),
         include_str!("../suites/oracle/oracle_base.json"),
@@ -55,7 +55,7 @@ struct RecordedExchange {
 
 fn recorded_exchanges() -> Vec<RecordedExchange> {
     let mut all = Vec::new();
-    for (cases, responses) in SUITES {
+    for (cases, responses) in RECORDED_SUITES {
         let cases: Vec<Value> = serde_json::from_str(cases).expect("cases");
         let responses: Value = serde_json::from_str(responses).expect("answers");
         for case in cases {
@@ -266,7 +266,7 @@ fn describe_operation(route: &Route, exchanges: &[RecordedExchange], schemas: &S
         .as_array_mut()
         .expect("a list")
         .splice(..0, variables);
-    if route.access == Access::Open {
+    if route.access == RouteAccess::Open {
         operation["security"] = json!([]);
     }
     operation

@@ -352,7 +352,8 @@ const ALLOWED_DUPLICATES: &[&str] = &[
     "logos",
     "logos-codegen",
     "logos-derive",
-    // Duplicate versions are allowed, because derive macros upgrade at different times. They are only used at compile time.
+    // Duplicate versions are allowed, because derive macros upgrade at different times. They are only used at compile
+    // time.
     "syn",
 ];
 

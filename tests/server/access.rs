@@ -158,7 +158,7 @@ async fn wrong_passwords_are_rate_limited_and_correct_ones_pass() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn applications_and_logins_work_without_administrator() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let configs = "/nacos/v1/cs/configs";
     assert_eq!(
         server.post(configs, "dataId=a&group=g&content=1").await.body,
@@ -218,7 +218,7 @@ async fn no_header_bypasses_authentication() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn anonymous_clients_are_reported_before_auth_is_required() {
-    let server = TestServer::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
+    let server = TestServer::start_ready(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
     let admin = admin_token(&server).await;
     let config = "/nacos/v1/cs/configs?dataId=a&group=g";
     assert_eq!(server.get(config).await.status, 404, "served without a login");
@@ -451,7 +451,7 @@ async fn scripts_authenticate_with_api_tokens() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn administrator_enables_auth_on_all_nodes() {
-    let server = TestServer::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
+    let server = TestServer::start_ready(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
     let admin = admin_token(&server).await;
     let config = "/nacos/v1/cs/configs?dataId=a&group=g";
     assert_eq!(server.get(config).await.status, 404);

@@ -12,7 +12,7 @@ const NON_INSTANCE_ROUTES: [&str; 4] = ["/cs/", "/distro", "/publisher/list", "/
 
 #[tokio::test]
 async fn routes_find_instance_by_any_address_notation() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let api: Value = serde_json::from_str(&server.get("/openapi.json").await.body).expect("JSON");
     let ask = async |verb: &str, target: &str| {
         let request = format!(
@@ -49,7 +49,7 @@ async fn routes_find_instance_by_any_address_notation() {
 
 #[tokio::test]
 async fn beta_version_matches_client_in_any_address_notation() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let config = "/v1/cs/configs?dataId=a&group=g";
     server.post(config, "content=formal").await;
     for ips in ["fd00:0:0:0:0:0:0:a", "[FD00::A]"] {
@@ -67,7 +67,7 @@ async fn beta_version_matches_client_in_any_address_notation() {
 
 #[tokio::test]
 async fn console_urls_keep_proxy_prefix() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let response = server.get("/nacos?a=1").await;
     assert_eq!(
         (response.status, response.header("location")),

@@ -82,7 +82,7 @@ async fn query_mcp(client: &mut Client) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn large_mcp_release_is_one_log_entry_and_endpoints_are_ephemeral() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let mut client = Client::connect_to_address(server.grpc_address()).await;
     let before = server.applied_index();
     let released = release_mcp_server(&mut client, "1.0.0", &tool_spec(200)).await;
@@ -120,7 +120,7 @@ async fn large_mcp_release_is_one_log_entry_and_endpoints_are_ephemeral() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn operators_manage_mcp_servers_over_http() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let specification = mcp_server_spec("1.0.0").to_string();
     let endpoint = json!({"type": "DIRECT", "data": {"address": "10.0.0.8", "port": "9000"}}).to_string();
     let (tools, fields) = (tool_spec(2).to_string(), "serverSpecification");
@@ -190,7 +190,7 @@ async fn operators_manage_mcp_servers_over_http() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn agents_are_found_with_both_card_formats() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let mut client = Client::connect_to_address(server.grpc_address()).await;
     let old = json!({
         "name": "Travel agent", "version": "1.0.0", "description": "Books trips", "protocolVersion": "0.3.0",
@@ -233,7 +233,7 @@ async fn agents_are_found_with_both_card_formats() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn published_prompt_is_resent_only_after_change() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let key = ("promptKey", "greeting");
     let draft = encode_form(&[key, ("template", "Hello {{name}}"), ("commitMsg", "first")]);
     let version = response_data(&server.post(&format!("{PROMPTS_PATH}/draft"), &draft).await);
@@ -301,7 +301,7 @@ const SAMPLE_SKILL: &[u8] = b"---\nname: tidy-up\ndescription: Tidies a folder\n
 
 #[tokio::test(flavor = "multi_thread")]
 async fn skills_are_uploaded_published_and_installed() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let file = build_zip(&[
         ("tidy-up/SKILL.md", SAMPLE_SKILL),
         ("tidy-up/scripts/run.sh", b"ls\n"),
@@ -341,7 +341,7 @@ async fn skills_are_uploaded_published_and_installed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn skill_description_comes_from_served_version() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let add = async |description: &str, query: &str| {
         let main = format!("---\nname: a\ndescription: {description}\n---\n");
         let file = build_zip(&[("a/SKILL.md", main.as_bytes()), ("README.md", b"x")]);
@@ -382,7 +382,7 @@ async fn skill_description_comes_from_served_version() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn malicious_uploads_are_rejected() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let main = ("a/SKILL.md", SAMPLE_SKILL);
     let names: Vec<String> = (0..100_000).map(|number| format!("a/{number}")).collect();
     let mut many = vec![main];
@@ -511,7 +511,7 @@ fn nacos_export_files() -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn mcp_servers_from_nacos_export_are_found_by_name() {
-    let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let import = "/nacos/v3/console/cs/config/import?namespaceId=public&policy=ABORT";
     let imported = send_file(&server, import, &nacos_export_files()).await;
     assert_eq!(response_data(&imported)["succCount"], 3, "{imported:?}");
@@ -531,7 +531,7 @@ async fn mcp_servers_from_nacos_export_are_found_by_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn draft_is_visible_only_to_operators_until_submitted() {
-    let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let name = ("mcpName", "weather");
     let client = "/nacos/v3/client/ai/mcp?mcpName=weather";
     let specification = json!({"protocol": "stdio", "description": "Weather"}).to_string();
@@ -589,7 +589,7 @@ async fn send_as_http_client(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn http_client_keeps_endpoints_alive_with_heartbeats() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let mut client = Client::connect_to_address(server.grpc_address()).await;
     release_mcp_server(&mut client, "1.0.0", &tool_spec(1)).await;
     let unknown = send_as_http_client(&server, "PUT", "/heartbeat", &[]).await;
@@ -619,7 +619,7 @@ async fn http_client_keeps_endpoints_alive_with_heartbeats() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn endpoint_can_deregister_after_latest_version_changes() {
-    let test_server = TestServer::open(&[]).await;
+    let test_server = TestServer::start_ready(&[]).await;
     let mut client = Client::connect_to_address(test_server.grpc_address()).await;
     let released = async |client: &mut Client, version: &str| {
         let mut server = mcp_server_spec(version);
@@ -652,7 +652,7 @@ async fn endpoint_can_deregister_after_latest_version_changes() {
 /// An MCP router reads an MCP server, changes its tools and sends everything back.
 #[tokio::test(flavor = "multi_thread")]
 async fn mcp_server_round_trips_unchanged() {
-    let test_server = TestServer::open(&[]).await;
+    let test_server = TestServer::start_ready(&[]).await;
     let mut client = Client::connect_to_address(test_server.grpc_address()).await;
     release_mcp_server(&mut client, "1.0.0", &tool_spec(2)).await;
     let read = get(&test_server, MCP_PATH, &[("mcpName", "weather")]).await;
@@ -678,7 +678,7 @@ async fn mcp_server_round_trips_unchanged() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn search_does_not_match_tool_credentials() {
-    let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let mut client = Client::connect_to_address(server.grpc_address()).await;
     let mut tools = tool_spec(1);
     tools["securitySchemes"] = json!([{"id": "key", "type": "apiKey", "defaultCredential": "sesame-7"}]);
@@ -698,7 +698,7 @@ async fn search_does_not_match_tool_credentials() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn skills_are_found_by_keywords() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     response_data(&upload_skill(&server, &build_zip(&[("tidy-up/SKILL.md", SAMPLE_SKILL)])).await);
     response_data(
         &server
@@ -723,7 +723,7 @@ async fn skills_are_found_by_keywords() {
 /// VS Code puts the cursor into the URL unescaped, and sends the search text only with the first page.
 #[tokio::test(flavor = "multi_thread")]
 async fn mcp_registry_client_paginates() {
-    let test_server = TestServer::open(&[]).await;
+    let test_server = TestServer::start_ready(&[]).await;
     for name in ["a & b", "a/c", "a#d", "other"] {
         let server =
             json!({"name": name, "protocol": "stdio", "versionDetail": {"version": "1.0.0"}}).to_string();

@@ -205,7 +205,7 @@ async fn read_only_user_can_propose_prompt_and_agent() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_operator_can_enable_mcp_server() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let anybody = AiClient {
         server: &server,
         token: "",
@@ -253,7 +253,7 @@ async fn only_operator_can_enable_mcp_server() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn verbatim_copy_of_mcp_server_has_own_endpoints() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let anybody = AiClient {
         server: &server,
         token: "",
@@ -286,7 +286,7 @@ async fn private_entry_is_indistinguishable_from_missing() {
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
     ];
-    let server = TestServer::open(&settings).await;
+    let server = TestServer::start_ready(&settings).await;
     let token = admin_token(&server).await;
     let admin = AiClient {
         server: &server,
@@ -431,7 +431,7 @@ async fn unauthenticated_api_rejects_proposals_and_old_cluster_has_no_publish_ro
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_FEATURE_LEVEL_MAX", "3"),
     ];
-    let server = TestServer::open(&settings).await;
+    let server = TestServer::start_ready(&settings).await;
     admin_token(&server).await;
     let stranger = AiClient {
         server: &server,

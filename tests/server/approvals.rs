@@ -385,7 +385,7 @@ async fn run_config_command(
             .env("RNACOS_TOKEN", token)
             .env("RNACOS_URL", format!("http://{address}"));
     }
-    let output = tokio::task::block_in_place(|| support::process::output(&mut command));
+    let output = tokio::task::block_in_place(|| support::process::run_and_capture_output(&mut command));
     String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
 }
 
@@ -764,7 +764,7 @@ async fn proposal_is_approved_published_and_audited() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_with_older_nodes_reports_approvals_unsupported() {
-    let server = TestServer::open(&[
+    let server = TestServer::start_ready(&[
         ("RNACOS_FEATURE_LEVEL_MAX", "2"),
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
     ])

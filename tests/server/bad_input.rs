@@ -21,7 +21,7 @@ use rnacos::http::table::{ANY_METHOD_PATHS, ROUTES};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use self::cases::{CONTENT_MAX, RouteCases, all_route_cases};
+use self::cases::{RouteCases, TEST_CONTENT_BYTES_MAX, all_route_cases};
 use support::test_server::{HttpResponse, TestServer, read_response};
 use support::wait::with_timeout;
 
@@ -73,8 +73,8 @@ async fn visible_state(server: &TestServer) -> Vec<String> {
 }
 
 async fn populated_server() -> (TestServer, Vec<String>) {
-    let max = CONTENT_MAX.to_string();
-    let server = TestServer::open(&[
+    let max = TEST_CONTENT_BYTES_MAX.to_string();
+    let server = TestServer::start_ready(&[
         ("RNACOS_CONFIG_MAX_CONTENT", &max),
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
     ])

@@ -23,7 +23,7 @@ async fn quota_usage(server: &TestServer, of: &str) -> (u64, u64) {
 }
 
 async fn start_server(setting: (&str, &str)) -> TestServer {
-    TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false"), setting]).await
+    TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false"), setting]).await
 }
 
 #[tokio::test]

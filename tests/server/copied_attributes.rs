@@ -1,8 +1,8 @@
 //! Every way in which the server copies a config preserves all its attributes.
 //!
 //! Goal: the data key of an encrypted config, or any other attribute, is never lost. Method: a config with every
-//! attribute goes through each way of copying, and the entire copy is compared. [`all_attribute_fields`] lists each field of
-//! `Attributes`, so a new field causes a compile error here until it has a value.
+//! attribute goes through each way of copying, and the entire copy is compared. [`all_attribute_fields`] lists each
+//! field of `Attributes`, so a new field causes a compile error here until it has a value.
 
 use std::net::SocketAddr;
 
@@ -91,7 +91,7 @@ impl CopyFixture {
     }
 
     /// Sends a request and returns the response body.
-    async fn exchange(&self, request: http::Request<Full<Bytes>>) -> Bytes {
+    async fn send_http_request(&self, request: http::Request<Full<Bytes>>) -> Bytes {
         let address: SocketAddr = self.server.http_address();
         let socket = TcpStream::connect(address).await.expect("the server accepts");
         let (mut sender, connection) = http1::handshake(TokioIo::new(socket))
@@ -120,7 +120,7 @@ impl CopyFixture {
             .header("host", "x")
             .header("content-type", "application/x-www-form-urlencoded");
         let body = if is_form { Bytes::from(form) } else { Bytes::new() };
-        self.exchange(request.body(Full::new(body)).expect("a request"))
+        self.send_http_request(request.body(Full::new(body)).expect("a request"))
             .await
     }
 
@@ -151,7 +151,7 @@ impl CopyFixture {
             .header("host", "x")
             .header("content-type", "multipart/form-data; boundary=b");
         let done = self
-            .exchange(request.body(Full::new(body.into())).expect("a request"))
+            .send_http_request(request.body(Full::new(body.into())).expect("a request"))
             .await;
         assert_eq!(
             response_data(path, &done)["succCount"],
@@ -167,7 +167,7 @@ impl CopyFixture {
             .header("host", "x")
             .header("content-type", "application/json");
         let done = self
-            .exchange(request.body(Full::new(chosen.into())).expect("a request"))
+            .send_http_request(request.body(Full::new(chosen.into())).expect("a request"))
             .await;
         assert_eq!(
             response_data(path, &done)["succCount"],

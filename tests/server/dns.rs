@@ -25,7 +25,7 @@ struct DnsPort {
 
 impl DnsPort {
     fn find_free() -> DnsPort {
-        let port = support::ports::free();
+        let port = support::ports::next_free_port();
         DnsPort {
             address: (Ipv4Addr::LOCALHOST, port).into(),
             number: port.to_string(),
@@ -128,7 +128,7 @@ async fn get_data(server: &TestServer, target: &str) -> Value {
 #[tokio::test]
 async fn dns_responses_track_registry() {
     let port = DnsPort::find_free();
-    let server = TestServer::open(&[port.setting(), ("RNACOS_DNS_NAMESPACES", "public,dev")]).await;
+    let server = TestServer::start_ready(&[port.setting(), ("RNACOS_DNS_NAMESPACES", "public,dev")]).await;
     port.wait_for_response_code("orders.nacos.", ResponseCode::NXDomain)
         .await;
     register(&server, "serviceName=orders&ip=10.0.0.1").await;
@@ -229,7 +229,7 @@ async fn dns_port_stays_closed_while_waiting_for_cluster() {
         ("RNACOS_RAFT_NODE_ID", "2"),
         (
             "RNACOS_RAFT_JOIN_ADDR",
-            &format!("127.0.0.1:{}", support::ports::free()),
+            &format!("127.0.0.1:{}", support::ports::next_free_port()),
         ),
         port.setting(),
     ]);
@@ -250,7 +250,7 @@ async fn dns_port_stays_closed_while_waiting_for_cluster() {
 #[tokio::test]
 async fn idle_connections_are_evicted_for_new_ones() {
     let port = DnsPort::find_free();
-    let server = TestServer::open(&[port.setting()]).await;
+    let server = TestServer::start_ready(&[port.setting()]).await;
     let mut open = Vec::new();
     for _ in 0..260 {
         let mut stream = port.connect().await;
@@ -273,7 +273,7 @@ async fn idle_connections_are_evicted_for_new_ones() {
 async fn resolver_gets_all_responses_under_overload() {
     const QUERY_NAME: &str = "1-2-3-4.addr.nacos.";
     let port = DnsPort::find_free();
-    let server = TestServer::open(&[port.setting()]).await;
+    let server = TestServer::start_ready(&[port.setting()]).await;
     // The server runs on the thread of this test, so blocking that thread delays its timers.
     let blocking = tokio::spawn(async {
         loop {
@@ -305,7 +305,7 @@ async fn resolver_gets_all_responses_under_overload() {
 #[tokio::test]
 async fn console_gets_dns_name_or_reason_it_is_unavailable() {
     let port = DnsPort::find_free();
-    let server = TestServer::open(&[
+    let server = TestServer::start_ready(&[
         CONSOLE_AUTH_DISABLED,
         port.setting(),
         ("RNACOS_DNS_SUFFIX", "svc.example"),
@@ -338,7 +338,7 @@ async fn console_gets_dns_name_or_reason_it_is_unavailable() {
     assert_eq!(marked.flatten().collect::<Vec<_>>(), ["Pay", "providers:a"]);
     server.close().await;
 
-    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED]).await;
+    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
     assert_eq!(
         get_data(&server, "services/dns?serviceName=pay").await["reason"],
         "off"

@@ -28,7 +28,7 @@ async fn sync_status(server: &TestServer) -> Value {
 }
 
 async fn start_server() -> TestServer {
-    TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
+    TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
 }
 
 async fn start_sync(server: &TestServer, nacos: &MockNacos) {

@@ -265,7 +265,7 @@ async fn node_without_user_support_responds_as_not_ready() {
         ("RNACOS_INIT_ADMIN_PASSWORD", support::accounts::PASSWORD),
         ("RNACOS_FEATURE_LEVEL_MAX", "1"),
     ];
-    let server = support::test_server::TestServer::open(&settings).await;
+    let server = support::test_server::TestServer::start_ready(&settings).await;
     let mut client = Client::connect_to_address(server.grpc_address()).await;
     let query = ConfigQueryRequest {
         data_id: "a".into(),

@@ -22,7 +22,7 @@ use support::grpc_node::{Client, GrpcResponse};
 use support::test_server::TestServer;
 
 /// `errorCode` for a config that does not exist.
-const NOT_FOUND: i32 = 300;
+const CONFIG_NOT_FOUND_CODE: i32 = 300;
 
 /// A client that behaves like an SDK with a given token.
 struct SdkClient {
@@ -217,7 +217,7 @@ async fn unauthenticated_requests_do_not_cancel_watches() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn enabling_auth_ends_only_anonymous_watches() {
-    let server = TestServer::open(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
+    let server = TestServer::start_ready(&[("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD)]).await;
     let admin = admin_token(&server).await;
     let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let (mut app, mut anonymous) = (
@@ -386,7 +386,7 @@ async fn expired_token_stays_valid_on_connection_that_used_it() {
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_TOKEN_SECRET_KEY", TOKEN_SIGNING_SECRET),
     ];
-    let server = TestServer::open(&settings).await;
+    let server = TestServer::start_ready(&settings).await;
     let admin = admin_token(&server).await;
     let (stays, changes) = (
         create_user(&server, &admin, "stays", "dev:*:*", "r").await,
@@ -398,7 +398,7 @@ async fn expired_token_stays_valid_on_connection_that_used_it() {
         SdkClient::new(&server, &changes).await,
     );
     for app in [&mut app, &mut changed] {
-        assert_eq!(app.read("a").await.body["errorCode"], NOT_FOUND);
+        assert_eq!(app.read("a").await.body["errorCode"], CONFIG_NOT_FOUND_CODE);
     }
     for token in [&stays, &changes] {
         let read = format!("/nacos/v1/cs/configs?dataId=a&group=g&tenant=dev&accessToken={token}");
@@ -407,7 +407,7 @@ async fn expired_token_stays_valid_on_connection_that_used_it() {
         })
         .await;
     }
-    assert_eq!(app.read("a").await.body["errorCode"], NOT_FOUND);
+    assert_eq!(app.read("a").await.body["errorCode"], CONFIG_NOT_FOUND_CODE);
     let mut newcomer = SdkClient::new(&server, &stays).await;
     assert_eq!(newcomer.read("a").await.body["errorCode"], 403);
 

@@ -518,7 +518,7 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
 /// `src/grpc/tests/pushing.rs` has the same test in virtual time.
 #[tokio::test]
 async fn slow_reader_gets_large_list_only_once() {
-    const READ_STALL: std::time::Duration = std::time::Duration::from_secs(8);
+    const READ_STALL_DURATION: std::time::Duration = std::time::Duration::from_secs(8);
     let node = Node::start().await;
     let (mut publisher, mut slow) = (node.client().await, node.client().await);
     let all: Vec<i32> = (1..=10_000).collect();
@@ -530,9 +530,9 @@ async fn slow_reader_gets_large_list_only_once() {
         .send_request(&batch_register_request("shop", &all))
         .await;
     // The client stays unresponsive for longer than the server waits for an acknowledgement.
-    tokio::time::sleep(READ_STALL).await;
+    tokio::time::sleep(READ_STALL_DURATION).await;
     assert_eq!(instance_ports(&slow.next_service_push().await).len(), all.len());
-    let again = tokio::time::timeout(READ_STALL / 4, slow.next_service_push()).await;
+    let again = tokio::time::timeout(READ_STALL_DURATION / 4, slow.next_service_push()).await;
     assert!(again.is_err(), "the same list came again");
     node.stop().await;
 }

@@ -14,7 +14,7 @@ use support::wait::wait_until;
 const INSTANCE_PATH: &str = "/nacos/v1/ns/instance";
 
 async fn start_server() -> TestServer {
-    TestServer::open(&[]).await
+    TestServer::start_ready(&[]).await
 }
 
 async fn send(
@@ -172,7 +172,7 @@ async fn metadata_length_limit_is_configurable() {
         (&[][..], 1_024),
         (&[("RNACOS_NAMING_METADATA_MAX", "5000")], 5_000),
     ] {
-        let server = TestServer::open(settings).await;
+        let server = TestServer::start_ready(settings).await;
         for (letters, status) in [(longest - 1, 200), (longest, 400)] {
             let form = format!("serviceName=s&ip=a&port=1&metadata=k%3D{}", "v".repeat(letters));
             assert_eq!(

@@ -13,7 +13,7 @@ const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn basic_config_requests_succeed() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     assert_eq!(
         server
             .post(CONFIGS_PATH, "dataId=t001&group=foo&content=contentTest")
@@ -58,7 +58,7 @@ async fn basic_config_requests_succeed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn any_login_succeeds_while_no_users_exist() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     for path in ["/v1/auth/login", "/v1/auth/users/login", "/v3/auth/user/login"] {
         // The Java SDK sends the user name in the query and the password in the body.
         let path = format!("/nacos{path}?username=dev");
@@ -75,7 +75,7 @@ async fn any_login_succeeds_while_no_users_exist() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn old_python_clients_publish_up_to_1_mb_in_request_line() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let line = |method: &str, length: usize| {
         let content = "x".repeat(length);
         format!(
@@ -109,7 +109,7 @@ async fn old_python_clients_publish_up_to_1_mb_in_request_line() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn exceeded_limits_are_reported_and_change_nothing() {
-    let server = TestServer::open(&[("RNACOS_CONFIG_MAX_CONTENT", "1000")]).await;
+    let server = TestServer::start_ready(&[("RNACOS_CONFIG_MAX_CONTENT", "1000")]).await;
     let headers = (0..101).map(|n| format!("x-{n}: 1\r\n")).collect::<String>();
     assert_eq!(
         server
@@ -162,7 +162,7 @@ async fn exceeded_limits_are_reported_and_change_nothing() {
 /// mapping exists yet.
 #[tokio::test(flavor = "multi_thread")]
 async fn cas_md5_of_absent_content_writes_once() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let publish = |content: &str, md5: &str| {
         let form = format!("dataId=org.example.Api&group=mapping&content={content}");
         format!(
@@ -186,7 +186,7 @@ async fn cas_md5_of_absent_content_writes_once() {
 /// Multipart forms are sent by `curl -F`, PowerShell's `-Form` and Postman's "form-data".
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_accepts_multipart_forms() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let send = async |method: &str, path: &str, fields: &[(&str, &str)]| {
         let part = |(name, value): &(&str, &str)| {
             format!("--b\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n")
@@ -230,7 +230,7 @@ async fn every_route_accepts_multipart_forms() {
 /// These requests are rejected before a handler is called.
 #[tokio::test(flavor = "multi_thread")]
 async fn malformed_requests_are_rejected_with_message() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     for (request, status, word) in [
         (
             format!("GET {CONFIGS_PATH}?dataId=\"a\" HTTP/1.1\r\nhost: x\r\n\r\n"),
@@ -278,7 +278,7 @@ async fn malformed_requests_are_rejected_with_message() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_paths_and_methods_are_reported() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let nothing = server.get("/nacos/v1/nosuch").await;
     assert_eq!(
         (nothing.status, nothing.header("content-type")),
@@ -319,7 +319,7 @@ async fn unknown_paths_and_methods_are_reported() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn split_chunked_and_pipelined_requests_are_accepted() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let mut socket = TcpStream::connect(server.address()).await.unwrap();
     let head = format!("POST {CONFIGS_PATH} HTTP/1.1\r\nhost: x\r\n");
     let chunked = format!("{head}transfer-encoding: chunked\r\n\r\n10\r\ndataId=c&group=g\r\n");
@@ -353,7 +353,7 @@ async fn split_chunked_and_pipelined_requests_are_accepted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ten_megabyte_content_round_trips() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let content = "%41".repeat(10 << 20);
     let response = server
         .post(CONFIGS_PATH, &format!("dataId=big&group=g&content={content}"))
@@ -366,7 +366,7 @@ async fn ten_megabyte_content_round_trips() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn publish_message_appears_in_history() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     server
         .post(CONFIGS_PATH, "dataId=m&group=g&content=1&message=because")
         .await;
@@ -383,7 +383,7 @@ async fn publish_message_appears_in_history() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn health_state_and_metrics_report_healthy_node() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     assert_eq!(
         server.post(CONFIGS_PATH, "dataId=a&group=g&content=c").await.body,
         "true"
@@ -418,7 +418,7 @@ async fn health_state_and_metrics_report_healthy_node() {
     assert!(metrics.body.contains("\nrnacos_configs 1\n"));
     server.close().await;
 
-    let silent = TestServer::open(&[("RNACOS_ENABLE_METRICS", "false")]).await;
+    let silent = TestServer::start_ready(&[("RNACOS_ENABLE_METRICS", "false")]).await;
     assert_eq!(silent.get("/metrics").await.status, 404);
     silent.close().await;
 }
@@ -426,7 +426,7 @@ async fn health_state_and_metrics_report_healthy_node() {
 /// Every route responds to invalid input with a proper error instead of a panic, and changes nothing.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_survives_garbage_input() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let nonsense = [
         "",
         "dataId=%00&group=%00&namespaceId=%00",
@@ -458,7 +458,7 @@ async fn every_route_survives_garbage_input() {
 /// On shutdown, the server completes in-flight requests and closes idle connections.
 #[tokio::test(flavor = "multi_thread")]
 async fn shutdown_closes_idle_connections_and_drains_requests() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let mut idle = TcpStream::connect(server.address()).await.unwrap();
     idle.write_all(b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n")
         .await
@@ -473,7 +473,7 @@ async fn shutdown_closes_idle_connections_and_drains_requests() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn connections_over_limit_are_rejected_gracefully() {
-    let server = TestServer::open(&[("RNACOS_HTTP_CONNECTIONS_MAX", "2")]).await;
+    let server = TestServer::start_ready(&[("RNACOS_HTTP_CONNECTIONS_MAX", "2")]).await;
     let mut held = Vec::new();
     for _ in 0..2 {
         // The connection of the readiness check may still be counted.
@@ -495,7 +495,7 @@ async fn connections_over_limit_are_rejected_gracefully() {
 /// Full listings resume at the right position when configs are deleted concurrently.
 #[tokio::test(flavor = "multi_thread")]
 async fn exports_miss_no_config_while_others_are_deleted() {
-    let server = Arc::new(TestServer::open(&[]).await);
+    let server = Arc::new(TestServer::start_ready(&[]).await);
     let target = "/nacos/v1/cs/configs";
     let publish = |name: String| {
         let server = Arc::clone(&server);
@@ -540,7 +540,7 @@ async fn exports_miss_no_config_while_others_are_deleted() {
 /// Many HTTP libraries repeat the parameter for each element of a list.
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_may_be_sent_as_repeated_parameters() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     for name in ["a", "b", "c"] {
         let form = format!("dataId={name}&group=g&content=c&config_tags=x&config_tags=y");
         assert_eq!(server.post(CONFIGS_PATH, &form).await.body, "true");
@@ -572,7 +572,7 @@ async fn lists_may_be_sent_as_repeated_parameters() {
 #[tokio::test(flavor = "multi_thread")]
 async fn requested_page_size_is_honored() {
     const CONFIG_COUNT: usize = 1_001;
-    let server = Arc::new(TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await);
+    let server = Arc::new(TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await);
     let make = |id: usize| {
         let server = Arc::clone(&server);
         async move {
@@ -631,7 +631,7 @@ async fn requested_page_size_is_honored() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn metric_names_match_nacos_dashboard() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let page = server.get("/nacos/actuator/prometheus").await.body;
     for series in [
         r#"nacos_monitor{module="config",name="longConnection"}"#,

@@ -14,7 +14,7 @@ use support::wait::wait_until;
 const IMPORT_JOB_PATH: &str = "/nacos/v3/console/rnacos/import/job";
 
 async fn start_target_server() -> TestServer {
-    TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
+    TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
 }
 
 async fn publish(server: &TestServer, place: &str, content: &str) {

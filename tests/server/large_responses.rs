@@ -156,7 +156,7 @@ fn query() -> ServiceQueryRequest<'static> {
 
 #[tokio::test]
 async fn long_list_is_compressed_if_client_accepts_gzip() {
-    let server = TestServer::open(&[]).await;
+    let server = TestServer::start_ready(&[]).await;
     let mut provider = grpc_node::Client::connect_to_address(server.grpc_address()).await;
     register_instances(&mut provider, 500, 10).await;
     let (mut offers, mut plain) = (
@@ -206,7 +206,7 @@ async fn long_list_is_compressed_if_client_accepts_gzip() {
 #[tokio::test]
 async fn large_config_is_identical_on_every_route() {
     for (setting, is_compressed) in [("true", true), ("false", false)] {
-        let server = TestServer::open(&[("RNACOS_COMPRESS", setting)]).await;
+        let server = TestServer::start_ready(&[("RNACOS_COMPRESS", setting)]).await;
         let mut writer = grpc_node::Client::connect_to_address(server.grpc_address()).await;
         let (mut offers, mut plain) = (
             CompressionClient::open(&server, "gzip").await,
@@ -258,7 +258,7 @@ async fn large_config_is_identical_on_every_route() {
 
 #[tokio::test]
 async fn operators_are_warned_before_list_exceeds_sdk_limit() {
-    let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let mut provider = grpc_node::Client::connect_to_address(server.grpc_address()).await;
     for (count, is_wide) in [(2_600, true), (100, false)] {
         register_instances(&mut provider, count, 1_000).await;

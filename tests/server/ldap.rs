@@ -42,7 +42,7 @@ pub(crate) async fn server_with_settings(directory: &MockDirectory, more: &[(&st
         ("RNACOS_LDAP_GROUP_BASE_DN", "ou=groups,dc=example,dc=com"),
         ("RNACOS_LDAP_ROLES", "ROLE_ADMIN=ops;shop=shop"),
     ];
-    let server = TestServer::open(&[&settings[..], more].concat()).await;
+    let server = TestServer::start_ready(&[&settings[..], more].concat()).await;
     admin_token(&server).await;
     server
 }
@@ -321,7 +321,7 @@ async fn first_administrator_must_be_local() {
         ("RNACOS_LDAP_GROUP_BASE_DN", "ou=groups,dc=example,dc=com"),
         ("RNACOS_LDAP_ROLES", "ROLE_ADMIN=ops"),
     ];
-    let server = TestServer::open(&settings).await;
+    let server = TestServer::start_ready(&settings).await;
     let response = log_in(&server, "ann", "one").await;
     assert!(response.body.contains("AUTH_DISABLED"), "{response:?}");
     assert_eq!(directory.request_counts(), (0, 0));

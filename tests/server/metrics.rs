@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use support::cluster::Cluster;
 use support::wait::{wait_until, with_timeout};
 
-async fn exchange(http: SocketAddr, request: &str) -> String {
+async fn send_raw_request(http: SocketAddr, request: &str) -> String {
     let mut socket = TcpStream::connect(http).await.expect("a connection");
     socket.write_all(request.as_bytes()).await.expect("it takes it");
     let mut response = String::new();
@@ -22,7 +22,7 @@ async fn exchange(http: SocketAddr, request: &str) -> String {
 }
 
 async fn metrics_page(http: SocketAddr) -> String {
-    exchange(
+    send_raw_request(
         http,
         "GET /metrics HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n",
     )
@@ -33,7 +33,7 @@ async fn publish(http: SocketAddr, number: u32) {
     let target = format!("/nacos/v1/cs/configs?dataId=d{number}&group=g&content=c");
     let request =
         format!("POST {target} HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
-    let response = exchange(http, &request).await;
+    let response = send_raw_request(http, &request).await;
     assert!(response.ends_with("true"), "{response}");
 }
 

@@ -29,7 +29,7 @@ async fn start_oidc_auth_server(provider: &MockProvider, more: &[(&str, &str)]) 
         ),
         ("RNACOS_OIDC_AUDIENCE", "api"),
     ];
-    let test_server = TestServer::open(&[&settings[..], more].concat()).await;
+    let test_server = TestServer::start_ready(&[&settings[..], more].concat()).await;
     admin_token(&test_server).await;
     test_server
 }
@@ -305,7 +305,7 @@ async fn first_administrator_cannot_come_from_provider() {
         ("RNACOS_OIDC_REDIRECT_URL", CALLBACK_URL),
         ("RNACOS_OIDC_ROLES", "ROLE_ADMIN=ops"),
     ];
-    let server = TestServer::open(&settings).await;
+    let server = TestServer::start_ready(&settings).await;
     let mut browser = Browser::default();
     assert_eq!(browser.log_in(&server, &provider).await, "/?login=later");
     let session = browser.session(&server).await;

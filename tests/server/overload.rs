@@ -134,7 +134,7 @@ async fn send_pipelined(client: &mut Client, frames: impl IntoIterator<Item = By
 /// Returns a server that limits 127.0.0.2 to four writes per second, a client at that address, and registration
 /// requests that exhaust the client's burst allowance.
 async fn server_with_write_limit() -> (TestServer, (Client, Stream), Vec<Bytes>) {
-    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED]).await;
+    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
     response_data(&server.post(LIMITS_PATH, "address=127.0.0.2&writes=4").await);
     let client = connect_sdk_client(2, &server).await;
     (
@@ -188,7 +188,7 @@ async fn delayed_registration_is_not_applied_after_deregistration() {
 
 #[tokio::test]
 async fn exempt_requests_bypass_reject_all_limit() {
-    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED]).await;
+    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
     let (mut client, _stream) = connect_sdk_client(2, &server).await;
     send_pipelined(&mut client, [instance_request_frame("registerInstance", "s", 80)]).await;
     let named = "serviceName=h&ip=10.0.0.1&port=80";
@@ -240,7 +240,7 @@ async fn exempt_requests_bypass_reject_all_limit() {
 
 #[tokio::test]
 async fn administrator_cannot_be_locked_out_by_own_limit() {
-    let server = TestServer::open(&[("RNACOS_INIT_ADMIN_PASSWORD", "correct-horse-9")]).await;
+    let server = TestServer::start_ready(&[("RNACOS_INIT_ADMIN_PASSWORD", "correct-horse-9")]).await;
     let log_in = async || {
         let response = server
             .post("/nacos/v1/auth/login", "username=nacos&password=correct-horse-9")
@@ -288,7 +288,7 @@ async fn administrator_cannot_be_locked_out_by_own_limit() {
 
 #[tokio::test]
 async fn limit_supports_observe_mode_and_expires() {
-    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED]).await;
+    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
     response_data(
         &server
             .post(LIMITS_PATH, "address=127.0.0.2&requests=0&observe=true")
@@ -323,7 +323,7 @@ async fn limit_supports_observe_mode_and_expires() {
 
 #[tokio::test]
 async fn rate_limits_require_feature_level_4() {
-    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
+    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
     let rejected = server.post(LIMITS_PATH, "user=shop&writes=1").await;
     assert!(
         rejected.body.contains("limits need feature level 4"),
@@ -337,7 +337,7 @@ async fn rate_limits_require_feature_level_4() {
 #[tokio::test]
 async fn overloaded_server_throttles_flood_only_if_other_clients_are_active() {
     const SEARCH_REQUEST: &str = "GET /nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9";
-    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED]).await;
+    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
     let blocking = tokio::spawn(async {
         loop {
             std::thread::sleep(Duration::from_millis(130));
@@ -377,7 +377,7 @@ async fn overloaded_server_throttles_flood_only_if_other_clients_are_active() {
 
 #[tokio::test]
 async fn new_applications_connect_despite_connection_leak() {
-    let server = TestServer::open(&[
+    let server = TestServer::start_ready(&[
         ("RNACOS_GRPC_CONNECTIONS_MAX", "110"),
         ("RNACOS_HTTP_CONNECTIONS_MAX", "110"),
     ])
@@ -405,7 +405,8 @@ async fn new_applications_connect_despite_connection_leak() {
 
 #[tokio::test]
 async fn instances_behind_failed_proxy_are_kept_until_clients_update_them() {
-    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED, ("RNACOS_NAMING_KEEP_LOST", "127.0.0.2")]).await;
+    let server =
+        TestServer::start_ready(&[CONSOLE_AUTH_DISABLED, ("RNACOS_NAMING_KEEP_LOST", "127.0.0.2")]).await;
     let registered = async |last, port| {
         let (mut client, stream) = connect_sdk_client(last, &server).await;
         send_pipelined(

@@ -11,7 +11,7 @@ use support::certificates::{CertificateAuthority, CertificateFiles, CertificateS
 use support::test_server::TestServer;
 use tempfile::TempDir;
 
-const TOKEN: (&str, &str) = ("RNACOS_CLUSTER_TOKEN", "correct-horse-battery");
+const CLUSTER_TOKEN_SETTING: (&str, &str) = ("RNACOS_CLUSTER_TOKEN", "correct-horse-battery");
 
 /// A node that is not running.
 struct StoppedNode {
@@ -34,7 +34,7 @@ impl StoppedNode {
 
     fn new(id: &'static str, join: Option<String>) -> StoppedNode {
         let dir = Arc::new(tempfile::tempdir().expect("a directory"));
-        let ports = [ports::free(), ports::free()].map(|port| port.to_string());
+        let ports = [ports::next_free_port(), ports::next_free_port()].map(|port| port.to_string());
         StoppedNode { id, dir, ports, join }
     }
 
@@ -69,7 +69,9 @@ fn create_certificate(order: CertificateSpec<'_>) -> (TempDir, CertificateFiles)
 
 fn tls_settings<'a>(files: &'a [(&'static str, String); 2], mode: &'a str) -> Vec<(&'a str, &'a str)> {
     let files = files.iter().map(|(name, file)| (*name, file.as_str()));
-    files.chain([TOKEN, ("RNACOS_PEER_TLS", mode)]).collect()
+    files
+        .chain([CLUSTER_TOKEN_SETTING, ("RNACOS_PEER_TLS", mode)])
+        .collect()
 }
 
 /// Writes a config on `other`, and waits until `one` returns it.
@@ -123,7 +125,7 @@ async fn certificates_are_rolled_out_node_by_node() {
     let (_folder, files) = create_certificate(CertificateSpec::default());
     let files = files.settings();
     let without = StoppedNode::bootstrap_node()
-        .start(&[TOKEN])
+        .start(&[CLUSTER_TOKEN_SETTING])
         .await
         .expect("a node");
     let rejection = StoppedNode::joining_node("2", &without)
@@ -138,7 +140,7 @@ async fn certificates_are_rolled_out_node_by_node() {
     let with = with.expect("it joins");
     assert_replicates(&without, &with, "1").await;
     wait_for_metric(&with, "rnacos_peer_clear_text{peer=\"1\"} 0").await;
-    let none = [TOKEN, ("RNACOS_PEER_TLS", "require")];
+    let none = [CLUSTER_TOKEN_SETTING, ("RNACOS_PEER_TLS", "require")];
     let none = StoppedNode::joining_node("3", &without).start(&none).await.err();
     assert!(none.expect("an error").contains("RNACOS_GRPC_TLS_CERT_FILE"));
     with.close().await;

@@ -22,7 +22,7 @@ async fn get_when_ready(server: &TestServer, target: &str) -> Value {
 
 async fn start_server() -> TestServer {
     // With these settings the routes of the console need no login.
-    let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let created = server
         .post(
             "/nacos/v3/admin/core/namespace",
@@ -507,7 +507,7 @@ async fn service_that_lost_all_instances_is_listed_until_dismissed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failing_health_check_is_reported_with_reason() {
-    let server = TestServer::open(&[
+    let server = TestServer::start_ready(&[
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_NAMING_HEALTH_CHECKS", "tcp"),
         ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "127.0.0.0/8"),

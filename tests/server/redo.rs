@@ -11,8 +11,8 @@ use support::wait::wait_until;
 const LIMITS_PATH: &str = "/nacos/v3/console/rnacos/limits";
 
 /// Returns a server that temporarily rejects all requests, and a client that identifies itself as the Go SDK.
-async fn rejecting_server() -> (TestServer, Client) {
-    let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+async fn server_rejecting_all_requests() -> (TestServer, Client) {
+    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let client = Client::connect_to_address(server.grpc_address()).await;
     wait_until("the registry is ready", async || {
         server
@@ -75,7 +75,7 @@ async fn is_instance_listed(server: &TestServer, service: &str) -> bool {
 
 #[tokio::test]
 async fn rejected_registration_and_subscription_take_effect_later() {
-    let (server, mut client) = rejecting_server().await;
+    let (server, mut client) = server_rejecting_all_requests().await;
     let subscribe = SubscribeServiceRequest {
         service_name: "shop".into(),
         subscribe: true,
@@ -101,7 +101,7 @@ async fn rejected_registration_and_subscription_take_effect_later() {
 
 #[tokio::test]
 async fn pending_retry_does_not_mark_node_at_capacity() {
-    let (server, mut client) = rejecting_server().await;
+    let (server, mut client) = server_rejecting_all_requests().await;
     client
         .send_request(&instance_request("registerInstance", "shop"))
         .await;
@@ -121,7 +121,7 @@ async fn pending_retry_does_not_mark_node_at_capacity() {
 
 #[tokio::test]
 async fn deregistration_and_disconnect_cancel_rejected_registration() {
-    let (server, mut client) = rejecting_server().await;
+    let (server, mut client) = server_rejecting_all_requests().await;
     let mut leaving = Client::connect_to_address(server.grpc_address()).await;
     leaving
         .send_request(&instance_request("registerInstance", "disconnected"))

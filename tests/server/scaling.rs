@@ -161,7 +161,7 @@ async fn nodes_restarted_at_new_addresses_are_found() {
 async fn corrected_address_replaces_wrong_one() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let mut node = cluster.take_node(3).stop_keeping_data().await;
-    let wrong = support::ports::free();
+    let wrong = support::ports::next_free_port();
     node.wrong_port = Some(wrong);
     let running = node.try_start().await.expect("it starts");
     let is_wrong = |status: &NodeStatus| {
@@ -343,7 +343,8 @@ async fn run_binary(arguments: &[&str]) -> (i32, String, String) {
         .args(arguments)
         .env_clear()
         .current_dir(std::env::temp_dir());
-    let output = tokio::task::spawn_blocking(move || support::process::output(&mut command)).await;
+    let output =
+        tokio::task::spawn_blocking(move || support::process::run_and_capture_output(&mut command)).await;
     let output = output.expect("a thread");
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");
     (

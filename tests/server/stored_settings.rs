@@ -46,7 +46,7 @@ async fn send_concurrently(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_changes_are_all_kept() {
-    let server = Arc::new(TestServer::open(&[CONSOLE_AUTH_DISABLED]).await);
+    let server = Arc::new(TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await);
     let added = send_concurrently(
         &server,
         "POST",
@@ -88,7 +88,7 @@ async fn concurrent_changes_are_all_kept() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn webhooks_use_english_at_feature_level_3() {
-    let server = TestServer::open(&[CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
+    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
     let chinese = send(
         &server,
         "POST",

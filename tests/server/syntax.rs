@@ -13,7 +13,7 @@ const INVALID_YAML: &str = "a%3A%20b%3A%20c";
 const EXPECTED_SYNTAX_ERROR: &str = "no valid YAML, line 1, column 5";
 
 async fn start_server(mode: &str) -> TestServer {
-    let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     set_syntax_check(&server, mode, "").await;
     server
 }

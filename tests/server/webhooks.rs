@@ -160,7 +160,7 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
-    let server = TestServer::open(&settings).await;
+    let server = TestServer::start_ready(&settings).await;
     let receiver = MockReceiver::open().await;
     publish(&server, "before", "0").await;
     let filter = "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%2C%22dataId%22%3A%22a*%22%7D";
@@ -253,12 +253,12 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn size_limited_receiver_gets_smaller_messages() {
-    const COUNT: usize = 100;
+    const CHANGE_COUNT: usize = 100;
     let settings = [
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
-    let server = TestServer::open(&settings).await;
+    let server = TestServer::start_ready(&settings).await;
     let receiver = MockReceiver::open().await;
     *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::SizeLimited(30);
     publish(&server, "before", "0").await;
@@ -268,7 +268,7 @@ async fn size_limited_receiver_gets_smaller_messages() {
         "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D",
     )
     .await;
-    import(&server, COUNT).await;
+    import(&server, CHANGE_COUNT).await;
     receiver
         .wait_for_message(|one| {
             one.change_targets().len() <= 30 && one.change_targets().contains(&"public:g:config/c99")
@@ -277,7 +277,7 @@ async fn size_limited_receiver_gets_smaller_messages() {
     let received = receiver.received.lock().expect("the messages").clone();
     let accepted = received.iter().filter(|one| one.change_targets().len() <= 30);
     let targets: Vec<_> = accepted.flat_map(ReceivedMessage::change_targets).collect();
-    let wanted: Vec<_> = (0..COUNT)
+    let wanted: Vec<_> = (0..CHANGE_COUNT)
         .map(|number| format!("public:g:config/c{number}"))
         .collect();
     assert_eq!(targets, wanted, "each change once, in the order of the log");
@@ -288,7 +288,7 @@ async fn size_limited_receiver_gets_smaller_messages() {
 /// after a restart.
 #[tokio::test(flavor = "multi_thread")]
 async fn import_is_delivered_completely_across_leader_restart() {
-    const COUNT: usize = 1_000;
+    const IMPORTED_CONFIG_COUNT: usize = 1_000;
     let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let settings = [
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
@@ -300,7 +300,7 @@ async fn import_is_delivered_completely_across_leader_restart() {
         .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
         .await;
     add_webhook(&server, &receiver.url, "").await;
-    import(&server, COUNT).await;
+    import(&server, IMPORTED_CONFIG_COUNT).await;
     server.close().await;
 
     let server = TestServer::start_in_directory(dir, &settings).await;
@@ -325,8 +325,12 @@ async fn import_is_delivered_completely_across_leader_restart() {
         "in the order of the log"
     );
     let configs = targets.iter().filter(|target| target.contains(":config/c"));
-    assert_eq!(configs.count(), COUNT);
-    assert!(received.len() < COUNT / 10, "{} messages", received.len());
+    assert_eq!(configs.count(), IMPORTED_CONFIG_COUNT);
+    assert!(
+        received.len() < IMPORTED_CONFIG_COUNT / 10,
+        "{} messages",
+        received.len()
+    );
     server.close().await;
 }
 
@@ -337,7 +341,7 @@ const SETTINGS: [(&str, &str); 2] = [
 
 #[tokio::test(flavor = "multi_thread")]
 async fn chat_messages_are_localized_and_omit_config_content() {
-    let server = TestServer::open(&SETTINGS).await;
+    let server = TestServer::start_ready(&SETTINGS).await;
     let warn =
         "PUT /nacos/v3/console/rnacos/syntax?mode=warn HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n";
     assert_eq!(server.send_raw(warn).await.status, 200);
@@ -383,7 +387,7 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
             .await;
         message.body["changes"][0]["number"].as_u64().expect("a number")
     };
-    let server = TestServer::open(&SETTINGS).await;
+    let server = TestServer::start_ready(&SETTINGS).await;
     let file = files.path().join("backup");
     let mut backup = std::process::Command::new(env!("CARGO_BIN_EXE_rnacos"));
     backup
@@ -414,7 +418,10 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
-    let (server, receiver) = (TestServer::open(&SETTINGS).await, MockReceiver::open().await);
+    let (server, receiver) = (
+        TestServer::start_ready(&SETTINGS).await,
+        MockReceiver::open().await,
+    );
     *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Busy;
     // The `%` of `%23` is escaped again, because the URL is sent as a form field.
     let url = receiver.url.replace("://", "://ci:hidden%2523@");

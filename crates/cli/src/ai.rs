@@ -167,7 +167,7 @@ fn not_latest_version_hint(latest: &str) -> String {
 }
 
 /// Returns the server's error message if the AI registry entry or its version does not exist.
-async fn not_found_message(
+async fn fetch_not_found_message(
     context: &mut Context,
     kind: AiEntryKind,
     name: &str,
@@ -235,7 +235,7 @@ async fn remove_entry(
     // permission can still delete the entry.
     if kind != AiEntryKind::Mcp
         && let Ok(Some(reason)) =
-            not_found_message(&mut context, kind, name, deleted.release.as_deref(), place).await
+            fetch_not_found_message(&mut context, kind, name, deleted.release.as_deref(), place).await
     {
         return Output::already_removed_result(context.json, deleted.existence.must_exist, reason);
     }
@@ -390,7 +390,8 @@ async fn put_prompt(
         None => None,
     };
     let mut created = publish_version(&mut context, name, params, None, way, place).await?;
-    let is_greater = |before: &String| Version::parse_short(before) > Version::parse_short(&created.version);
+    let is_greater =
+        |before: &String| Version::parse_lenient(before) > Version::parse_lenient(&created.version);
     created.message.extend(
         before
             .filter(is_greater)

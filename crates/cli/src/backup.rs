@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use crate::arguments::backup::{BackupCommand, BackupQuery, RestoreCommand};
+use crate::arguments::backup::{BackupCommand, BackupFileCommand, RestoreCommand};
 use crate::config::plan::{DesiredConfig, PlanOptions, publish};
 use crate::output::format_count;
 use crate::progress::{Progress, Unit};
@@ -27,9 +27,9 @@ const NO_SECRETS_WARNING: &str =
 
 pub(super) async fn run(command: &BackupCommand, settings: &Settings) -> CommandResult {
     match (&command.query, &command.file) {
-        (Some(BackupQuery::Verify { file, json }), _) => verify(file, *json),
-        (Some(BackupQuery::Ls { file, json }), _) => list(file, *json),
-        (Some(BackupQuery::Cat { file, name, json }), _) => {
+        (Some(BackupFileCommand::Verify { file, json }), _) => verify(file, *json),
+        (Some(BackupFileCommand::Ls { file, json }), _) => list(file, *json),
+        (Some(BackupFileCommand::Cat { file, name, json }), _) => {
             let namespace = NamespaceId::from(Some(name.place.namespace.as_str()));
             let key = ConfigKey::new(&namespace, &name.place.group, &name.data_id);
             let mut content = None;
@@ -108,7 +108,9 @@ fn check_free_space(streamed: &StreamedResponse, dir: &Path) -> Result<(), Failu
     let needed = header
         .and_then(|value| value.parse::<u64>().ok())
         .unwrap_or_default();
-    let free = storage::statvfs(dir)().map_err(Failure::file(dir))?.free_bytes;
+    let free = storage::statvfs(dir)()
+        .map_err(Failure::file_error_mapper(dir))?
+        .free_bytes;
     if free < needed {
         return Err(Failure::Failed(format!(
             "not enough disk space in {}: {} MiB free, but the backup may need {} MiB",
@@ -133,7 +135,7 @@ async fn copy_response_body(mut streamed: StreamedResponse, out: &mut impl Write
 
 /// Reads a backup file, and shows the progress.
 fn read_with_progress<T>(backup: &Backup, work: impl FnOnce(&Backup) -> T) -> T {
-    Progress::track_bytes_read(backup.size_bytes(), &backup.read_bytes(), || work(backup))
+    Progress::track_bytes_read(backup.size_bytes(), &backup.bytes_read_counter(), || work(backup))
 }
 
 fn for_each_config(backup: &Backup, found: impl FnMut(EntryWithAuthor)) -> Result<(), BackupError> {

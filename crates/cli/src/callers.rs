@@ -89,7 +89,7 @@ fn caller_row(caller: &Value) -> [String; 4] {
 }
 
 /// Shows services that have lost their last instance during the last day.
-pub(super) async fn show_lost_services(mut context: Context) -> CommandResult {
+pub(super) async fn show_unavailable_services(mut context: Context) -> CommandResult {
     let found = context
         .client
         .request_extension(Method::GET, "/v3/console/rnacos/services/lost", &[])

@@ -15,7 +15,7 @@ use std::path::Path;
 
 pub(crate) use self::directory::load;
 use self::edit::edit;
-use self::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_messages};
+use self::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
 use self::text_file::read_text;
 use self::write::{ChangeOptions, put_file, remove, rollback};
 use crate::ai::promotion::{Promotion, adapt_content_to_target};
@@ -236,7 +236,7 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
         client: context.client.clone(),
         ..context
     };
-    let output = publish_with_messages(context, &command.to, wanted, how, &ai.describe()).await?;
+    let output = publish_with_notes(context, &command.to, wanted, how, &ai.describe()).await?;
     if has_more {
         if !namespace_exists(&mut second, &command.to).await? {
             second

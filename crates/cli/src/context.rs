@@ -42,16 +42,16 @@ impl Context {
         reads: ReadConsistency,
     ) -> Result<Context, Failure> {
         // RNACOS_URL in the environment may be left over from working with another server.
-        let has_url_flag = server.url.is_some() && server.url != profile::url_variable();
+        let has_url_flag = server.url.is_some() && server.url != profile::url_from_env();
         let known = server
             .profile
             .as_deref()
-            .map(|name| profile::read_checked(name, has_url_flag))
+            .map(|name| profile::read_and_validate(name, has_url_flag))
             .transpose()
             .map_err(Failure::Failed)?
             .unwrap_or_default();
         let login = resolve_credentials(server, &known)?;
-        let url = flag_or_profile(&server.url, known.get("RNACOS_URL"));
+        let url = flag_or_profile_value(&server.url, known.get("RNACOS_URL"));
         if known
             .get("RNACOS_URL")
             .is_some_and(|own| Some(own) != url.as_ref())
@@ -120,7 +120,7 @@ impl Context {
 }
 
 /// Returns the value of a flag or environment variable, falling back to the profile.
-fn flag_or_profile(given: &Option<String>, in_profile: Option<&String>) -> Option<String> {
+fn flag_or_profile_value(given: &Option<String>, in_profile: Option<&String>) -> Option<String> {
     // In a container environment, the value may be wrapped in quotes.
     let plain = |given: &String| settings::strip_quotes(given).unwrap_or_else(|| given.clone());
     given.as_ref().map(plain).or_else(|| in_profile.cloned())
@@ -133,9 +133,9 @@ fn resolve_credentials(
     // An explicit user name takes precedence over the token of a profile.
     let token_of_profile = profile.get("RNACOS_TOKEN").filter(|_| server.user.is_none());
     match (
-        flag_or_profile(&server.token, token_of_profile),
-        flag_or_profile(&server.user, profile.get("RNACOS_USER")),
-        flag_or_profile(&server.password, profile.get("RNACOS_PASSWORD")),
+        flag_or_profile_value(&server.token, token_of_profile),
+        flag_or_profile_value(&server.user, profile.get("RNACOS_USER")),
+        flag_or_profile_value(&server.password, profile.get("RNACOS_PASSWORD")),
     ) {
         (Some(token), ..) => Ok(Credentials::Token(token)),
         (None, Some(user), Some(password)) => {

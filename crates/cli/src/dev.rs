@@ -32,7 +32,7 @@ const DEFAULTS: [(&str, &str); 5] = [
 ];
 
 /// Settings that would make the temporary server use persistent files or other nodes.
-const PERSISTENT_SETTINGS: [&str; 5] = [
+const PERSISTENT_STATE_SETTINGS: [&str; 5] = [
     "RNACOS_DATA_DIR",
     "RNACOS_CONFIG_DB_DIR",
     "RNACOS_BACKUP_DIR",
@@ -72,7 +72,7 @@ pub(crate) fn with_dev_defaults(command: &DevCommand, mut flags: Flags) -> Resul
                  accept remote connections, run `rnacos` without `dev`"
             ));
         }
-        if PERSISTENT_SETTINGS.contains(&name.as_str()) {
+        if PERSISTENT_STATE_SETTINGS.contains(&name.as_str()) {
             return Err(format!(
                 "`rnacos dev` runs a single node without persistent data and does not support --{flag}. Run `rnacos` \
                  without `dev`"

@@ -18,7 +18,7 @@ use self::remote_only::{LocalItems, RemoteOnlyScan};
 use self::target::TargetRegistry;
 use crate::arguments::import::{ConflictPolicyArg, ExportCommand, MigrationOptions, RemoteRegistryArgs};
 use crate::import::report::output;
-use crate::import::sources::{remote_credentials, remote_route};
+use crate::import::sources::{remote_credentials, remote_registry_route};
 use crate::import::{config_md5s, finish_report, ignore_closed_channel};
 use crate::last_synced::LastSyncedState;
 use crate::progress::{Progress, Unit};
@@ -72,7 +72,7 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
         ExportCommand::Nacos { remote, prune, how } => {
             export_to_registry(&remote, &how, SourceProduct::Nacos, prune, settings).await
         }
-        ExportCommand::RNacos { remote, how } if !is_address(&remote.at) => {
+        ExportCommand::RNacos { remote, how } if !is_server_address(&remote.at) => {
             r_nacos_file::export_to_file(Path::new(&remote.at), &how, settings).await
         }
         ExportCommand::RNacos { remote, how } => {
@@ -82,7 +82,7 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
 }
 
 /// Distinguishes a server address from a file name. An address has a scheme or a port.
-fn is_address(at: &str) -> bool {
+fn is_server_address(at: &str) -> bool {
     let host = at.split('/').next().unwrap_or_default();
     let port = host.rsplit_once(':').map(|(_, port)| port.parse::<u16>());
     at.contains("://") || matches!(port, Some(Ok(_)))
@@ -98,20 +98,24 @@ async fn save_download(mut streamed: StreamedResponse, file: &Path) -> Result<()
     // Pipes and symlinks are written directly, as is a file in a directory where no temporary file can be created.
     let beside = beside.and_then(Result::ok);
     let path = beside.as_ref().map_or(file, |beside| beside.path());
-    let mut out = File::create(path).map_err(Failure::file(file))?;
+    let mut out = File::create(path).map_err(Failure::file_error_mapper(file))?;
     while let Some(part) = streamed.next_chunk().await? {
-        out.write_all(&part).map_err(Failure::file(file))?;
+        out.write_all(&part).map_err(Failure::file_error_mapper(file))?;
     }
     // fsync(2) fails on pipes and devices.
-    if out.metadata().map_err(Failure::file(file))?.is_file() {
-        out.sync_all().map_err(Failure::file(file))?;
+    if out
+        .metadata()
+        .map_err(Failure::file_error_mapper(file))?
+        .is_file()
+    {
+        out.sync_all().map_err(Failure::file_error_mapper(file))?;
     }
     let Some(beside) = beside else { return Ok(()) };
     let replaced = file.metadata().and_then(|before| {
         out.set_permissions(before.permissions())?;
         beside.persist(file).map_err(|failed| failed.error)
     });
-    replaced.map(drop).map_err(Failure::file(file))
+    replaced.map(drop).map_err(Failure::file_error_mapper(file))
 }
 
 /// Lists the contents of a namespace other than configs, which a zip file does not include.
@@ -140,7 +144,7 @@ async fn export_to_registry(
     let open = if prunes { Context::open } else { Context::read_only };
     let mut context = open(&how.server, settings)?;
     let mut client = Client::new(
-        Transport::with_route(remote_route(remote)?, remote_credentials(remote)?)?
+        Transport::with_route(remote_registry_route(remote)?, remote_credentials(remote)?)?
             .with_read_consistency(client::ReadConsistency::Linearizable),
     );
     let base = LastSyncedState::open(&mut context.client, &mut client, &remote.at, how.ignore_base).await?;
@@ -262,7 +266,7 @@ async fn write_items(
                 }
             }
         }
-        progress.step();
+        progress.increment();
     }
     target.report_delayed_results(&mut report).await?;
     Ok(report)
@@ -270,7 +274,7 @@ async fn write_items(
 
 #[cfg(test)]
 mod tests {
-    use super::is_address;
+    use super::is_server_address;
 
     #[test]
     fn file_name_may_contain_colon() {
@@ -280,10 +284,10 @@ mod tests {
             "user:secret@old:8848/nacos",
             "[::1]:8848",
         ] {
-            assert!(is_address(address), "{address}");
+            assert!(is_server_address(address), "{address}");
         }
         for file in ["all.data", "all-10:00.data", "./10:00", r"C:\all.data"] {
-            assert!(!is_address(file), "{file}");
+            assert!(!is_server_address(file), "{file}");
         }
     }
 }

@@ -52,7 +52,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
         FollowCommand::Pause { server } => {
             let mut context = Context::open(server, settings)?;
             context.confirm_write("pause sync")?;
-            send_action(&mut context, "pause").await?;
+            send_sync_action(&mut context, "pause").await?;
             Ok(Output::success(
                 context.json,
                 "paused registry sync (takes effect within a second); data that is already synced is kept",
@@ -62,9 +62,9 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             let mut context = Context::open(server, settings)?;
             context.confirm_write("resume sync between the registries")?;
             if *remove {
-                send_action(&mut context, "confirm").await?;
+                send_sync_action(&mut context, "confirm").await?;
             }
-            send_action(&mut context, "resume").await?;
+            send_sync_action(&mut context, "resume").await?;
             Ok(Output::success(context.json, "sync resumed"))
         }
         FollowCommand::Finish { force, server } => {
@@ -79,7 +79,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
 async fn show_status(context: &mut Context, dismiss: bool) -> CommandResult {
     if dismiss {
         context.confirm_write("dismiss the conflicts")?;
-        send_action(context, "dismiss").await?;
+        send_sync_action(context, "dismiss").await?;
     }
     let status = context
         .client
@@ -184,7 +184,7 @@ async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
     Ok(Output::table(context.json, &remaining, head, &rows).with_failure_exit_code(true))
 }
 
-async fn send_action(context: &mut Context, action: &str) -> Result<(), crate::Failure> {
+async fn send_sync_action(context: &mut Context, action: &str) -> Result<(), crate::Failure> {
     context
         .client
         .request_extension(Method::PUT, SYNC_API_PATH, &[("action", action)])
@@ -227,7 +227,7 @@ fn status_text(status: &Value) -> String {
         ));
         lines.extend(sync_problems(status));
         lines.extend(item_problem_lines(status));
-        return render_lines(&lines);
+        return render_key_value_lines(&lines);
     }
     lines.extend([
         (
@@ -249,10 +249,10 @@ fn status_text(status: &Value) -> String {
     ]);
     lines.extend(sync_problems(status));
     lines.extend(item_problem_lines(status));
-    render_lines(&lines)
+    render_key_value_lines(&lines)
 }
 
-fn render_lines(lines: &[(&str, String)]) -> String {
+fn render_key_value_lines(lines: &[(&str, String)]) -> String {
     let lines = lines.iter().map(|(name, value)| format!("{name}: {value}\n"));
     lines.collect()
 }

@@ -20,7 +20,7 @@ use client::{Client, ClientError};
 use engine::settings::Settings;
 use engine::terminal::print_error;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
-use migration::item::{Item, Name, SourceEvent, namespace_or_public};
+use migration::item::{Item, ItemName, SourceEvent, namespace_or_public};
 use migration::last_synced;
 use migration::notice::Topic;
 use migration::report::{ItemImportResult, Outcome, Report};
@@ -161,7 +161,7 @@ impl Import {
         if report.abort_reason.is_none() && !aliases.is_empty() {
             let params = [("source", self.source.as_str()), ("aliases", &aliases.join(","))];
             self.client
-                .request_extension(http::Method::PUT, last_synced::SYNC_BASE_ROUTE, &params)
+                .request_extension(http::Method::PUT, last_synced::LAST_SYNCED_API_PATH, &params)
                 .await?;
         }
         if !self.stores_base {
@@ -222,7 +222,7 @@ impl Import {
                     return;
                 }
                 if is_item {
-                    progress.step();
+                    progress.increment();
                 }
             }
             for batch in taken.flush_remaining() {
@@ -320,12 +320,12 @@ pub(crate) fn finish_report(read: Result<(), Failure>, mut report: Report) -> Re
 pub(crate) async fn config_md5s(
     client: &mut Client,
     report: &Report,
-) -> Result<BTreeMap<Name, String>, Failure> {
+) -> Result<BTreeMap<ItemName, String>, Failure> {
     let namespaces: BTreeSet<_> = report.md5s.keys().map(|name| &name.namespace).collect();
     let mut there = BTreeMap::new();
     for namespace in namespaces {
         for config in client.configs(namespace_or_public(namespace), "", "").await? {
-            let name = Name::new(namespace, &config.group, &config.data_id);
+            let name = ItemName::new(namespace, &config.group, &config.data_id);
             there.insert(name, config.md5().to_owned());
         }
     }

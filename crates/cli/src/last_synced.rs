@@ -10,14 +10,17 @@ use client::{Client, ClientError};
 use domain::follow::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId, SyncKey, matching_registries};
 use domain::model::{ConfigKey, Md5};
 use engine::terminal::print_error;
-use migration::last_synced::{Drift, LastSyncedJson, SYNC_BASE_ROUTE};
+use migration::last_synced::{Drift, LAST_SYNCED_API_PATH, LastSyncedJson};
 
 /// Maximum number of entries per request.
 const ENTRIES_PER_REQUEST_MAX: usize = 1_000;
 
 /// Returns the last-synced MD5s of all items; `None` if the server stores none, or if the user may not read them.
 pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<LastSyncedEntry>>, Failure> {
-    let rows = match own.request_extension(Method::GET, SYNC_BASE_ROUTE, &[]).await {
+    let rows = match own
+        .request_extension(Method::GET, LAST_SYNCED_API_PATH, &[])
+        .await
+    {
         Ok(rows) => rows,
         Err(ClientError::NotAllowed(_) | ClientError::NotFound(_)) => return Ok(None),
         Err(error) if error.is_unsupported() => return Ok(None),
@@ -143,7 +146,7 @@ impl LastSyncedState {
             .collect();
         for batch in rows.chunks(ENTRIES_PER_REQUEST_MAX).filter(|_| self.is_stored) {
             if let Err(error) = own
-                .post_extension_json(SYNC_BASE_ROUTE, &[], serde_json::json!(batch).to_string())
+                .post_extension_json(LAST_SYNCED_API_PATH, &[], serde_json::json!(batch).to_string())
                 .await
             {
                 print_error(format!(

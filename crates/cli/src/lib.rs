@@ -1,5 +1,5 @@
-//! The command line of rnacos. Without a command, the program is the server; the commands use a running server over HTTP or
-//! gRPC, or work on files.
+//! The command line of rnacos. Without a command, the program is the server; the commands use a running server over
+//! HTTP or gRPC, or work on files.
 //!
 //! [`start`] reads the command line and the settings, and runs the command. `arguments` defines all commands and flags
 //! with their help. Every other module implements a command or a group of commands, or a shared part: the `client`, the
@@ -127,7 +127,7 @@ enum Failure {
 }
 
 impl Failure {
-    fn file(path: &Path) -> impl FnOnce(std::io::Error) -> Failure {
+    fn file_error_mapper(path: &Path) -> impl FnOnce(std::io::Error) -> Failure {
         let path = path.display().to_string();
         move |error| Failure::Failed(format!("{path}: {error}"))
     }
@@ -169,12 +169,14 @@ fn resolve_target_server(
         Command::User(_) | Command::Role(_) | Command::Permission(_) => {
             selection.select_directory(settings)?
         }
-        Command::Recover(_) => selection.warn_of_unused_url(&directory),
-        Command::Restore(restore) if restore.configs_of.is_none() => selection.warn_of_unused_url(&directory),
+        Command::Recover(_) => selection.warn_if_url_ignored(&directory),
+        Command::Restore(restore) if restore.configs_of.is_none() => {
+            selection.warn_if_url_ignored(&directory)
+        }
         Command::Cluster(cluster) if cluster.at.is_none() => {
             cluster.at = selection.select_member(settings)?;
             let member = cluster.at.as_ref().unwrap_or(&settings.cluster.node_address);
-            selection.warn_of_unused_url(&format!(
+            selection.warn_if_url_ignored(&format!(
                 "the gRPC address {member}; use --at to select a different one"
             ));
         }

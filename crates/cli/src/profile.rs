@@ -31,7 +31,7 @@ pub(crate) fn editor() -> String {
 }
 
 /// The value of `RNACOS_URL` in the environment.
-pub(crate) fn url_variable() -> Option<String> {
+pub(crate) fn url_from_env() -> Option<String> {
     std::env::var("RNACOS_URL").ok()
 }
 
@@ -68,7 +68,7 @@ pub(crate) fn read(name: &str) -> Result<BTreeMap<String, String>, String> {
 }
 
 /// The variables that a profile can set.
-const VARIABLES: [&str; 9] = [
+const PROFILE_VARIABLES: [&str; 9] = [
     "RNACOS_URL",
     "RNACOS_USER",
     "RNACOS_PASSWORD",
@@ -84,13 +84,14 @@ const VARIABLES: [&str; 9] = [
 ///
 /// # Errors
 /// Same as [`read`]. Also fails if the profile has no URL or an invalid value.
-pub(crate) fn read_checked(name: &str, has_url: bool) -> Result<BTreeMap<String, String>, String> {
+pub(crate) fn read_and_validate(name: &str, has_url: bool) -> Result<BTreeMap<String, String>, String> {
     let mut values = read(name)?;
     for unknown in values
         .keys()
-        .filter(|variable| !VARIABLES.contains(&variable.as_str()))
+        .filter(|variable| !PROFILE_VARIABLES.contains(&variable.as_str()))
     {
-        let meant = nearest_name(unknown, VARIABLES, 3).map(|meant| format!("; did you mean {meant}?"));
+        let meant =
+            nearest_name(unknown, PROFILE_VARIABLES, 3).map(|meant| format!("; did you mean {meant}?"));
         warn(format_args!(
             "profile {name}: unknown variable {unknown} is ignored{}",
             meant.unwrap_or_default()

@@ -45,7 +45,7 @@ impl Progress {
     }
 
     /// Advances the position by one.
-    pub(super) fn step(&self) {
+    pub(super) fn increment(&self) {
         self.set_position(self.0.position() + 1);
     }
 

@@ -10,7 +10,7 @@ use storage::{DataDir, InitStage, OpenError, Options, recover};
 use crate::arguments::cluster::RecoverCommand;
 use crate::confirm::{ConfirmationSource, confirm};
 use crate::{CommandResult, Failure, Output};
-use domain::state::{LAYOUT, State};
+use domain::state::{STATE_REPAIR_LAYOUT, State};
 use engine::terminal::{print, print_error};
 
 /// Prints the contents and problems of the data directory. For a repair, then asks for confirmation and performs it. A
@@ -50,7 +50,7 @@ pub(crate) fn run(command: RecoverCommand, dir: &Path, json: bool) -> CommandRes
         )));
     }
     if matches!(command, RecoverCommand::AcceptLoss { .. })
-        && recover::is_data_intact(dir, LAYOUT).map_err(open_error_to_failure)?
+        && recover::is_data_intact(dir, STATE_REPAIR_LAYOUT).map_err(open_error_to_failure)?
     {
         return Ok(Output::success(
             json,
@@ -85,7 +85,7 @@ fn repair(command: RecoverCommand, dir: &Path) -> Result<String, OpenError> {
         RecoverCommand::ForceSingle { with_log, .. } => {
             let mut report = String::new();
             if let Some(log) = with_log {
-                let last = recover::append_log(dir, &log, LAYOUT)?.index;
+                let last = recover::append_log(dir, &log, STATE_REPAIR_LAYOUT)?.index;
                 report = format!(
                     "appended the entries of the Raft log in {}; this node's last log index is now {last}\n",
                     log.display()
@@ -93,14 +93,14 @@ fn repair(command: RecoverCommand, dir: &Path) -> Result<String, OpenError> {
             }
             Ok(format!(
                 "{report}{}",
-                recover::force_single_node(dir, new_cluster_id(), LAYOUT)?
+                recover::force_single_node(dir, new_cluster_id(), STATE_REPAIR_LAYOUT)?
             ))
         }
         RecoverCommand::Unquarantine { names, .. } => {
-            Ok(recover::unquarantine(dir, &names, LAYOUT)?.to_string())
+            Ok(recover::unquarantine(dir, &names, STATE_REPAIR_LAYOUT)?.to_string())
         }
         RecoverCommand::AcceptLoss { .. } | RecoverCommand::Inspect => {
-            Ok(recover::accept_loss(dir, LAYOUT)?.to_string())
+            Ok(recover::accept_data_loss(dir, STATE_REPAIR_LAYOUT)?.to_string())
         }
     }
 }
@@ -113,7 +113,7 @@ fn verify_startup(dir: &Path) -> Result<Index, Box<dyn std::error::Error>> {
         return Ok(Index(0));
     }
     let opened = directory.start(Options {
-        layout: LAYOUT,
+        layout: STATE_REPAIR_LAYOUT,
         ..Options::default()
     })?;
     State::open(opened.tables.clone())?;

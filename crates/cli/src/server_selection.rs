@@ -34,10 +34,10 @@ impl ServerSelection {
     /// # Errors
     /// A flag selects a node that is not running, or a different node than the URL.
     pub(crate) fn select_server(&self, settings: &mut Settings) -> Result<(), Failure> {
-        self.warn_of_unused_variables();
+        self.warn_about_unused_variables();
         let directory = settings.storage.dir.clone();
         let node = self
-            .is_setting_set(&DATA_DIR_SETTINGS)
+            .is_any_setting_set(&DATA_DIR_SETTINGS)
             .then(|| LocalNode::from_data_dir(&directory));
         let (directory, url) = (directory.display(), self.effective_url());
         let network = &mut settings.network;
@@ -45,7 +45,7 @@ impl ServerSelection {
             Some(LocalNode::Running(node)) => {
                 let port = node.http.port();
                 if url.is_none()
-                    && self.is_setting_set(&HTTP_PORT_SETTINGS)
+                    && self.is_any_setting_set(&HTTP_PORT_SETTINGS)
                     && ![0, port].contains(&network.http_port)
                 {
                     let reason = format!(
@@ -78,7 +78,8 @@ impl ServerSelection {
                 )?;
             }
             Some(LocalNode::Unknown)
-                if self.is_set_by_flag(&DATA_DIR_SETTINGS) && !self.is_setting_set(&HTTP_PORT_SETTINGS) =>
+                if self.is_set_by_flag(&DATA_DIR_SETTINGS)
+                    && !self.is_any_setting_set(&HTTP_PORT_SETTINGS) =>
             {
                 warn(format_args!(
                     "cannot read the node's port from {directory}; set --http-port if the port is not {}",
@@ -88,7 +89,7 @@ impl ServerSelection {
             _ => {}
         }
         let is_local =
-            matches!(node, Some(LocalNode::Running(_))) || self.is_setting_set(&HTTP_PORT_SETTINGS);
+            matches!(node, Some(LocalNode::Running(_))) || self.is_any_setting_set(&HTTP_PORT_SETTINGS);
         let local = SocketAddr::new(network.host, network.http_port);
         match url.filter(|url| is_local && !is_url_of_local_node(url, local)) {
             Some(url) => self.reject_url_mismatch(&url, local),
@@ -111,7 +112,7 @@ impl ServerSelection {
     }
 
     /// Warns if a URL is given to a command that does not use the HTTP API. `instead` describes what the command uses.
-    pub(crate) fn warn_of_unused_url(&self, instead: &str) {
+    pub(crate) fn warn_if_url_ignored(&self, instead: &str) {
         for (name, value) in [("RNACOS_URL", &self.url), ("RNACOS_PROFILE", &self.profile)] {
             if value.is_some() || self.environment.get(name).is_some_and(|value| !value.is_empty()) {
                 warn(format_args!("{name} is ignored: this command uses {instead}"));
@@ -125,10 +126,10 @@ impl ServerSelection {
     /// `--http-port` selects another node.
     pub(crate) fn select_directory(&self, settings: &Settings) -> Result<(), Failure> {
         let directory = settings.storage.dir.display();
-        self.warn_of_unused_url(&format!("the node with data directory {directory}"));
+        self.warn_if_url_ignored(&format!("the node with data directory {directory}"));
         match LocalNode::from_data_dir(&settings.storage.dir) {
             LocalNode::Running(node)
-                if self.is_setting_set(&HTTP_PORT_SETTINGS)
+                if self.is_any_setting_set(&HTTP_PORT_SETTINGS)
                     && ![0, node.http.port()].contains(&settings.network.http_port) =>
             {
                 let reason = format!(
@@ -147,8 +148,8 @@ impl ServerSelection {
     /// # Errors
     /// `--data-dir` selects a node that is not running.
     pub(crate) fn select_member(&self, settings: &Settings) -> Result<Option<String>, Failure> {
-        if !self.is_setting_set(&DATA_DIR_SETTINGS)
-            || self.is_setting_set(&["RNACOS_RAFT_NODE_ADDR", "RNACOS_RAFT_JOIN_ADDR"])
+        if !self.is_any_setting_set(&DATA_DIR_SETTINGS)
+            || self.is_any_setting_set(&["RNACOS_RAFT_NODE_ADDR", "RNACOS_RAFT_JOIN_ADDR"])
         {
             return Ok(None);
         }
@@ -180,7 +181,7 @@ impl ServerSelection {
         contains_any_key(&self.flags, names)
     }
 
-    fn is_setting_set(&self, names: &[&str]) -> bool {
+    fn is_any_setting_set(&self, names: &[&str]) -> bool {
         [&self.flags, &self.environment, &self.file.1]
             .iter()
             .any(|values| contains_any_key(values, names))
@@ -195,7 +196,7 @@ impl ServerSelection {
         given.or_else(|| profile::read(self.profile.as_ref()?).ok()?.remove("RNACOS_URL"))
     }
 
-    fn warn_of_unused_variables(&self) {
+    fn warn_about_unused_variables(&self) {
         let (path, file) = &self.file;
         for name in ["RNACOS_URL", "RNACOS_PROFILE", "RNACOS_NAMESPACE"] {
             if file.contains_key(name) && !self.environment.contains_key(name) {

@@ -35,7 +35,7 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
             server,
         } => callers::show_callers(read(server).await?, service_key(name), existence.must_exist).await,
         ServiceCommand::Lost { drop: true, server } => remove_retained_instances(open(server).await?).await,
-        ServiceCommand::Lost { server, .. } => callers::show_lost_services(read(server).await?).await,
+        ServiceCommand::Lost { server, .. } => callers::show_unavailable_services(read(server).await?).await,
         ServiceCommand::Watch { name, count, server } => {
             watch::watch_service(read(server).await?, service_key(name), *count).await
         }

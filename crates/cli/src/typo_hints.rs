@@ -9,7 +9,7 @@ use client::{Client, ClientError, ResourceKey};
 use domain::model::{UnknownNamespace, nearest_name};
 
 /// Maximum number of groups listed in a hint.
-const GROUPS_MAX: usize = 5;
+const HINT_GROUPS_MAX: usize = 5;
 
 /// Warns if a namespace does not exist.
 ///
@@ -85,7 +85,10 @@ pub(crate) async fn missing_service_message(
 }
 
 /// Warns if a new config is the first of its group, and the group name is probably a mistake.
-pub(crate) async fn check_group_of_config(client: &mut Client, (namespace, group, data_id): ResourceKey<'_>) {
+pub(crate) async fn warn_if_config_group_mistyped(
+    client: &mut Client,
+    (namespace, group, data_id): ResourceKey<'_>,
+) {
     let Ok(similar) = client.configs(namespace, group, "").await else {
         return;
     };
@@ -100,7 +103,7 @@ pub(crate) async fn check_group_of_config(client: &mut Client, (namespace, group
         .configs(namespace, "", if is_small { "" } else { data_id })
         .await;
     let listed = listed.unwrap_or_default();
-    warn_of_new_group(
+    warn_about_new_group(
         group,
         data_id,
         listed.iter().map(|it| (it.group.as_str(), it.data_id.as_str())),
@@ -113,7 +116,7 @@ const LISTED_CONFIGS_MAX: u64 = 2_000;
 /// Warns if an instance is about to be registered in a new group, and the group name is probably a mistake.
 pub(crate) async fn check_group_of_service(client: &mut Client, (namespace, group, name): ResourceKey<'_>) {
     let listed = client.services(namespace, "").await.unwrap_or_default();
-    warn_of_new_group(
+    warn_about_new_group(
         group,
         name,
         listed.iter().map(|it| (it.group.as_str(), it.name.as_str())),
@@ -137,7 +140,7 @@ pub(crate) async fn warn_if_rule_matches_nothing(
 }
 
 /// Warns about a probably mistyped group. `existing` are the groups and names in the namespace.
-pub(crate) fn warn_of_new_group<'a>(
+pub(crate) fn warn_about_new_group<'a>(
     group: &str,
     name: &str,
     existing: impl Iterator<Item = (&'a str, &'a str)> + Clone,
@@ -177,7 +180,7 @@ async fn groups_of_service(client: &mut Client, namespace: &str, name: &str) -> 
 
 fn other_groups_hint(mut groups: BTreeSet<String>, group: &str) -> String {
     groups.remove(group);
-    match &*Vec::from_iter(groups.into_iter().take(GROUPS_MAX)) {
+    match &*Vec::from_iter(groups.into_iter().take(HINT_GROUPS_MAX)) {
         [] => String::new(),
         [only] => format!("; it exists in group {only}: use -g {only}"),
         several => format!("; it exists in groups {}: select one with -g", several.join(", ")),

@@ -98,8 +98,8 @@ pub(crate) fn run_permission_command(
     run(&request, None, &settings.storage.dir, json, must_exist)
 }
 
-/// Sends the request to the node and returns the result. `created` is a newly generated password, which must be shown to the
-/// user.
+/// Sends the request to the node and returns the result. `created` is a newly generated password, which must be shown
+/// to the user.
 fn run(
     request: &LocalCommand,
     created: Option<String>,

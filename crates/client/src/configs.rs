@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::limits::DataKeyTransport;
 use super::transport::ApiRequest;
 use super::{
-    Attributes, Client, ClientError, DATA_KEYS_UNSUPPORTED, HttpResponse, ResourceKey, Result,
+    Attributes, Client, ClientError, DATA_KEYS_UNSUPPORTED_REASON, HttpResponse, ResourceKey, Result,
     first_field_as_string, is_cipher_data_id,
 };
 use domain::model::Md5;
@@ -27,7 +27,7 @@ pub struct Config {
     #[serde(flatten)]
     pub attributes: Attributes,
     /// Whether the server decrypted the content. If so, the MD5 is still that of the ciphertext, and there is no data
-    /// key. See [`Client::fetch_stored_form`].
+    /// key. See [`Client::fetch_encrypted_config`].
     #[serde(skip)]
     pub is_decrypted: bool,
 }
@@ -197,7 +197,7 @@ impl Client {
         match self.data_key_transport().await? {
             DataKeyTransport::Http => Ok(false),
             DataKeyTransport::Grpc => Ok(true),
-            DataKeyTransport::None => Err(ClientError::Refused(DATA_KEYS_UNSUPPORTED.to_owned())),
+            DataKeyTransport::None => Err(ClientError::Refused(DATA_KEYS_UNSUPPORTED_REASON.to_owned())),
         }
     }
 

@@ -43,7 +43,11 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`] if no route returns the ciphertext, [`ClientError::Conflict`] if the config was changed
     /// since it was read.
-    pub async fn fetch_stored_form(&mut self, key: ResourceKey<'_>, mut config: Config) -> Result<Config> {
+    pub async fn fetch_encrypted_config(
+        &mut self,
+        key: ResourceKey<'_>,
+        mut config: Config,
+    ) -> Result<Config> {
         if !config.is_decrypted {
             return Ok(config);
         }

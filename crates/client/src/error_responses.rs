@@ -7,9 +7,9 @@ use serde_json::Value;
 use super::{ClientError, HttpResponse, first_field_as_string};
 
 /// API v3 code for an item that does not exist.
-const NOT_FOUND: i64 = 20_004;
+const RESOURCE_NOT_FOUND_CODE: i64 = 20_004;
 /// API v3 code for an MD5 mismatch.
-const CONFLICT: i64 = 20_005;
+const MD5_CONFLICT_CODE: i64 = 20_005;
 /// API v3 code for a service that does not exist. It is sent with status 400.
 const SERVICE_NOT_FOUND_CODE: i64 = 21_008;
 /// Maximum length of server-provided text in a message, in characters.
@@ -90,8 +90,10 @@ fn error_from_message(response: &HttpResponse, code: Option<i64>, reported: &str
     };
     match (status, code) {
         (401 | 403, _) => ClientError::NotAllowed(reason),
-        (_, Some(NOT_FOUND | SERVICE_NOT_FOUND_CODE)) | (404, _) => ClientError::NotFound(reason),
-        (_, Some(CONFLICT)) | (409, _) => ClientError::Conflict(reason),
+        (_, Some(RESOURCE_NOT_FOUND_CODE | SERVICE_NOT_FOUND_CODE)) | (404, _) => {
+            ClientError::NotFound(reason)
+        }
+        (_, Some(MD5_CONFLICT_CODE)) | (409, _) => ClientError::Conflict(reason),
         _ if reason.starts_with("service not found") => ClientError::NotFound(reason),
         _ if reason.starts_with("Cas publish") => {
             ClientError::Conflict("the config was modified concurrently".to_owned())

@@ -18,7 +18,7 @@ use tonic::{Request, Status};
 
 use super::transport::Credentials;
 use super::{ClientError, Result, Transport, grpc_connection_error};
-use crate::http::{Route, open_for_http2};
+use crate::http::{Route, open_http2_stream};
 
 /// Offset of the gRPC port from the HTTP port. SDKs rely on it.
 const PORT_OFFSET: u16 = 1_000;
@@ -60,7 +60,7 @@ async fn connect(route: Route) -> Result<Channel> {
         Endpoint::from_static("http://connected").origin(origin.parse().map_err(grpc_unreachable_error)?);
     let connector = tower::service_fn(move |_| {
         let route = route.clone();
-        async move { open_for_http2(&route).await.map(TokioIo::new) }
+        async move { open_http2_stream(&route).await.map(TokioIo::new) }
     });
     let connected = endpoint.connect_with_connector(connector).await;
     connected.map_err(|error| {

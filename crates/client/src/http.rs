@@ -25,7 +25,7 @@ use tokio::time::timeout;
 
 pub use self::body::Body;
 #[cfg(feature = "grpc")]
-pub(crate) use self::connect::open_for_http2;
+pub(crate) use self::connect::open_http2_stream;
 pub use self::connect::open_socket;
 pub use self::happy_eyeballs::first_success;
 pub use self::tls::{Tls, TlsFiles};
@@ -163,7 +163,7 @@ impl Route {
 }
 
 /// The status that a proxy returns for invalid credentials.
-const PROXY_LOGIN_REJECTED: http::StatusCode = http::StatusCode::PROXY_AUTHENTICATION_REQUIRED;
+const PROXY_AUTH_REQUIRED_STATUS: http::StatusCode = http::StatusCode::PROXY_AUTHENTICATION_REQUIRED;
 
 /// Sends requests to one server sequentially over one connection. Clones share only the connection settings,
 /// so their requests run concurrently.
@@ -225,10 +225,10 @@ impl HttpClient {
         };
         let response = self.send(request.clone()).await;
         let is_refused = match &response {
-            Ok(response) => response.status() == PROXY_LOGIN_REJECTED,
+            Ok(response) => response.status() == PROXY_AUTH_REQUIRED_STATUS,
             Err(error) => error
                 .to_string()
-                .ends_with(&format!("it returned HTTP {PROXY_LOGIN_REJECTED}")),
+                .ends_with(&format!("it returned HTTP {PROXY_AUTH_REQUIRED_STATUS}")),
         };
         if !is_refused {
             return response;
@@ -240,7 +240,7 @@ impl HttpClient {
         });
         let mut literal = HttpClient::new(route)?;
         let response = Box::pin(literal.send(request)).await?;
-        if response.status() != PROXY_LOGIN_REJECTED {
+        if response.status() != PROXY_AUTH_REQUIRED_STATUS {
             let warning =
                 "the credentials in the proxy URL are not percent-encoded; replace each % in them with %25";
             match tracing::dispatcher::has_been_set() {

@@ -13,7 +13,7 @@ const CONFIG_SEARCH_PAGE_SIZE: &str = "500";
 /// Maximum number of namespaces that are searched for.
 const NAMESPACE_IDS_MAX: usize = 10_000;
 /// Maximum number of Nacos 3 clients whose services are queried, with one request each.
-const CLIENTS_MAX: usize = 20_000;
+const SCANNED_NACOS_CLIENTS_MAX: usize = 20_000;
 
 /// If Nacos has at most this many clients, each client is queried for its services even if the known namespaces account
 /// for all services.
@@ -131,10 +131,14 @@ impl Client {
             .await?;
         let clients = clients.as_ref().and_then(Value::as_array);
         let clients = clients.map(Vec::as_slice).unwrap_or_default();
-        if clients.len() > FULL_SCAN_CLIENTS_MAX && self.covers_all_services(ids).await? {
+        if clients.len() > FULL_SCAN_CLIENTS_MAX && self.namespaces_cover_all_services(ids).await? {
             return Ok(());
         }
-        for client in clients.iter().take(CLIENTS_MAX).filter_map(Value::as_str) {
+        for client in clients
+            .iter()
+            .take(SCANNED_NACOS_CLIENTS_MAX)
+            .filter_map(Value::as_str)
+        {
             let path = "/v3/admin/ns/client/publish/list";
             let services = match self.request_v3(Method::GET, path, &[("clientId", client)]).await {
                 // The client disconnected in the meantime.
@@ -145,16 +149,16 @@ impl Client {
                 ids.add(&first_field_as_string(service, &["namespaceId"]))?;
             }
         }
-        if clients.len() > CLIENTS_MAX {
+        if clients.len() > SCANNED_NACOS_CLIENTS_MAX {
             return Err(ClientError::Refused(format!(
-                "the server has more than {CLIENTS_MAX} clients"
+                "the server has more than {SCANNED_NACOS_CLIENTS_MAX} clients"
             )));
         }
         Ok(())
     }
 
     /// Whether these namespaces account for all services that Nacos 3 counts. It updates the count every 15 s.
-    async fn covers_all_services(&mut self, ids: &NamespaceIdSet) -> Result<bool> {
+    async fn namespaces_cover_all_services(&mut self, ids: &NamespaceIdSet) -> Result<bool> {
         let params = [("onlyStatus", "false")];
         let metrics = self
             .request_v3(Method::GET, "/v3/admin/ns/ops/metrics", &params)

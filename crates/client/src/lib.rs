@@ -47,7 +47,7 @@ pub use self::history::Version;
 use self::http::HttpError;
 pub use self::http::TlsFiles;
 pub use self::implicit_namespaces::ImplicitNamespaces;
-pub use self::limits::{DATA_KEYS_UNSUPPORTED, Limits, ServerInfo};
+pub use self::limits::{DATA_KEYS_UNSUPPORTED_REASON, Limits, ServerInfo};
 pub use self::listeners::{Listener, Listeners};
 pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]
@@ -217,14 +217,14 @@ impl Client {
         file: &[u8],
     ) -> Result<Value> {
         // If the zip file happens to contain this boundary, the server rejects the form.
-        const BOUNDARY: &str = "rnacos-7d1f6a52c08b4e93";
+        const MULTIPART_BOUNDARY: &str = "rnacos-7d1f6a52c08b4e93";
         let head = format!(
-            "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"file.zip\"\r\nContent-Type: \
+            "--{MULTIPART_BOUNDARY}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"file.zip\"\r\nContent-Type: \
              application/zip\r\n\r\n"
         );
-        let tail = format!("\r\n--{BOUNDARY}--\r\n");
+        let tail = format!("\r\n--{MULTIPART_BOUNDARY}--\r\n");
         let body = Bytes::from([head.as_bytes(), file, tail.as_bytes()].concat());
-        let kind = format!("multipart/form-data; boundary={BOUNDARY}");
+        let kind = format!("multipart/form-data; boundary={MULTIPART_BOUNDARY}");
         let response = self
             .transport
             .request_with_body(path, params, &kind, &body)

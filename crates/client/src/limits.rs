@@ -8,7 +8,7 @@ use super::{Attributes, Client, ClientError, Credentials, Result, first_field_as
 use domain::model::validate::{self, AttributeLimits};
 
 /// Reason why an encrypted config is not copied to a server that cannot store its data key.
-pub const DATA_KEYS_UNSUPPORTED: &str = "the config is encrypted by a client and the target server cannot store its key, so no client could decrypt it";
+pub const DATA_KEYS_UNSUPPORTED_REASON: &str = "the config is encrypted by a client and the target server cannot store its key, so no client could decrypt it";
 
 /// The first Nacos version whose API v1 accepts the data key of an encrypted config.
 const NACOS_MIN_VERSION_FOR_V1_DATA_KEYS: (u32, u32) = (2, 3);
@@ -111,7 +111,7 @@ impl Limits {
 }
 
 /// Number of configs per permission check request.
-const PERMISSION_CHECK_BATCH: usize = 10_000;
+const PERMISSION_CHECK_BATCH_SIZE: usize = 10_000;
 
 impl Client {
     /// Returns the configs, given by group and Data ID, that the user may not write. Empty if the server does not
@@ -125,7 +125,7 @@ impl Client {
         configs: &[(&str, &str)],
     ) -> Result<Vec<(String, String)>> {
         let mut rejected = Vec::new();
-        for some in configs.chunks(PERMISSION_CHECK_BATCH) {
+        for some in configs.chunks(PERMISSION_CHECK_BATCH_SIZE) {
             let some = serde_json::json!(some).to_string();
             let params = [("namespaceId", namespace), ("configs", some.as_str())];
             let response = self
@@ -205,9 +205,9 @@ impl Client {
         Ok(Limits {
             content_bytes: first_field_as_string(&state, &["maxContent"]).parse().ok(),
             attributes: if is_nacos {
-                &validate::PUBLISH_LIMITS
+                &validate::PUBLISH_ATTRIBUTE_LIMITS
             } else {
-                &validate::COPY_LIMITS
+                &validate::IMPORT_ATTRIBUTE_LIMITS
             },
             message: (!self.is_v1_only).then_some(CHANGE_MESSAGE_CHARS_MAX),
         })

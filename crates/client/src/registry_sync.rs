@@ -41,7 +41,7 @@ pub struct FullInstance {
     /// Whether the instance is enabled, that is, returned to clients.
     pub enabled: bool,
     /// Whether the instance is removed when its client disconnects. `None` if the list omits this; see
-    /// [`Client::probe_service_ephemeral`].
+    /// [`Client::fetch_ephemeral_flag`].
     pub ephemeral: Option<bool>,
     /// Whether the instance is mirrored from a remote registry. Only rnacos reports this.
     pub is_copy: bool,
@@ -336,7 +336,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn probe_service_ephemeral(
+    pub async fn fetch_ephemeral_flag(
         &mut self,
         namespace: &str,
         one: &FullInstance,

@@ -14,7 +14,7 @@ use crate::http::{Body, HttpClient, Route, Tls, TlsFiles, Url};
 
 /// Age after which a rejected token is assumed to have expired. A new login costs the server 50 ms of CPU
 /// time.
-const TOKEN_ASSUMED_EXPIRY_AGE: Duration = Duration::from_mins(1);
+const ASSUMED_TOKEN_LIFETIME: Duration = Duration::from_mins(1);
 
 /// The token that servers with authentication disabled return for invalid credentials.
 const AUTH_DISABLED_TOKEN: &str = "AUTH_DISABLED";
@@ -288,7 +288,7 @@ impl Transport {
         match &self.credentials {
             Credentials::None | Credentials::Token(_) => false,
             Credentials::Password(..) => {
-                let is_old = is_unknown && self.logged_in.elapsed() > TOKEN_ASSUMED_EXPIRY_AGE;
+                let is_old = is_unknown && self.logged_in.elapsed() > ASSUMED_TOKEN_LIFETIME;
                 is_old && self.token.take().is_some()
             }
             // A node that has just started has not loaded its users yet, and reports that it is unavailable.

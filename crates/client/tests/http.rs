@@ -319,16 +319,22 @@ fn self_signed_certificate(cn: &str, names: &[&str], years: [i32; 2]) -> rcgen::
 
 #[tokio::test]
 async fn pinned_certificate_is_checked_for_name_and_validity() {
-    const LOOPBACK: &str = "127.0.0.1";
+    const LOOPBACK_IP: &str = "127.0.0.1";
     const VALID_YEARS: [i32; 2] = [2000, 3000];
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("trusted.pem");
-    let twin = self_signed_certificate("a", &[LOOPBACK], VALID_YEARS).cert.pem();
+    let twin = self_signed_certificate("a", &[LOOPBACK_IP], VALID_YEARS)
+        .cert
+        .pem();
     for (shown, is_in_file, rejection) in [
-        (self_signed_certificate("a", &[LOOPBACK], VALID_YEARS), true, None),
-        (self_signed_certificate(LOOPBACK, &[], VALID_YEARS), true, None),
         (
-            self_signed_certificate("a", &[LOOPBACK], VALID_YEARS),
+            self_signed_certificate("a", &[LOOPBACK_IP], VALID_YEARS),
+            true,
+            None,
+        ),
+        (self_signed_certificate(LOOPBACK_IP, &[], VALID_YEARS), true, None),
+        (
+            self_signed_certificate("a", &[LOOPBACK_IP], VALID_YEARS),
             false,
             Some("UnknownIssuer"),
         ),
@@ -338,17 +344,17 @@ async fn pinned_certificate_is_checked_for_name_and_validity() {
             Some("not valid for name"),
         ),
         (
-            self_signed_certificate(LOOPBACK, &["a"], VALID_YEARS),
+            self_signed_certificate(LOOPBACK_IP, &["a"], VALID_YEARS),
             true,
             Some("not valid for name"),
         ),
         (
-            self_signed_certificate("a", &[LOOPBACK], [2000, 2001]),
+            self_signed_certificate("a", &[LOOPBACK_IP], [2000, 2001]),
             true,
             Some("Expired"),
         ),
         (
-            self_signed_certificate("a", &[LOOPBACK], [2999, 3000]),
+            self_signed_certificate("a", &[LOOPBACK_IP], [2999, 3000]),
             true,
             Some("NotValidYet"),
         ),

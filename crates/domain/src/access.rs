@@ -2,8 +2,8 @@
 //!
 //! This module contains plain values without I/O or clock. `state` keeps a [`Directory`] in the replicated state, and
 //! `service::access` uses it to check each request. A user has roles, a role has permissions, and a permission allows
-//! reading or writing all resources that match a pattern such as `dev:*:config/*`. The role [`ADMINISTRATOR_ROLE`] has all
-//! permissions.
+//! reading or writing all resources that match a pattern such as `dev:*:config/*`. The role [`ADMINISTRATOR_ROLE`] has
+//! all permissions.
 
 mod api_token;
 mod denied;
@@ -20,10 +20,10 @@ mod visibility;
 pub use api_token::{ApiToken, TokenHash, new_token, token_name_from_user_name as token_name_of};
 pub use denied::AccessDenied;
 pub use directory::{
-    ADMINISTRATOR_ROLE, Directory, DirectoryChange, DirectoryEdit, DirectoryError, ENTRIES_MAX,
-    NAME_BYTES_MAX, User,
+    ADMINISTRATOR_ROLE, Directory, DirectoryChange, DirectoryEdit, DirectoryError, NAME_BYTES_MAX,
+    USER_DIRECTORY_ENTRIES_MAX, User,
 };
-pub use external::{Account, ExternalLogin, ExternalUser, LDAP, MAPPED_ROLES_MAX};
+pub use external::{Account, ExternalLogin, ExternalUser, LDAP_LOGIN_SOURCE, MAPPED_ROLES_MAX};
 pub use jwt::{Jwt, JwtHeader};
 pub use password::{PasswordError, PasswordHash};
 pub use renewal::{ConsoleSessionClaims, RevokedSessions};

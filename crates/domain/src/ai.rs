@@ -22,16 +22,16 @@ pub mod version;
 use serde_json::{Map, Value};
 
 /// A JSON object without a fixed schema. Unknown fields are preserved.
-pub type Object = Map<String, Value>;
+pub type JsonObject = Map<String, Value>;
 
 /// A string field of an object; `None` if it is missing, not a string, or blank.
-pub fn string_field<'a>(object: &'a Object, name: &str) -> Option<&'a str> {
+pub fn string_field<'a>(object: &'a JsonObject, name: &str) -> Option<&'a str> {
     let text = object.get(name)?.as_str()?;
     (!text.trim().is_empty()).then_some(text)
 }
 
 /// An array field of an object; empty if it is missing.
-pub fn array_field<'a>(object: &'a Object, name: &str) -> &'a [Value] {
+pub fn array_field<'a>(object: &'a JsonObject, name: &str) -> &'a [Value] {
     object
         .get(name)
         .and_then(Value::as_array)
@@ -39,14 +39,14 @@ pub fn array_field<'a>(object: &'a Object, name: &str) -> &'a [Value] {
 }
 
 /// Removes null fields. Nacos clients write all fields, and readers treat a missing field as null.
-pub fn without_nulls(mut object: Object) -> Object {
+pub fn without_nulls(mut object: JsonObject) -> JsonObject {
     object.retain(|_, value| !value.is_null());
     object
 }
 
 /// Extracts the name from `NAME::VERSION`, the service name of an MCP server or agent version. Both parts may contain
 /// colons, so the split can be ambiguous; the last `::` is used, which gives the longest name.
-pub fn name_from_service_name(service: &str) -> Option<&str> {
+pub fn resource_name_from_service_name(service: &str) -> Option<&str> {
     service.rsplit_once("::").map(|(name, _)| name)
 }
 

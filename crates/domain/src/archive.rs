@@ -69,7 +69,7 @@ impl<W: Write> Writer<W> {
     /// Writing to the destination fails.
     pub fn add(&mut self, about: &ConfigDescriptor, content: &[u8]) -> io::Result<()> {
         let path = paths::entry_path(&about.group, &about.data_id);
-        let is_usual = path == paths::standard_path(&about.group, &about.data_id)
+        let is_usual = path == paths::standard_entry_path(&about.group, &about.data_id)
             && ManifestFormat::from_file_name(&about.data_id).is_none();
         let is_encrypted = !about.attributes.encrypted_data_key.is_empty();
         if self.format == ManifestFormat::V1 && (is_encrypted || !is_usual) {

@@ -30,9 +30,10 @@ pub use change::{
 pub use client_version::ClientConfigVersion;
 pub use entry::{ConfigId, Entry, EntryWithAuthor, PackedHistoryRange};
 pub use gray::{
-    Client, ClientLabels, Gray, GrayError, GrayRule, GrayVersions, LABEL_PRIORITY, RULE_VERSION, RuleKind,
+    Client, ClientLabels, GrayError, GrayRule, GrayVersion, GrayVersions, LABEL_PRIORITY, RULE_VERSION,
+    RuleKind,
 };
-pub(crate) use history::POSITION_BITS;
+pub(crate) use history::CHANGE_POSITION_BITS;
 pub use history::{ConfigHistoryRow, HistoryId, Operation, message_contains_reason};
 pub use search::{Pattern, Query, has_searchable_content};
 pub use store::{SelectedVersion, Store};

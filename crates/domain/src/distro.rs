@@ -1,8 +1,8 @@
 //! Replication of the service registry between nodes. Nacos calls its equivalent protocol Distro. Every node has the
 //! records of all nodes, and no write waits for replication.
 //!
-//! - [`responsible_member()`] chooses the member that handles the HTTP writes of a service, because an HTTP client may send
-//!   each request to another node. A write over gRPC is handled by the node that the client is connected to.
+//! - [`responsible_member()`] chooses the member that handles the HTTP writes of a service, because an HTTP client may
+//!   send each request to another node. A write over gRPC is handled by the node that the client is connected to.
 //! - [`Distro`] is the protocol as a state machine without clock or I/O. Its input is received messages and the time,
 //!   its output is messages to send ([`Message`]).
 //!
@@ -27,7 +27,7 @@ mod responsible_node;
 
 pub use message::{IncompleteRegistryStatus, Message, OriginDigest};
 pub use protocol::{
-    CLIENT_REDO_WAIT_MS, CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, OutgoingMessage,
+    CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, OutgoingMessage, REREGISTRATION_WAIT_MS,
 };
 pub use responsible_node::responsible_member;
 

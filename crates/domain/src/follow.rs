@@ -43,11 +43,11 @@ mod three_way_merge;
 
 pub use crate::naming::StoredInstance as Registered;
 pub use address::{
-    AmbiguousAddress, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, normalize_registry_address,
+    AmbiguousAddress, CONFLICT_MESSAGE_PREFIX, SYNCED_CONFIG_MESSAGE_PREFIX, normalize_registry_address,
     reason_without_credentials,
 };
 pub use consistency::{DifferenceTracker, describe_difference};
-pub use dubbo_mapping::{GROUP as MAPPING_GROUP, merge_application_lists};
+pub use dubbo_mapping::{DUBBO_MAPPING_GROUP as MAPPING_GROUP, merge_application_lists};
 pub use last_synced::{LastSyncedEntry, RegistryId, matching_registries};
 pub use new_name_search::NewNameSearch;
 pub use plan::{
@@ -59,11 +59,11 @@ pub use remote_mirrors::{HEARTBEAT_METADATA_KEYS, without_heartbeat_settings};
 pub use removals::{RemovalDecision, RemovalEffect, RemovalGuard};
 pub use service::ServiceSyncState;
 pub use task::{
-    SYNC_STRING_BYTES_MAX, SyncEdit, SyncEditRejection, SyncKey, SyncPhase, SyncProgressJson, SyncRecord,
+    SYNC_TASK_FIELD_BYTES_MAX, SyncEdit, SyncEditRejection, SyncKey, SyncPhase, SyncProgressJson, SyncRecord,
     SyncTask,
 };
 pub use three_way_merge::{
-    LOCAL_ONLY_REASON, LastSyncedMd5Pair, Side, SyncStep, compare, compare_read_only, is_conflict,
+    LOCAL_ONLY_REASON, LastSyncedMd5Pair, SyncSide, SyncStep, compare, compare_read_only, is_conflict,
 };
 
 #[cfg(test)]

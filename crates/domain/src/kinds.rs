@@ -16,7 +16,7 @@ use storage::Table;
 pub use audit_action::Action;
 pub use audit_subject::AuditSubject;
 pub use copy_policy::{CopyOperation, CopyPolicy, ObjectReferences};
-pub use markdown_tables::{kinds_markdown, limits_markdown};
+pub use markdown_tables::{limits_markdown, object_kinds_markdown};
 
 use crate::access;
 use crate::ai::{agent, mcp, resource};
@@ -213,7 +213,7 @@ impl StoredKind {
             Namespace => Tables(&[t::NAMESPACES]),
             Config => Tables(&[t::CONFIGS]),
             Variant => Tables(&[t::GRAY_VERSIONS]),
-            History => Tables(&[t::HISTORY_RANGES, t::HISTORY, t::HISTORY_DAYS]),
+            History => Tables(&[t::HISTORY_RANGES, t::HISTORY, t::HISTORY_DAY_INDEX]),
             McpServer => Groups(&[
                 mcp::MCP_SUMMARY_GROUP,
                 mcp::MCP_SERVER_GROUP,
@@ -234,7 +234,7 @@ impl StoredKind {
             Switch => Tables(&[t::SWITCHES]),
             Webhook => Prefix(&[t::SWITCHES], document::WEBHOOK_PREFIX),
             ClientLimit => Prefix(&[t::SWITCHES], document::CLIENT_LIMIT_PREFIX),
-            User => Tables(&[t::USERS, t::CREDENTIAL_INDEXES]),
+            User => Tables(&[t::USERS, t::CREDENTIAL_CHANGE_INDEXES]),
             Role => Tables(&[t::ROLES]),
             Permission => Tables(&[t::PERMISSIONS]),
             Token => Tables(&[t::TOKENS]),
@@ -450,7 +450,9 @@ impl StoredKind {
                 "client limits",
                 "`rnacos limit rm NUMBER`",
             ),
-            User | Role | Permission | Token => count(access::ENTRIES_MAX, self.name(), "delete one"),
+            User | Role | Permission | Token => {
+                count(access::USER_DIRECTORY_ENTRIES_MAX, self.name(), "delete one")
+            }
             Lock => count(
                 crate::lock::LOCKS_MAX,
                 "locks",
@@ -461,7 +463,7 @@ impl StoredKind {
 
     /// Returns the object kind of a row; `None` for a table unknown to this version. Rows of MCP servers and
     /// agents are reported as configs; see [`StoredKind::from_config_group`].
-    pub fn from_row(table: Table, key: &[u8]) -> Option<StoredKind> {
+    pub fn for_row(table: Table, key: &[u8]) -> Option<StoredKind> {
         let mut owner = None;
         for &kind in StoredKind::ALL {
             match kind.storage_location() {
@@ -479,7 +481,7 @@ impl StoredKind {
 
     /// Returns the object kind of the row with this name in the switches table.
     pub fn from_switch_name(name: &str) -> StoredKind {
-        StoredKind::from_row(tables::SWITCHES, name.as_bytes()).unwrap_or(Switch)
+        StoredKind::for_row(tables::SWITCHES, name.as_bytes()).unwrap_or(Switch)
     }
 
     /// Whether the configs of this group store MCP servers or agents.

@@ -34,7 +34,7 @@ pub struct Namespace {
 
 /// The fields of a request to create or update a namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NamespaceData {
+pub struct NamespaceFields {
     /// ID of the namespace.
     pub id: NamespaceId,
     /// Display name.
@@ -143,7 +143,7 @@ impl Namespaces {
     ///
     /// # Errors
     /// See [`NamespaceError`]; nothing is changed.
-    pub fn create(&mut self, wanted: &NamespaceData, index: u64) -> Result<&Namespace, NamespaceError> {
+    pub fn create(&mut self, wanted: &NamespaceFields, index: u64) -> Result<&Namespace, NamespaceError> {
         if wanted.id.is_default() {
             return Err(NamespaceError::BuiltIn);
         }
@@ -167,7 +167,7 @@ impl Namespaces {
     ///
     /// # Errors
     /// See [`NamespaceError`]; nothing is changed.
-    pub fn update(&mut self, wanted: &NamespaceData) -> Result<&Namespace, NamespaceError> {
+    pub fn update(&mut self, wanted: &NamespaceFields) -> Result<&Namespace, NamespaceError> {
         if wanted.id.is_default() {
             return Err(NamespaceError::BuiltIn);
         }
@@ -235,8 +235,8 @@ pub struct Settings {
 mod tests {
     use super::*;
 
-    fn namespace_data(id: &str, name: &str) -> NamespaceData {
-        NamespaceData {
+    fn namespace_data(id: &str, name: &str) -> NamespaceFields {
+        NamespaceFields {
             id: NamespaceId::new(id),
             name: name.into(),
             description: "d".into(),

@@ -47,7 +47,7 @@ pub use bucket::{BucketPage, PAGE_RECORDS_MAX};
 pub use changes::{BUCKET_COUNT, Digest, bucket_index};
 pub use checker::{Checker, HttpCheck, InvalidChecker};
 pub use dns::{
-    DnsEntry, DnsNameError, DnsService, Host, RingItem, SrvTarget, Targets, ring_indexes_for_client,
+    DnsLookupResult, DnsNameError, DnsService, Host, RingItem, SrvTarget, Targets, ring_indexes_for_client,
 };
 pub use health::HealthDetails;
 pub use instance::{
@@ -61,11 +61,13 @@ pub use operator_settings::{
 };
 pub use publishers::Publisher;
 pub use record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
-pub use registry::{HeartbeatResult, InstanceKindMismatch, Kind, Registration, Registry, RegistryEvent};
-pub use replica::{Batch, BatchRejected, Delta, ReplicaRemovalProgress};
+pub use registry::{
+    HeartbeatResult, InstanceKind, InstanceKindMismatch, Registration, Registry, RegistryEvent,
+};
+pub use replica::{Batch, BatchRejected, RecordDelta, ReplicaRemovalProgress};
 pub use replicated_state::{ReplicatedNamingValue, ServiceRejection};
 pub use service::{InstanceView, StoredInstance};
-pub use timestamp::{Clocks, LogicalTimes, Timestamp, TimestampClock};
+pub use timestamp::{LogicalTimes, RegistryClocks, Timestamp, TimestampClock};
 pub use view::{Filter, ServiceCounts, ServiceSnapshot, View};
 
 #[cfg(test)]

@@ -28,17 +28,17 @@ use fair_share::FairShareThrottle;
 use rate_limiter::GcraLimiter;
 
 /// Maximum time that a request is delayed. SDKs time out after 3 s.
-pub const WAIT_MAX: Duration = Duration::from_secs(2);
+pub const THROTTLE_DELAY_MAX: Duration = Duration::from_secs(2);
 /// Rate-limiting cost of a write request. A read costs 1.
 pub const WRITE_COST: u32 = 5;
 /// A response is charged one cost unit (one read) for each full block of this many bytes.
 pub const RESPONSE_BYTES_PER_COST_UNIT: usize = 64 << 10;
 
 /// Burst allowance of a client limit: a client may send this duration's worth of requests without delay.
-const LIMIT_BURST: Duration = Duration::from_secs(10);
+const RATE_LIMIT_BURST_DURATION: Duration = Duration::from_secs(10);
 /// Maximum number of clients tracked for fair-share quotas, and separately for limits. Additional clients are not
 /// delayed until an entry is free.
-const CLIENTS_MAX: usize = 32_768;
+const RATE_LIMIT_TRACKED_CLIENTS_MAX: usize = 32_768;
 
 /// Identifies a client for rate limiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -139,7 +139,7 @@ impl AdmissionController {
         let by_share = self.fair_share.required_delay(request, now);
         let (mut longest, mut observed) = ((by_share, ThrottleReason::Pressure), None);
         self.for_each_rate_limiter(request, |number, limit, pace, rate| {
-            let wait = pace.required_delay(now, 1, rate, LIMIT_BURST);
+            let wait = pace.required_delay(now, 1, rate, RATE_LIMIT_BURST_DURATION);
             if limit.observes && !wait.is_zero() {
                 observed = Some(number);
             } else if wait > longest.0 {
@@ -147,14 +147,18 @@ impl AdmissionController {
             }
         });
         let (wait, reason) = longest;
-        if wait > WAIT_MAX {
+        if wait > THROTTLE_DELAY_MAX {
             return AdmissionDecision::Reject(reason);
         }
         self.fair_share.charge(request.client, request_cost(request), now);
         self.for_each_rate_limiter(request, |_, limit, pace, rate| {
             // Requests above an observe-only limit are not throttled, so charging them would grow the
             // limiter's backlog without bound.
-            if !limit.observes || pace.required_delay(now, 1, rate, LIMIT_BURST).is_zero() {
+            if !limit.observes
+                || pace
+                    .required_delay(now, 1, rate, RATE_LIMIT_BURST_DURATION)
+                    .is_zero()
+            {
                 pace.charge(now, 1, rate);
             }
         });
@@ -198,7 +202,8 @@ impl AdmissionController {
                 && limit.matches_user(request.user);
             let key = (*number, request.client);
             if !is_meant
-                || (self.rate_limiters.len() >= CLIENTS_MAX && !self.rate_limiters.contains_key(&key))
+                || (self.rate_limiters.len() >= RATE_LIMIT_TRACKED_CLIENTS_MAX
+                    && !self.rate_limiters.contains_key(&key))
             {
                 continue;
             }

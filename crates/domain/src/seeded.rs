@@ -1,11 +1,11 @@
 //! Injected bugs (feature `seeded-bugs`), which the test harness must detect.
 //!
 //! `jepsen seeded` starts servers with one of these bugs at a time and succeeds only if the chaos tests detect each of
-//! them. `bash tests/suites/sdk/run --broken` does the same for bugs that SDKs can detect. Without the feature no bug can be
-//! enabled: every check below is a constant `false`, and the variable `SEEDED_BUG` has no effect.
+//! them. `bash tests/suites/sdk/run --broken` does the same for bugs that SDKs can detect. Without the feature no bug
+//! can be enabled: every check below is a constant `false`, and the variable `SEEDED_BUG` has no effect.
 //!
-//! `src/service/base/bugs.rs` implements the bugs that only corrupt a request or a response. The others are checked where
-//! they take effect.
+//! `src/service/base/bugs.rs` implements the bugs that only corrupt a request or a response. The others are checked
+//! where they take effect.
 
 /// A bug that can be injected for testing. Each description begins with the value for `SEEDED_BUG`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -24,8 +24,8 @@
 //!
 //! **Deferred persistence.** The tables buffer rows in memory and flush them in bulk. A crash loses the unflushed rows,
 //! and the node recovers them by replaying their log entries. Therefore the log may be compacted only up to
-//! [`storage::Tables::durable_position`]. That point advances with each flush. Under a light write load, [`State::sync`]
-//! advances it.
+//! [`storage::Tables::durable_position`]. That point advances with each flush. Under a light write load,
+//! [`State::sync`] advances it.
 //!
 //! **Cost**: see `docs/reference/benchmarks.md`. The fields of 100,000 configs of 1 KiB take about 145 MiB of memory.
 //!
@@ -48,11 +48,11 @@ mod row_codec;
 use std::fmt;
 use std::sync::Arc;
 
-use raft::{Configuration, Index, LogBase, SnapshotMeta};
+use raft::{Configuration, Index, LogPosition, SnapshotMeta};
 use storage::{Snapshots, StorageError, Table, Tables};
 
 pub use apply::{AppliedCommand, AppliedEntries, ApplyError, first_id_for_log_index};
-pub use audit::{ROWS_MAX as AUDIT_ROWS_MAX, Record};
+pub use audit::{AUDIT_ROWS_MAX, Record};
 pub use command::{
     Author, AuthorType, BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope,
     HistoryRetentionBoundary, IMPORTED_HISTORY_MAX, LOCK_EXPIRIES_MAX, NAMING_BATCH_MAX,
@@ -65,7 +65,7 @@ pub use event::Event;
 pub use feature::Feature;
 pub use outcome::{InvalidCommand, Outcome};
 pub use reader::{AuditRows, HistoryTrimEstimate, ReadError, Reader};
-pub use row_codec::{LAYOUT, RowError};
+pub use row_codec::{RowError, STATE_REPAIR_LAYOUT};
 
 use crate::model::NamespaceId;
 use crate::proposal::{ProposalIndex, Rules};
@@ -110,7 +110,7 @@ pub struct State {
     /// Highest feature level supported by this server. The server stops if the cluster moves to a higher level.
     supported: u32,
     /// The last applied log entry. The next entry must continue its checksum chain.
-    applied: LogBase,
+    applied: LogPosition,
     /// Config keys with a history but no stable version. For all other keys, a write needs no table lookup to
     /// find its range of history rows.
     orphans: OrphanedHistories,
@@ -200,7 +200,7 @@ impl State {
     }
 
     /// The last applied entry.
-    pub fn last_applied(&self) -> LogBase {
+    pub fn last_applied(&self) -> LogPosition {
         self.applied
     }
 
@@ -228,7 +228,7 @@ impl State {
     ///
     /// # Errors
     /// A write or sync failed. Both are fatal: the state must not be used afterwards.
-    pub fn sync(&self) -> Result<LogBase, StorageError> {
+    pub fn sync(&self) -> Result<LogPosition, StorageError> {
         self.tables.sync()
     }
 
@@ -300,7 +300,7 @@ impl State {
 }
 
 /// True if the cluster has only one voter, so that no other node can repair its tables.
-fn is_sole_voter(membership: Option<&(Index, Configuration)>) -> bool {
+fn has_single_voter(membership: Option<&(Index, Configuration)>) -> bool {
     membership.is_some_and(|(_, members)| members.voters.len() == 1)
 }
 
@@ -342,7 +342,7 @@ impl LoadedState {
             .map(row_codec::audit::read_row_range)
             .transpose()?
             .unwrap_or_default();
-        let (view, orphans, mut digest) = InMemoryState::read(tables, is_sole_voter(membership.as_ref()))?;
+        let (view, orphans, mut digest) = InMemoryState::read(tables, has_single_voter(membership.as_ref()))?;
         digest += Digest::of_membership(membership.as_ref());
         digest += Digest::of_feature_level(level);
         digest += LoadedState::naming_digest(tables)?;

@@ -14,7 +14,9 @@ use storage::{ClusterId, IncrementalSyncFile, OpenError};
 
 use crate::clock;
 use domain::access::DirectoryChange;
-pub use domain::config::{ConfigHistoryRow, EntryWithAuthor, Gray, Operation, VersionSelector as Version};
+pub use domain::config::{
+    ConfigHistoryRow, EntryWithAuthor, GrayVersion, Operation, VersionSelector as Version,
+};
 pub use domain::state::backup::BackupRow;
 pub use domain::state::backup::BackupScope;
 use domain::state::backup::{decode_backup_row, has_secret, restored_row};
@@ -129,7 +131,7 @@ impl Backup {
     }
 
     /// Number of bytes read so far while the file is verified, searched or restored.
-    pub fn read_bytes(&self) -> Arc<AtomicU64> {
+    pub fn bytes_read_counter(&self) -> Arc<AtomicU64> {
         self.file.read_bytes()
     }
 
@@ -275,8 +277,8 @@ impl Write for PartialBackup {
 
 impl Drop for PartialBackup {
     fn drop(&mut self) {
-        // After `verify_and_persist` the file has been renamed, so this is a no-op. If a partial file cannot be deleted, its name
-        // shows that it is incomplete.
+        // After `verify_and_persist` the file has been renamed, so this is a no-op. If a partial file cannot be
+        // deleted, its name shows that it is incomplete.
         drop(fs::remove_file(&self.path));
     }
 }

@@ -1,8 +1,8 @@
 //! Divides the memory of a node among connections, instances, listeners and cached responses.
 //!
-//! Each budget is a percentage of the memory that remains after the configs and `BASELINE_MEMORY_BYTES`, so budgets shrink as
-//! configs are added. 10% is left unassigned for requests, imports and the allocator. Each budget has a minimum that is
-//! independent of the memory size.
+//! Each budget is a percentage of the memory that remains after the configs and `BASELINE_MEMORY_BYTES`, so budgets
+//! shrink as configs are added. 10% is left unassigned for requests, imports and the allocator. Each budget has a
+//! minimum that is independent of the memory size.
 //!
 //! This module only computes the limits. The owner of each resource queries its limit and rejects requests that exceed
 //! it. Nothing that was already accepted is dropped when a limit decreases.
@@ -19,22 +19,22 @@ pub use usage::{LimitUsage, failover_capacity_notice};
 const BASELINE_MEMORY_BYTES: usize = 256 << 20;
 
 /// Memory budgets, in percent of the available memory. Listeners and subscriptions share one budget.
-const CONNECTIONS_PERCENT: usize = 40;
-const REGISTRY_PERCENT: usize = 25;
-const WATCHES_PERCENT: usize = 20;
+const CONNECTION_MEMORY_PERCENT: usize = 40;
+const REGISTRY_MEMORY_PERCENT: usize = 25;
+const WATCH_MEMORY_PERCENT: usize = 20;
 const RESPONSE_CACHE_PERCENT: usize = 5;
 
 /// Memory used by a listening gRPC client, including its kernel socket (see `loadtest capacity`).
-const CONNECTION_BYTES: usize = 36 << 10;
+const MEMORY_BYTES_PER_CONNECTION: usize = 36 << 10;
 /// Memory used by an instance without metadata in a service of ten instances. Only for estimates: the registry tracks
 /// its actual size.
-pub const INSTANCE_BYTES: usize = 600;
+pub const MEMORY_BYTES_PER_INSTANCE: usize = 600;
 
 /// Lower bound of the gRPC connection limit.
 pub const CONNECTIONS_MIN: usize = 16_384;
 /// Number of service instances that a node always accepts from its own clients, regardless of how many it replicates
 /// from other nodes.
-pub const OWN_RECORDS_MIN: usize = 1_000_000;
+pub const LOCAL_RECORD_CAPACITY_MIN: usize = 1_000_000;
 /// Minimum memory budget for listeners. Subscriptions have a separate minimum of the same size.
 pub const WATCH_BYTES_MIN: usize = 256 << 20;
 /// Minimum memory budget for cached responses.
@@ -74,8 +74,8 @@ impl Default for Capacity {
 }
 
 impl Capacity {
-    /// Creates the limits. A `connections_max` that differs from [`connections_max_for_memory`] was configured by the operator,
-    /// and overrides the connection budget.
+    /// Creates the limits. A `connections_max` that differs from [`connections_max_for_memory`] was configured by the
+    /// operator, and overrides the connection budget.
     pub fn new(memory_bytes: usize, connections_max: usize, connections_by_files: usize) -> Capacity {
         Capacity {
             memory_bytes,
@@ -100,7 +100,7 @@ impl Capacity {
 
     /// Maximum number of gRPC connections, ignoring the open file limit.
     pub fn connections_max(&self) -> usize {
-        let by_memory = || connections_in_budget(self.budget_bytes(CONNECTIONS_PERCENT));
+        let by_memory = || connections_in_budget(self.budget_bytes(CONNECTION_MEMORY_PERCENT));
         self.configured_connections_max.unwrap_or_else(by_memory)
     }
 
@@ -115,9 +115,9 @@ impl Capacity {
     }
 
     /// Memory budget for the instances of all nodes. When it is exceeded, a node still accepts up to
-    /// [`OWN_RECORDS_MIN`] instance records from its own clients.
+    /// [`LOCAL_RECORD_CAPACITY_MIN`] instance records from its own clients.
     pub fn registry_bytes_max(&self) -> usize {
-        self.budget_bytes(REGISTRY_PERCENT)
+        self.budget_bytes(REGISTRY_MEMORY_PERCENT)
     }
 
     /// Memory budget for cached responses.
@@ -134,7 +134,7 @@ impl Capacity {
     /// Remaining memory budget for config listeners or service subscriptions, depending on the kind.
     pub fn watch_bytes_left(&self, of: WatchKind) -> usize {
         let all = self.watch_bytes(WatchKind::Configs) + self.watch_bytes(WatchKind::Services);
-        let of_share = self.budget_bytes(WATCHES_PERCENT).saturating_sub(all);
+        let of_share = self.budget_bytes(WATCH_MEMORY_PERCENT).saturating_sub(all);
         of_share.max(WATCH_BYTES_MIN.saturating_sub(self.watch_bytes(of)))
     }
 
@@ -154,9 +154,11 @@ impl Capacity {
         let parts = [
             BASELINE_MEMORY_BYTES,
             self.stored_bytes.load(Relaxed),
-            self.effective_connections_max().saturating_mul(CONNECTION_BYTES),
-            self.registry_bytes_max().max(OWN_RECORDS_MIN * INSTANCE_BYTES),
-            self.budget_bytes(WATCHES_PERCENT).max(2 * WATCH_BYTES_MIN),
+            self.effective_connections_max()
+                .saturating_mul(MEMORY_BYTES_PER_CONNECTION),
+            self.registry_bytes_max()
+                .max(LOCAL_RECORD_CAPACITY_MIN * MEMORY_BYTES_PER_INSTANCE),
+            self.budget_bytes(WATCH_MEMORY_PERCENT).max(2 * WATCH_BYTES_MIN),
             self.response_cache_bytes_max(),
         ];
         parts.into_iter().fold(0, usize::saturating_add)
@@ -177,11 +179,11 @@ impl Capacity {
 
 /// Maximum number of gRPC connections for a node with this much memory and no configs.
 pub fn connections_max_for_memory(memory_bytes: usize) -> usize {
-    connections_in_budget(budget_for_memory(memory_bytes, CONNECTIONS_PERCENT))
+    connections_in_budget(budget_for_memory(memory_bytes, CONNECTION_MEMORY_PERCENT))
 }
 
 fn connections_in_budget(share_bytes: usize) -> usize {
-    (share_bytes / CONNECTION_BYTES).max(CONNECTIONS_MIN)
+    (share_bytes / MEMORY_BYTES_PER_CONNECTION).max(CONNECTIONS_MIN)
 }
 
 fn budget_for_memory(memory_bytes: usize, percent: usize) -> usize {
@@ -224,7 +226,7 @@ mod tests {
     #[test]
     fn node_with_24_gib_accepts_ten_million_instances() {
         let capacity = capacity_with_memory(24 * GIB);
-        assert!(capacity.registry_bytes_max() / INSTANCE_BYTES > 10_000_000);
+        assert!(capacity.registry_bytes_max() / MEMORY_BYTES_PER_INSTANCE > 10_000_000);
         assert!(capacity.connections_max() > 200_000);
     }
 

@@ -64,7 +64,8 @@ pub use divergence::Divergence;
 pub use handshake::HandshakeError;
 pub use lane::MessageClass;
 pub use limits::{
-    CALL_REPLY_BYTES_MAX, FRAME_BYTES_MAX, LINK_FRAME_BYTES_MAX, VERSION, VERSION_MIN, WINDOW_BYTES,
+    CALL_REPLY_BYTES_MAX, FRAME_BYTES_MAX, HTTP2_WINDOW_BYTES, LINK_FRAME_BYTES_MAX, PEER_PROTOCOL_VERSION,
+    PEER_PROTOCOL_VERSION_MIN,
 };
 pub use link::{
     FrameRejected, Link, LinkCounts, LinkId, LinkKind, LinkService, LinkStatus, Links, MalformedFrame,

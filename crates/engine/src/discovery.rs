@@ -11,8 +11,8 @@
 //! ```
 //!
 //! **The lock is shared by all clients, so no code may block while holding it.** A single operation takes microseconds.
-//! Bulk work releases the lock every few milliseconds. The response to a query is rendered without the lock (`responses`)
-//! and then cached for all readers (`response_cache`).
+//! Bulk work releases the lock every few milliseconds. The response to a query is rendered without the lock
+//! (`responses`) and then cached for all readers (`response_cache`).
 //!
 //! **Writes.** A write over gRPC is executed on the node that the client is connected to. A write over HTTP
 //! ([`InstanceOperation`]) is forwarded to the node that is responsible for the service (`forward`). If that node does
@@ -41,7 +41,7 @@ pub use node::{
     RegistryEventCallback,
 };
 pub use oversized_services::OVERSIZED_LIST_BYTES;
-pub use response_cache::{CACHE_MS, ResponseFormat, instance_id};
+pub use response_cache::{CLIENT_CACHE_TTL_MS, ResponseFormat, instance_id};
 
 #[cfg(test)]
 mod tests;

@@ -154,7 +154,7 @@ impl Handler for UnimplementedHandler {
 
 impl ConnectionHandler for UnimplementedHandler {
     fn handle(self: Arc<Self>, (_, respond): PeerRequestExchange) -> BoxFuture<'static, ()> {
-        reject_with_status(respond, UNIMPLEMENTED);
+        reject_with_status(respond, UNIMPLEMENTED_STATUS);
         Box::pin(std::future::ready(()))
     }
 }
@@ -231,7 +231,7 @@ impl Listener {
 
     /// Shares the open file limit with other ports.
     #[must_use]
-    pub fn with_open_files(mut self, files: Arc<FileDescriptorBudget>) -> Listener {
+    pub fn with_file_descriptor_budget(mut self, files: Arc<FileDescriptorBudget>) -> Listener {
         self.files = files;
         self
     }
@@ -257,7 +257,7 @@ impl Listener {
         } = settings;
         let listener = Listener::bind(address, limits)?
             .with_tls(tls)
-            .with_open_files(files);
+            .with_file_descriptor_budget(files);
         Ok(Listener { capacity, ..listener })
     }
 
@@ -284,10 +284,10 @@ impl Listener {
         self.local
     }
 
-    /// Serves connections: `peer_server` handles the peer protocol, `other` all other requests. When the `clients` shutdown
-    /// begins, client connections are closed after their open streams have finished, and no new clients are accepted.
-    /// Peers stay connected until the `network` shutdown begins. Connections run as tasks of `network`, and client
-    /// requests that have to wait as tasks of `clients`.
+    /// Serves connections: `peer_server` handles the peer protocol, `other` all other requests. When the `clients`
+    /// shutdown begins, client connections are closed after their open streams have finished, and no new clients are
+    /// accepted. Peers stay connected until the `network` shutdown begins. Connections run as tasks of `network`, and
+    /// client requests that have to wait as tasks of `clients`.
     pub fn serve(
         self,
         peer_server: Option<Arc<PeerServer>>,
@@ -640,7 +640,7 @@ impl ListenerState {
         let protocol = h2::server::Builder::new()
             .max_concurrent_streams(self.limits.streams_max)
             .max_header_list_size(self.limits.header_bytes_max)
-            .max_frame_size(FRAME_BYTES)
+            .max_frame_size(HTTP2_FRAME_BYTES_MAX)
             .initial_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .max_send_buffer_size(SEND_BUFFER_BYTES)
@@ -738,15 +738,15 @@ fn is_connection_error(error: &io::Error) -> bool {
 }
 
 /// gRPC status and message for an unknown method.
-pub const UNIMPLEMENTED: GrpcStatus = GrpcStatus {
+pub const UNIMPLEMENTED_STATUS: GrpcStatus = GrpcStatus {
     code: "12",
     message: "unknown service or method",
 };
-const TOO_MANY_CONNECTIONS: GrpcStatus = GrpcStatus {
+const TOO_MANY_CONNECTIONS_STATUS: GrpcStatus = GrpcStatus {
     code: "14",
     message: "too many connections",
 };
-const TLS_REQUIRED: GrpcStatus = GrpcStatus {
+const TLS_REQUIRED_STATUS: GrpcStatus = GrpcStatus {
     code: "7",
     message: "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)",
 };
@@ -759,7 +759,7 @@ const BACKLOG: u16 = u16::MAX;
 /// Number of connections that are started before the task yields. Otherwise thousands of TLS handshakes would be queued
 /// on the workers, ahead of the requests of connected clients and the cluster's heartbeats.
 pub const ACCEPTS_PER_YIELD: usize = 8;
-const FRAME_BYTES: u32 = 64 << 10;
+const HTTP2_FRAME_BYTES_MAX: u32 = 64 << 10;
 const STREAM_WINDOW_BYTES: u32 = 256 << 10;
 const CONNECTION_WINDOW_BYTES: u32 = 1 << 20;
 /// Maximum number of bytes per stream that the HTTP/2 library buffers before writing them to the socket.

@@ -1,5 +1,5 @@
-//! Metrics of the server. [`names`] lists all of them, [`MetricsWriter`] renders them as text, and [`Histogram`], [`HttpMetrics`],
-//! [`GrpcMetrics`] and [`ConfigPushMetrics`] hold the counters that are updated for each request.
+//! Metrics of the server. [`names`] lists all of them, [`MetricsWriter`] renders them as text, and [`Histogram`],
+//! [`HttpMetrics`], [`GrpcMetrics`] and [`ConfigPushMetrics`] hold the counters that are updated for each request.
 //!
 //! Log positions and queue lengths are not copied into metrics when they change. They are read from their owners when
 //! the metrics are requested (`service::metrics`).

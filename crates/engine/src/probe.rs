@@ -11,8 +11,9 @@
 //!
 //! An instance is checked by the node that is responsible for its service. Any user who may register instances chooses
 //! the addresses, and could thereby make this node send requests into the internal network. Checks are therefore
-//! disabled unless an operator enables them. They never contact this machine or link-local addresses ([`AddressGuard`]),
-//! follow no redirects and read only one line of a response. A node runs at most 64 checks concurrently.
+//! disabled unless an operator enables them. They never contact this machine or link-local addresses
+//! ([`AddressGuard`]), follow no redirects and read only one line of a response. A node runs at most 64 checks
+//! concurrently.
 //!
 //! This module does not know which node is responsible or how the log is written (the caller provides both), nor what
 //! readers see.
@@ -24,7 +25,9 @@ mod schedule;
 
 pub use address_guard::AddressGuard;
 pub use prober::Prober;
-pub use runner::{AllowedChecks, CONCURRENT_CHECKS_MAX, ProbeRunner, ProbeRunnerParams, ReportHealthChanges};
+pub use runner::{
+    AllowedChecks, CONCURRENT_CHECKS_MAX, HealthChangeCallback, ProbeRunner, ProbeRunnerParams,
+};
 pub use schedule::{CheckFailure, InstanceKey, LastCheck, Probe, ProbeResult, ProbeSchedule};
 
 #[cfg(test)]

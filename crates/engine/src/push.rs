@@ -18,9 +18,9 @@
 //! every later change finds the client registered.
 //!
 //! Clients with a persistent connection acknowledge each push. [`Outbox`] stores the pushes that are unsent or
-//! unacknowledged, [`InFlightPushes`] those in progress, and [`RenotifySchedule`] those that were acknowledged but whose config
-//! was not read since. [`FuzzyPush`] does for name patterns what [`ConfigPush`] does for single configs. A [`ClientWithoutListeners`]
-//! is a client that has not registered its listeners yet.
+//! unacknowledged, [`InFlightPushes`] those in progress, and [`RenotifySchedule`] those that were acknowledged but
+//! whose config was not read since. [`FuzzyPush`] does for name patterns what [`ConfigPush`] does for single configs. A
+//! [`ClientWithoutListeners`] is a client that has not registered its listeners yet.
 //!
 //! This module does not know which response a change requires for which client (`service::config::listen`), wire
 //! formats, or sockets.
@@ -46,14 +46,14 @@ pub use config_watcher::ConfigWatcher;
 pub use dirty_set::{DirtyItems, DirtySet, ItemSelection};
 pub use fuzzy::{FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges};
 pub use in_flight::InFlightPushes;
-pub use listeners::{Slot, WATCH_BYTES, WatchIndex, WatchedName, WatcherId};
+pub use listeners::{MEMORY_BYTES_PER_WATCH, Slot, WatchIndex, WatchedName, WatcherId};
 pub use naming::{
     ClientSubscriptions, NamingClientInfo, NamingPush, NamingWatcher, TooManySubscriptions, WatcherTask,
 };
 pub use new_clients::ClientWithoutListeners;
 pub use outbox::{Outbox, PushFailureAction, PushRetryPolicy};
 pub use pacing::{PushPacer, coalescing_window};
-pub use patterns::{FuzzyIndex, FuzzyPattern, MATCHES_MAX, SearchId, TooManyPatterns};
+pub use patterns::{FuzzyIndex, FuzzyPattern, MATCHES_PER_PATTERN_MAX, SearchId, TooManyPatterns};
 pub use renotify::RenotifySchedule;
 pub use subscription_storm::STORM_DELAY_MAX;
 pub use udp::{UdpClientInfo, UdpNotification, UdpPush, UdpTarget};

@@ -355,7 +355,7 @@ pub fn read(
     });
     let settings = Settings::from_sources(&mut sources);
     let mut warnings = sources.warnings();
-    warnings.extend(settings.exposure_warning());
+    warnings.extend(settings.unauthenticated_access_warning());
     let mut printed = sources.render_effective_settings();
     for warning in warnings.iter().chain(&settings.carried) {
         printed.push_str(&format!("# warning: {warning}\n"));
@@ -407,7 +407,7 @@ impl Settings {
 
     /// Returns a warning if any client that can reach the server has access to its data, and this was not configured
     /// explicitly.
-    fn exposure_warning(&self) -> Option<String> {
+    fn unauthenticated_access_warning(&self) -> Option<String> {
         let host = self.network.host;
         (host.is_unspecified() && matches!(self.access.applications, None | Some(Guarded::FromFirstAdministrator))).then(|| {
             format!(

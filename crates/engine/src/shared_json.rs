@@ -27,7 +27,7 @@ pub use string_cache::JsonStringCache;
 /// Minimum size at which encoded JSON is shared between responses and may be compressed.
 pub const SHARED_JSON_BYTES_MIN: usize = 32 << 10;
 /// Inputs below this size take about a millisecond to encode or compress, and are processed on the caller's thread.
-const INLINE_WORK_BYTES: usize = 128 << 10;
+const INLINE_ENCODING_BYTES_MAX: usize = 128 << 10;
 /// Compression level. Higher levels take several times as long, and barely shrink instance lists.
 const COMPRESSION_LEVEL: u32 = 2;
 /// Header of a gzip member with deflate, without a name or time.
@@ -200,7 +200,7 @@ async fn run_cpu_bound<T: Send + 'static>(
     bytes: usize,
     work: impl FnOnce() -> Option<T> + Send + 'static,
 ) -> Option<T> {
-    if bytes < INLINE_WORK_BYTES {
+    if bytes < INLINE_ENCODING_BYTES_MAX {
         return work();
     }
     let turn = ENCODING_PERMITS.acquire().await.ok()?;

@@ -59,7 +59,7 @@ pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
         set: BTreeMap::new(),
         reload,
     };
-    *LEVELS.lock().unwrap_or_else(PoisonError::into_inner) = Some(levels);
+    *CURRENT_LOG_LEVELS.lock().unwrap_or_else(PoisonError::into_inner) = Some(levels);
     Ok(guard)
 }
 
@@ -81,10 +81,10 @@ struct LogLevels {
 }
 
 /// The log levels. Process-wide, like the `tracing` subscriber; `None` before [`start`].
-static LEVELS: Mutex<Option<LogLevels>> = Mutex::new(None);
+static CURRENT_LOG_LEVELS: Mutex<Option<LogLevels>> = Mutex::new(None);
 
 /// Maps prefixes of Nacos logger names to the corresponding modules.
-const LOGGERS: &[(&str, &[&str])] = &[
+const NACOS_LOGGER_MODULES: &[(&str, &[&str])] = &[
     ("naming", &["rnacos::discovery", "rnacos::service"]),
     ("config", &["rnacos::service"]),
     ("core", &["rnacos", "raft", "storage"]),
@@ -112,19 +112,21 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
         && name
             .chars()
             .all(|c| c.is_ascii_alphanumeric() || matches!(c, ':' | '_'));
-    let known = LOGGERS.iter().find(|(beginning, _)| name.starts_with(beginning));
+    let known = NACOS_LOGGER_MODULES
+        .iter()
+        .find(|(beginning, _)| name.starts_with(beginning));
     let modules = match known {
         _ if is_module => &[name][..],
         Some((_, modules)) => modules,
         None => {
-            let names: Vec<_> = LOGGERS.iter().map(|(name, _)| *name).collect();
+            let names: Vec<_> = NACOS_LOGGER_MODULES.iter().map(|(name, _)| *name).collect();
             return Err(format!(
                 "unknown logger {name:?}: expected {}, or a module such as rnacos::http",
                 names.join(", ")
             ));
         }
     };
-    let mut levels = LEVELS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut levels = CURRENT_LOG_LEVELS.lock().unwrap_or_else(PoisonError::into_inner);
     let Some(levels) = &mut *levels else {
         // Logging was not started by this server: it is embedded in another program, which controls the log levels.
         return Ok(());

@@ -133,7 +133,8 @@ impl Tls {
         Tls::load_with_fallback(files, protocol, None)
     }
 
-    /// Like [`Tls::load`]. If the files are invalid, falls back to the copies that [`Tls::save_copies`] has saved in `dir`.
+    /// Like [`Tls::load`]. If the files are invalid, falls back to the copies that [`Tls::save_fallback_copies`] has
+    /// saved in `dir`.
     ///
     /// # Errors
     /// Same as [`Tls::load`], if no last known good copy of these files was saved.
@@ -208,7 +209,7 @@ impl Tls {
     }
 
     /// Name of the port: `grpc` or `http`.
-    pub fn port(&self) -> &'static str {
+    pub fn protocol_name(&self) -> &'static str {
         self.protocol.name()
     }
 
@@ -218,7 +219,7 @@ impl Tls {
             let places = (1..).zip(certificates);
             places
                 .map(|(place, certificate)| ActiveCertificate {
-                    port: self.port(),
+                    port: self.protocol_name(),
                     is_authority,
                     file: file.to_owned(),
                     place,
@@ -234,7 +235,7 @@ impl Tls {
     }
 
     /// Files whose current content is invalid, with the reason. Their earlier content is in use instead.
-    pub fn failures(&self) -> Vec<(String, String)> {
+    pub fn reload_failures(&self) -> Vec<(String, String)> {
         let pair = (self.pair.files(), self.pair.failure());
         let clients = self
             .clients
@@ -269,7 +270,7 @@ impl Tls {
     }
 
     /// Saves copies of the files in use in `dir`, for [`Tls::load_with_fallback`]. Blocks on disk I/O.
-    pub fn save_copies(&self, dir: &Path) {
+    pub fn save_fallback_copies(&self, dir: &Path) {
         fallback_copies::store(
             &fallback_copy_path(dir, self.protocol.name()),
             &self.pair.get().contents,
@@ -282,8 +283,8 @@ impl Tls {
         }
     }
 
-    /// Deletes the copies that [`Tls::save_copies`] has saved for a port. Blocks on disk I/O.
-    pub fn delete_copies(dir: &Path, protocol: Protocol) {
+    /// Deletes the copies that [`Tls::save_fallback_copies`] has saved for a port. Blocks on disk I/O.
+    pub fn delete_fallback_copies(dir: &Path, protocol: Protocol) {
         fallback_copies::delete(&fallback_copy_path(dir, protocol.name()));
     }
 

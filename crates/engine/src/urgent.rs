@@ -21,12 +21,12 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 const STARVATION_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Number of rounds in which the standby thread polls all ready tasks after detecting starvation, and the
 /// pause between rounds.
-const SPARE_POLL_ROUNDS: usize = 500;
-const SPARE_POLL_INTERVAL: Duration = Duration::from_millis(2);
+const STANDBY_POLL_ROUNDS: usize = 500;
+const STANDBY_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The high-priority raft tasks of this process: a few for each node and peer.
-static TASKS: Mutex<Vec<Weak<PriorityTask>>> = Mutex::new(Vec::new());
-static SPARE_THREAD: Once = Once::new();
+static PRIORITY_TASKS: Mutex<Vec<Weak<PriorityTask>>> = Mutex::new(Vec::new());
+static START_STANDBY_THREAD: Once = Once::new();
 
 struct PriorityTask {
     /// The wrapped future; `None` once it has completed.
@@ -56,8 +56,8 @@ pub async fn run_with_priority(work: impl Future<Output = ()> + Send + 'static) 
         is_ready: AtomicBool::new(false),
         was_seen: AtomicBool::new(false),
     }));
-    lock(&TASKS).push(Arc::downgrade(&owner.0));
-    SPARE_THREAD.call_once(|| {
+    lock(&PRIORITY_TASKS).push(Arc::downgrade(&owner.0));
+    START_STANDBY_THREAD.call_once(|| {
         if let Err(error) = std::thread::Builder::new()
             .name("urgent".to_owned())
             .spawn(run_standby_thread)
@@ -118,7 +118,7 @@ fn run_standby_thread() {
         if overdue.count() == 0 {
             continue;
         }
-        for _ in 0..SPARE_POLL_ROUNDS {
+        for _ in 0..STANDBY_POLL_ROUNDS {
             for task in ready_tasks() {
                 let _within = task.runtime.enter();
                 // A panic can be ignored here, because the panic hook has already logged it.
@@ -126,13 +126,13 @@ fn run_standby_thread() {
                     lock(&task.worker).wake_by_ref();
                 }
             }
-            std::thread::sleep(SPARE_POLL_INTERVAL);
+            std::thread::sleep(STANDBY_POLL_INTERVAL);
         }
     }
 }
 
 fn ready_tasks() -> Vec<Arc<PriorityTask>> {
-    let mut tasks = lock(&TASKS);
+    let mut tasks = lock(&PRIORITY_TASKS);
     tasks.retain(|task| task.strong_count() > 0);
     let living = tasks.iter().filter_map(Weak::upgrade);
     living.filter(|task| task.is_ready.load(SeqCst)).collect()

@@ -20,11 +20,11 @@ use hickory_proto::rr::{DNSClass, RecordType};
 use rand::seq::{SliceRandom as _, index};
 
 use self::question::Question;
-pub use self::rate_limit::{AddressRateLimits, FREE_AMPLIFICATION_FACTOR};
+pub use self::rate_limit::{ALLOWED_AMPLIFICATION_FACTOR, AddressRateLimits};
 use self::reply::Reply;
 use crate::metrics::DnsOutcome as Outcome;
 use domain::model::dns::{self, AddressLabel};
-use domain::naming::{DnsEntry, Host, RingItem, ring_indexes_for_client};
+use domain::naming::{DnsLookupResult, Host, RingItem, ring_indexes_for_client};
 
 /// Maximum size of a query, in bytes. Real ones are less than half as large, even with padding.
 pub const QUERY_BYTES_MAX: usize = 1_232;
@@ -61,7 +61,7 @@ pub enum Transport<'a> {
 #[derive(Clone, Debug)]
 pub enum Lookup {
     /// The DNS data found for the queried name.
-    Found(DnsEntry),
+    Found(DnsLookupResult),
     /// This node cannot resolve the name, because it is lagging or waiting for clients to register again.
     Unavailable,
     /// This node cannot resolve the name, because it is starting or stopping. It sends no response: after `SERVFAIL`,
@@ -193,7 +193,7 @@ impl ResponseBuilder<'_> {
             }
         } else {
             match look_up(name) {
-                Lookup::Found(DnsEntry::Service(service) | DnsEntry::Srv(service))
+                Lookup::Found(DnsLookupResult::Service(service) | DnsLookupResult::Srv(service))
                     if self.kind == RecordType::SRV =>
                 {
                     let ports = &service.targets().ports;
@@ -205,14 +205,14 @@ impl ResponseBuilder<'_> {
                         return Outcome::Truncated;
                     }
                 }
-                Lookup::Found(DnsEntry::Service(service)) => {
+                Lookup::Found(DnsLookupResult::Service(service)) => {
                     self.write_address_records(RecordType::A, &service.targets().v4);
                     self.write_address_records(RecordType::AAAA, &service.targets().v6);
                 }
-                Lookup::Found(DnsEntry::Srv(_) | DnsEntry::EmptyNonTerminal) => {}
+                Lookup::Found(DnsLookupResult::Srv(_) | DnsLookupResult::EmptyNonTerminal) => {}
                 // The name exists without records, because the names that encode IP addresses are its subdomains.
                 _ if name == dns::ADDRESS_PARENT_LABEL => {}
-                Lookup::Found(DnsEntry::Missing) => {
+                Lookup::Found(DnsLookupResult::Missing) => {
                     return self.reply.write_negative_response(ResponseCode::NXDomain);
                 }
                 Lookup::Unavailable => return self.reply.write_error(ResponseCode::ServFail),
@@ -248,7 +248,7 @@ impl ResponseBuilder<'_> {
         if self.kind != kind && (self.kind != RecordType::ANY || self.reply.has_answers()) {
             return;
         }
-        let fitting = self.reply.remaining_bytes() / (reply::RECORD_BYTES + size_of::<Address>());
+        let fitting = self.reply.remaining_bytes() / (reply::DNS_RECORD_HEADER_BYTES + size_of::<Address>());
         let random = &mut rand::rng();
         self.order.clear();
         if all.len() <= fitting {

@@ -34,7 +34,7 @@ use engine::settings::Ldap;
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time for which an unresponsive LDAP server is not queried again. Otherwise each login would wait for it.
-const BACKOFF: Duration = Duration::from_secs(10);
+const LDAP_RETRY_BACKOFF: Duration = Duration::from_secs(10);
 
 /// Maximum number of users whose failed LDAP queries are tracked for [`BACKOFF`]. Additional users are queried at
 /// each login.
@@ -187,7 +187,7 @@ impl LdapAuthenticator {
         let of_user = self.lock_failed_users().get(&user.to_lowercase()).copied();
         of_all
             .max(of_user)
-            .is_some_and(|since| clock::now() < since + BACKOFF)
+            .is_some_and(|since| clock::now() < since + LDAP_RETRY_BACKOFF)
     }
 
     fn record_success(&self) {
@@ -210,7 +210,7 @@ impl LdapAuthenticator {
     fn record_user_failure(&self, user: &str, reason: &str) {
         tracing::warn!("LDAP request for user {user} failed: {reason}");
         let (now, mut failed) = (clock::now(), self.lock_failed_users());
-        failed.retain(|_, since| now < *since + BACKOFF);
+        failed.retain(|_, since| now < *since + LDAP_RETRY_BACKOFF);
         if failed.len() < FAILED_USERS_MAX {
             failed.insert(user.to_lowercase(), now);
         }

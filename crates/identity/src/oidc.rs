@@ -216,7 +216,7 @@ impl OidcAuthenticator {
         };
         Ok(CompletedLogin {
             login,
-            page: flow.return_page().to_owned(),
+            page: flow.return_path().to_owned(),
         })
     }
 
@@ -327,7 +327,7 @@ impl OidcAuthenticator {
             user: user.trim().to_lowercase().into(),
             external: ExternalUser {
                 account: Account {
-                    source: self.settings.provider.source().into(),
+                    source: self.settings.provider.account_source_url().into(),
                     id: id.into(),
                     name: sanitize_for_log(shown).into(),
                 },
@@ -342,7 +342,7 @@ impl OidcAuthenticator {
     /// True if any group is mapped to a role.
     fn has_group_mappings(&self) -> bool {
         let mut groups = self.settings.roles.groups();
-        groups.any(|(_, group)| !group.starts_with(CLIENT_PREFIX))
+        groups.any(|(_, group)| !group.starts_with(CLIENT_ROLE_MAPPING_PREFIX))
     }
 
     fn roles(&self, groups: &[String]) -> Arc<[Arc<str>]> {
@@ -369,7 +369,7 @@ impl OidcAuthenticator {
         {
             return Some(Ok(known.application.clone()));
         }
-        let issuer = self.settings.provider.source();
+        let issuer = self.settings.provider.account_source_url();
         let unchecked = UnverifiedToken::parse(token).filter(|token| token.has_issuer(issuer))?;
         let Ok(checked) = self.verify_token(&unchecked, issuer).await else {
             return Some(Err(AccessTokenError::Unavailable));
@@ -416,7 +416,7 @@ impl OidcAuthenticator {
         let user = (!subject::is_client_credentials_token(&claims.0, name, names_user))
             .then(|| self.user_from_claims(claims));
         if user.is_none() {
-            groups.push(format!("{CLIENT_PREFIX}{name}"));
+            groups.push(format!("{CLIENT_ROLE_MAPPING_PREFIX}{name}"));
         }
         Ok(OidcApplication {
             name: sanitize_for_log(name).into(),
@@ -445,7 +445,7 @@ impl OidcAuthenticator {
 
     /// The identity source under which accounts of this provider are stored.
     pub fn account_source(&self) -> &str {
-        self.settings.provider.source()
+        self.settings.provider.account_source_url()
     }
 
     /// The text of the button on the login page.
@@ -508,7 +508,7 @@ impl OidcAuthenticator {
 }
 
 /// Prefix of the names by which the settings map roles to applications.
-const CLIENT_PREFIX: &str = "client:";
+const CLIENT_ROLE_MAPPING_PREFIX: &str = "client:";
 
 /// Reason why the token of an application is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -524,7 +524,7 @@ pub enum AccessTokenError {
 /// The groups in a claim, except those starting with `client:`, which could impersonate an application.
 fn groups_from_claim(claim: Option<&Value>) -> Vec<String> {
     let mut groups = claim.map(string_values).unwrap_or_default();
-    groups.retain(|group| !group.starts_with(CLIENT_PREFIX));
+    groups.retain(|group| !group.starts_with(CLIENT_ROLE_MAPPING_PREFIX));
     groups
 }
 

@@ -7,7 +7,7 @@ use domain::ai::mcp::relocate_config_content;
 use domain::archive::{Archive, ArchiveError, ConfigDescriptor, infer_config_type_name};
 use domain::model::NamespaceId;
 
-use crate::item::{Config, Item, Name, SkippedItem, SourceEvent};
+use crate::item::{Config, Item, ItemName, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::source::{ItemCallback, Result, SourceError};
 use client::{Attributes, is_cipher_data_id};
@@ -16,7 +16,7 @@ use client::{Attributes, is_cipher_data_id};
 const CONTENT_BYTES_MAX: usize = 64 << 20;
 
 /// Suffix of the error message for an archive whose metadata file lists no configs.
-const NO_CONFIGS_LISTED_SUFFIX: &str = "it lists no configs";
+const EMPTY_ARCHIVE_ERROR_SUFFIX: &str = "it lists no configs";
 
 /// Reads a zip file whose configs belong to `namespace`. Nacos exports encrypted configs without their data key, and as
 /// plaintext if it has the encryption plugin. Such configs are skipped unless `decrypts` is true.
@@ -34,12 +34,12 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
             let failed = |name| each(SkippedItem::failure_event(format!("file {name}"), reason));
             return unrecognized.iter().try_for_each(failed);
         }
-        Err(ArchiveError::Manifest(reason)) if reason.ends_with(NO_CONFIGS_LISTED_SUFFIX) => return Ok(()),
+        Err(ArchiveError::Manifest(reason)) if reason.ends_with(EMPTY_ARCHIVE_ERROR_SUFFIX) => return Ok(()),
         Err(error) => return Err(SourceError::Unreadable(error.to_string())),
     };
     let target = NamespaceId::new(namespace);
     for position in 0..archive.configs().len() {
-        let name = |about: &ConfigDescriptor| Name::new(namespace, &about.group, &about.data_id);
+        let name = |about: &ConfigDescriptor| ItemName::new(namespace, &about.group, &about.data_id);
         let read = archive.read_config(position, CONTENT_BYTES_MAX);
         let read = read.and_then(|(about, content)| match is_utf16(&content) {
             true => Err("the content is UTF-16; save it as UTF-8".to_owned()),

@@ -16,9 +16,9 @@ const ACCOUNTS_MAX: usize = 10_000;
 /// Maximum total content size of a batch, in bytes. A single item can be larger.
 const BATCH_BYTES: usize = 4 << 20;
 /// Size of an item excluding its content, in bytes.
-const ITEM_BYTES: usize = 200;
+const ITEM_OVERHEAD_BYTES: usize = 200;
 /// Maximum number of changes in the history of a config. The server keeps fewer, depending on its settings.
-const HISTORY_MAX: usize = 1_000;
+const IMPORTED_VERSIONS_MAX: usize = 1_000;
 
 /// Selects the part of a source to import.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -195,7 +195,7 @@ impl ImportBatcher {
     }
 
     fn prepare_config(&mut self, config: &mut Config) {
-        let dropped = config.truncate_history(HISTORY_MAX);
+        let dropped = config.truncate_history(IMPORTED_VERSIONS_MAX);
         if dropped > 0 {
             self.report.add_skipped(SkippedItem {
                 what: format!("oldest versions of {} ({dropped})", config.name),
@@ -213,7 +213,7 @@ impl ImportBatcher {
 
     /// Adds an item to the batch, or returns the batch and starts a new one with the item.
     fn add(&mut self, item: Item) -> Option<Batch> {
-        let bytes = ITEM_BYTES + item_content_bytes(&item);
+        let bytes = ITEM_OVERHEAD_BYTES + item_content_bytes(&item);
         let is_account = |item: &Item| matches!(item, Item::User(_) | Item::Role(_) | Item::Permission(_));
         let items_max = if is_account(&item) {
             ACCOUNTS_MAX
@@ -263,19 +263,19 @@ fn item_content_bytes(item: &Item) -> usize {
     let history = config
         .history
         .iter()
-        .map(|change| ITEM_BYTES + change.content.len());
+        .map(|change| ITEM_OVERHEAD_BYTES + change.content.len());
     config.content.len() + history.sum::<usize>()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::item::{Name, User};
+    use crate::item::{ItemName, User};
     use crate::report::Outcome;
 
     fn test_config(namespace: &str, name: &str, bytes: usize) -> SourceEvent {
         SourceEvent::Item(Item::Config(Box::new(Config {
-            name: Name::new(namespace, "g", name),
+            name: ItemName::new(namespace, "g", name),
             content: "x".repeat(bytes),
             ..Config::default()
         })))

@@ -61,7 +61,7 @@ pub struct Namespace {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct Name {
+pub struct ItemName {
     /// ID of the namespace; empty for the default one.
     pub namespace: String,
     /// Group of the config or service.
@@ -70,10 +70,10 @@ pub struct Name {
     pub name: String,
 }
 
-impl Name {
+impl ItemName {
     /// Creates a config or service name. `public` means the default namespace.
-    pub fn new(namespace: &str, group: &str, name: &str) -> Name {
-        Name {
+    pub fn new(namespace: &str, group: &str, name: &str) -> ItemName {
+        ItemName {
             namespace: namespace_or_empty(namespace).to_owned(),
             group: group.to_owned(),
             name: name.to_owned(),
@@ -91,7 +91,7 @@ impl Name {
     }
 }
 
-impl std::fmt::Display for Name {
+impl std::fmt::Display for ItemName {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}/{}/{}", self.public_namespace(), self.group, self.name)
     }
@@ -117,7 +117,7 @@ pub fn namespace_or_public(namespace: &str) -> &str {
 pub struct Config {
     /// Namespace, group and Data ID.
     #[serde(flatten)]
-    pub name: Name,
+    pub name: ItemName,
     /// Content of the config.
     pub content: String,
     /// Attributes of the config.
@@ -125,7 +125,7 @@ pub struct Config {
     pub attributes: Attributes,
     /// Earlier changes of the config, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub history: Vec<PastChange>,
+    pub history: Vec<ConfigHistoryEntry>,
     /// Whether the import source reports that the config has no beta version. If so, any previously imported beta
     /// release has been stopped in the source.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -200,7 +200,7 @@ pub struct Rule {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub struct PastChange {
+pub struct ConfigHistoryEntry {
     /// Kind of change.
     pub operation: Operation,
     /// The content before an update, and the inserted or deleted content otherwise.
@@ -284,7 +284,7 @@ pub struct Permission {
 pub struct Service {
     /// Namespace, group and name.
     #[serde(flatten)]
-    pub name: Name,
+    pub name: ItemName,
     /// Whether the service's instances are ephemeral.
     #[serde(default)]
     pub ephemeral: bool,
@@ -304,7 +304,7 @@ pub struct Service {
 
 impl Service {
     /// Creates a service from the settings that a server reported.
-    pub fn new(name: Name, ephemeral: bool, settings: ServiceSettings) -> Service {
+    pub fn new(name: ItemName, ephemeral: bool, settings: ServiceSettings) -> Service {
         Service {
             name,
             ephemeral,
@@ -323,7 +323,7 @@ impl Service {
 pub struct Instance {
     /// Name of the service.
     #[serde(flatten)]
-    pub name: Name,
+    pub name: ItemName,
     /// Cluster within the service.
     pub cluster: String,
     /// IP address or host name of the instance.

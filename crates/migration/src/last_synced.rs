@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::item::{Instance, Item, Name};
+use crate::item::{Instance, Item, ItemName};
 use crate::report::{ItemImportResult, Outcome};
 use domain::follow::{
     LastSyncedEntry, LastSyncedMd5Pair, RegistryId, SyncKey, instance_md5, matching_registries,
@@ -13,7 +13,7 @@ use domain::follow::{
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 
 /// The route that reads and writes the last-synced MD5s of configs and instances.
-pub const SYNC_BASE_ROUTE: &str = "/v3/console/rnacos/follow/base";
+pub const LAST_SYNCED_API_PATH: &str = "/v3/console/rnacos/follow/base";
 
 /// The key under which the last-synced state of an item is stored, and the item's MD5; `None` for kinds of
 /// items that are not tracked.
@@ -42,7 +42,7 @@ pub fn md5_of_instance(it: &Instance) -> Md5 {
     instance_md5(it.weight, it.enabled, metadata)
 }
 
-fn config_sync_key(name: &Name) -> SyncKey {
+fn config_sync_key(name: &ItemName) -> SyncKey {
     SyncKey::Config(ConfigKey::new(
         &NamespaceId::new(&name.namespace),
         &name.group,
@@ -50,16 +50,16 @@ fn config_sync_key(name: &Name) -> SyncKey {
     ))
 }
 
-fn instance_sync_key(name: &Name, ip: &str, port: u16, cluster: &str) -> SyncKey {
+fn instance_sync_key(name: &ItemName, ip: &str, port: u16, cluster: &str) -> SyncKey {
     let service = ServiceKey::new(&NamespaceId::new(&name.namespace), &name.group, &name.name);
     SyncKey::Persistent(service, Endpoint::new(ip, port, cluster))
 }
 
 /// Returns other registry IDs under which the last-synced state of an import source may be stored, such as the ID of
 /// the source's database. `md5s` are the MD5s of all configs in the source.
-pub fn previous_source_ids(base: &[LastSyncedEntry], md5s: &BTreeMap<Name, String>) -> Vec<RegistryId> {
+pub fn previous_source_ids(base: &[LastSyncedEntry], md5s: &BTreeMap<ItemName, String>) -> Vec<RegistryId> {
     matching_registries(base, &[], |key| {
-        Md5::from_hex(md5s.get(&Name::new(key.namespace(), key.group(), key.data_id()))?)
+        Md5::from_hex(md5s.get(&ItemName::new(key.namespace(), key.group(), key.data_id()))?)
     })
 }
 
@@ -159,10 +159,10 @@ enum RowKey {
     Namespace {
         namespace: String,
     },
-    Config(Name),
+    Config(ItemName),
     Instance {
         #[serde(flatten)]
-        service: Name,
+        service: ItemName,
         ip: String,
         port: u16,
         cluster: String,
@@ -175,9 +175,9 @@ impl LastSyncedJson {
         let namespace = about.namespace_id().as_str().to_owned();
         let key = match about {
             SyncKey::Namespace(_) => RowKey::Namespace { namespace },
-            SyncKey::Config(key) => RowKey::Config(Name::new(&namespace, key.group(), key.data_id())),
+            SyncKey::Config(key) => RowKey::Config(ItemName::new(&namespace, key.group(), key.data_id())),
             SyncKey::Persistent(service, at) | SyncKey::Copy(service, at) => RowKey::Instance {
-                service: Name::new(&namespace, service.group(), service.name()),
+                service: ItemName::new(&namespace, service.group(), service.name()),
                 ip: at.ip.to_string(),
                 port: at.port,
                 cluster: at.cluster.to_string(),
@@ -255,7 +255,7 @@ mod tests {
 
     #[test]
     fn last_synced_rows_round_trip() {
-        let (name, registry) = (Name::new("prod", "g", "名"), RegistryId(u64::MAX));
+        let (name, registry) = (ItemName::new("prod", "g", "名"), RegistryId(u64::MAX));
         let namespace = SyncKey::Namespace(NamespaceId::new("prod"));
         for key in [
             namespace,

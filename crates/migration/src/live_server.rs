@@ -15,7 +15,7 @@ use client::{AuthListKind, Client, ClientError, ServerInfo};
 use domain::ai::resource;
 use domain::kinds::CopyOperation;
 
-const UNLISTED_GRAY_VERSIONS: &str = "tag gray versions, and beta versions without a stable version";
+const UNLISTED_GRAY_VERSIONS_LABEL: &str = "tag gray versions, and beta versions without a stable version";
 
 /// The product that the source server runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -263,7 +263,7 @@ impl ServerReader<'_> {
         if self.kind == SourceProduct::RNacos || self.is_rnacos {
             return Ok(());
         }
-        let topic = if may_have_mysql(about) {
+        let topic = if may_use_mysql(about) {
             Topic::Database
         } else {
             Topic::OtherDatabase
@@ -282,13 +282,13 @@ impl ServerReader<'_> {
             SourceProduct::Nacos if self.is_rnacos => {
                 &[("config history", "the history cannot be imported through the API")][..]
             }
-            SourceProduct::Nacos if may_have_mysql(about) => &[
+            SourceProduct::Nacos if may_use_mysql(about) => &[
                 (
                     "config history",
                     "not available through the Nacos API; run `rnacos import mysql` if you have not done so yet",
                 ),
                 (
-                    UNLISTED_GRAY_VERSIONS,
+                    UNLISTED_GRAY_VERSIONS_LABEL,
                     "not available through the Nacos API; run `rnacos import mysql` if you have not done so yet",
                 ),
             ][..],
@@ -298,7 +298,7 @@ impl ServerReader<'_> {
                     "the source's API cannot export the history in bulk (only one version per request)",
                 ),
                 (
-                    UNLISTED_GRAY_VERSIONS,
+                    UNLISTED_GRAY_VERSIONS_LABEL,
                     "these gray versions are not listed by the source's API",
                 ),
             ][..],
@@ -336,7 +336,7 @@ impl ServerReader<'_> {
 }
 
 /// Whether the source may use MySQL. Nacos 1 does not report its database type.
-fn may_have_mysql(about: &ServerInfo) -> bool {
+fn may_use_mysql(about: &ServerInfo) -> bool {
     ["", "mysql", "mariadb"].contains(&about.database.as_str())
 }
 

@@ -13,7 +13,7 @@ use tokio::sync::mpsc::Sender;
 use self::rows::{config_attributes, config_content, is_enabled, parse_gray_rule, string_column};
 pub use self::time_zone::Zone;
 use crate::item::{
-    Config, GrayVersionItem, Item, Name, Namespace, Permission, Role, SkippedItem, SourceEvent, User,
+    Config, GrayVersionItem, Item, ItemName, Namespace, Permission, Role, SkippedItem, SourceEvent, User,
     namespace_or_empty, namespace_or_public,
 };
 use crate::source::{Result, SourceError};
@@ -212,8 +212,8 @@ impl DatabaseReader<'_> {
     }
 }
 
-fn name_from_row(row: &Row) -> Name {
-    Name::new(
+fn name_from_row(row: &Row) -> ItemName {
+    ItemName::new(
         &string_column(row, "tenant_id"),
         &string_column(row, "group_id"),
         &string_column(row, "data_id"),

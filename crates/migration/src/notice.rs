@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of affected items that a migration notice lists by name.
-const NAMES_MAX: usize = 1_000;
+const NAMES_PER_NOTICE_MAX: usize = 1_000;
 
 /// A behaviour that differs after the migration, or a limitation of the import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -134,7 +134,7 @@ impl Notices {
             names: Vec::new(),
         });
         notice.count += usize::from(name.is_some());
-        if notice.names.len() < NAMES_MAX {
+        if notice.names.len() < NAMES_PER_NOTICE_MAX {
             notice.names.extend(name);
         }
     }

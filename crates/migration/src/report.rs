@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::item::{Name, SkippedItem};
+use crate::item::{ItemName, SkippedItem};
 use crate::notice::{Notice, Notices};
 
 /// The outcome of importing an item, or the predicted outcome in a dry run.
@@ -91,7 +91,7 @@ pub struct Report {
     /// Warnings that the operator should read before migrating applications.
     pub notices: Notices,
     /// MD5s of the source's configs.
-    pub md5s: BTreeMap<Name, String>,
+    pub md5s: BTreeMap<ItemName, String>,
     /// Labels of the items that were changed more recently in the import target than in the source.
     newer_in_target: BTreeSet<String>,
     /// The reason why the import was aborted.
@@ -184,7 +184,7 @@ impl Report {
 
     /// Adds the target's configs that the source does not have, for example because they were deleted from the source
     /// after an earlier import.
-    pub fn add_target_only_configs(&mut self, of_target: impl IntoIterator<Item = Name>) {
+    pub fn add_target_only_configs(&mut self, of_target: impl IntoIterator<Item = ItemName>) {
         let unread: BTreeSet<_> = self.skipped.iter().map(|left| left.what.clone()).collect();
         for name in of_target {
             let what = format!("config {name}");
@@ -234,9 +234,10 @@ impl Report {
 
     /// Compares the MD5s of the source's configs with the import target. `there` returns the MD5 of a config
     /// in the target.
-    pub fn compare_with_target<Md5: AsRef<str>>(&mut self, there: impl Fn(&Name) -> Option<Md5>) {
-        let is_other =
-            |(name, md5): &(&Name, &String)| there(name).is_none_or(|there| there.as_ref() != md5.as_str());
+    pub fn compare_with_target<Md5: AsRef<str>>(&mut self, there: impl Fn(&ItemName) -> Option<Md5>) {
+        let is_other = |(name, md5): &(&ItemName, &String)| {
+            there(name).is_none_or(|there| there.as_ref() != md5.as_str())
+        };
         let differing = self.md5s.iter().filter(is_other);
         let differing =
             differing.filter(|(name, _)| !self.newer_in_target.contains(&format!("config {name}")));
@@ -336,7 +337,7 @@ mod tests {
     fn comparison_reports_changed_and_missing_configs() {
         let mut report = Report::default();
         for name in ["same", "other", "none"] {
-            report.md5s.insert(Name::new("", "g", name), "1".to_owned());
+            report.md5s.insert(ItemName::new("", "g", name), "1".to_owned());
         }
         report.compare_with_target(|name| match &*name.name {
             "same" => Some("1"),

@@ -9,7 +9,7 @@ use std::process::Command;
 
 use domain::model::{ConfigType, Md5};
 use migration::archive::read_archive;
-use migration::item::{Config, Instance, Item, Name, SkippedItem, SourceEvent};
+use migration::item::{Config, Instance, Item, ItemName, SkippedItem, SourceEvent};
 use migration::r_nacos::{read_data_dir, read_export_file, read_file};
 use migration::source::ItemCallback;
 use serde_json::Value;
@@ -109,7 +109,7 @@ fn assert_config_matches(file: &Value, key: &str, config: &Value, found: &Config
 }
 
 fn assert_sample_file_matches(name: &str, file: &Value, expected: &Value, found: &[SourceEvent]) {
-    let mut configs: BTreeMap<&Name, &Config> = BTreeMap::new();
+    let mut configs: BTreeMap<&ItemName, &Config> = BTreeMap::new();
     for one in found {
         if let SourceEvent::Item(Item::Config(config)) = one {
             assert!(
@@ -131,7 +131,7 @@ fn assert_sample_file_matches(name: &str, file: &Value, expected: &Value, found:
                 continue;
             }
             let (group, data_id) = key.split_once('/').expect("a key");
-            let found = configs.remove(&Name::new(namespace, group, data_id));
+            let found = configs.remove(&ItemName::new(namespace, group, data_id));
             assert_config_matches(
                 file,
                 key,
@@ -140,14 +140,14 @@ fn assert_sample_file_matches(name: &str, file: &Value, expected: &Value, found:
             );
         }
     }
-    let added = |name: &&&Name| {
+    let added = |name: &&&ItemName| {
         file["added"]
             .get(format!("{}/{}", name.group, name.name))
             .is_none()
     };
     assert_eq!(
         configs.keys().filter(added).collect::<Vec<_>>(),
-        Vec::<&&Name>::new(),
+        Vec::<&&ItemName>::new(),
         "{name}"
     );
 }

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use domain::ai::resource::{AiResourceError, Content, Resource, State, VersionContentChanges};
 use domain::ai::version::{Version, compare};
-use domain::ai::{Object, agent, mcp};
+use domain::ai::{JsonObject, agent, mcp};
 use domain::model::Md5;
 
 use crate::input::FuzzInput;
@@ -21,7 +21,7 @@ const VERSIONS: [&str; 6] = ["0.0.1", "1.0.0", "1.0.0-rc.1", "1.0.10", "1.0.9", 
 
 /// Checks the life cycle invariants of prompts and skills, and the parsing of client JSON.
 pub fn check(data: &[u8]) {
-    if let Ok(object) = serde_json::from_slice::<Object>(data) {
+    if let Ok(object) = serde_json::from_slice::<JsonObject>(data) {
         check_client_json(&object);
     }
     let mut input = FuzzInput::new(data);
@@ -101,7 +101,7 @@ fn check_invariants(resource: &Resource, stored: &BTreeSet<Box<str>>) {
     }
 }
 
-fn check_client_json(object: &Object) {
+fn check_client_json(object: &JsonObject) {
     if let Ok(card) = agent::normalize_card(object.clone()) {
         let again = agent::normalize_card(card.clone());
         assert_eq!(again.as_ref(), Ok(&card), "a card that is completed again");

@@ -8,7 +8,7 @@
 use std::fs;
 use std::path::Path;
 
-use raft::LogBase;
+use raft::LogPosition;
 use storage::backup::BackupFile;
 
 use super::snapshot_stream::{self, Row};
@@ -17,14 +17,16 @@ use crate::damage::FileCorruption;
 use crate::input::FuzzInput;
 
 /// Memory allowed in addition to the input: twice the maximum manifest size, plus buffers.
-const OVERHEAD_BYTES: usize = (2 << 20) + (64 << 10);
+const BACKUP_MEMORY_OVERHEAD_BYTES: usize = (2 << 20) + (64 << 10);
 
 /// Checks that intact backups round-trip and corrupt backups are rejected.
 pub fn check(data: &[u8]) {
     let dir = super::temp_dir();
     let path = dir.path().join("a.backup");
     fs::write(&path, data).expect("a file");
-    let _any = assert_memory_limit("a backup", 8 * data.len() + OVERHEAD_BYTES, || read_backup(&path));
+    let _any = assert_memory_limit("a backup", 8 * data.len() + BACKUP_MEMORY_OVERHEAD_BYTES, || {
+        read_backup(&path)
+    });
     let mut input = FuzzInput::new(data);
     let manifest = input.length_prefixed_bytes().to_vec();
     let rows = snapshot_stream::arbitrary_rows(&mut input);
@@ -67,7 +69,7 @@ fn encode_backup(manifest: &[u8], rows: &[Row]) -> Vec<u8> {
     out.extend(crc32fast::hash(&out).to_le_bytes());
     let membership = snapshot_stream::sample_membership(1);
     out.extend(snapshot_stream::encode_snapshot(
-        LogBase::default(),
+        LogPosition::default(),
         &membership,
         rows,
         64,

@@ -8,7 +8,7 @@
 
 use bytes::BytesMut;
 use engine::cluster::{decode, encode};
-use raft::{ADDRESS_BYTES_MAX, Append, Body, Configuration, Message};
+use raft::{ADDRESS_BYTES_MAX, AppendRequest, Body, Configuration, Message};
 
 use crate::alloc::assert_memory_limit;
 use crate::damage::FileCorruption;
@@ -74,7 +74,7 @@ fn is_well_formed_message(message: &Message) -> bool {
     }
 }
 
-fn has_valid_checksum_chain(append: &Append) -> bool {
+fn has_valid_checksum_chain(append: &AppendRequest) -> bool {
     let mut index = append.previous.index.0;
     let contiguous = append.entries.iter().all(|entry| {
         index = index.wrapping_add(1);

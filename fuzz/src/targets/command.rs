@@ -8,13 +8,13 @@
 mod naming;
 
 use bytes::Bytes;
-use domain::config::batch::{Step, StepPrecondition};
+use domain::config::batch::{BatchStep, BatchStepPrecondition};
 use domain::config::{
     Authorship, ConfigId, GrayRule, Publish, PublishPrecondition, Removal, RuleKind, VersionSelector,
 };
 use domain::lock::{Kind, LockEdit, LockKey, LockRequester};
 use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
-use domain::namespace::NamespaceData;
+use domain::namespace::NamespaceFields;
 use domain::state::{
     BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope, HistoryRetentionBoundary,
     NamingCommand, REMOVE_BATCH_MAX,
@@ -75,9 +75,9 @@ fn config_keys(command: &Command) -> Vec<&ConfigKey> {
         }
         Command::ConfigBatch(steps) => {
             assert!(steps.len() <= BATCH_STEPS_MAX);
-            steps.iter().map(Step::key).collect()
+            steps.iter().map(BatchStep::key).collect()
         }
-        Command::Proposal(edit) => edit.steps.iter().map(Step::key).collect(),
+        Command::Proposal(edit) => edit.steps.iter().map(BatchStep::key).collect(),
         _ => Vec::new(),
     }
 }
@@ -85,12 +85,12 @@ fn config_keys(command: &Command) -> Vec<&ConfigKey> {
 fn check_generated_command(data: &[u8]) {
     let mut input = FuzzInput::new(data);
     let operation = OperationId {
-        node: NodeId(input.read_number()),
-        incarnation: Incarnation(input.read_number()),
-        boot: Boot(input.read_number()),
-        counter: input.read_number(),
+        node: NodeId(input.read_mostly_small_number()),
+        incarnation: Incarnation(input.read_mostly_small_number()),
+        boot: Boot(input.read_mostly_small_number()),
+        counter: input.read_mostly_small_number(),
     };
-    let low_watermark = input.read_number();
+    let low_watermark = input.read_mostly_small_number();
     let command = arbitrary_command(&mut input);
     let encoded = command.encode(operation, low_watermark);
     let envelope = Envelope::decode(&encoded).expect("an envelope");
@@ -117,7 +117,7 @@ fn check_generated_command(data: &[u8]) {
     }
 }
 
-fn arbitrary_lock_edit(input: &mut FuzzInput<'_>) -> LockEdit {
+fn arbitrary_lock_operation(input: &mut FuzzInput<'_>) -> LockEdit {
     let lock = LockKey {
         kind: [Kind::Plain, Kind::Reentrant, Kind::NonReentrant][input.number_below(3)],
         name: format!("lock {}", input.number_below(9)).into(),
@@ -157,17 +157,22 @@ fn arbitrary_command(input: &mut FuzzInput<'_>) -> Command {
         }),
         3 => Command::ConfigRemoveBatch {
             configs: (0..input.number_below(5))
-                .map(|_| (arbitrary_config_key(input), ConfigId(input.read_number())))
+                .map(|_| {
+                    (
+                        arbitrary_config_key(input),
+                        ConfigId(input.read_mostly_small_number()),
+                    )
+                })
                 .collect(),
             authorship: arbitrary_authorship(input),
         },
-        4 => Command::NamespaceCreate(NamespaceData {
+        4 => Command::NamespaceCreate(NamespaceFields {
             id: NamespaceId::new(&input.read_string()),
             name: input.read_string(),
             description: input.read_string(),
             now_ms: input.read_u64() as i64,
         }),
-        5 => Command::NamespaceUpdate(NamespaceData {
+        5 => Command::NamespaceUpdate(NamespaceFields {
             id: NamespaceId::new("dev"),
             name: input.read_string(),
             description: input.read_string(),
@@ -187,7 +192,7 @@ fn arbitrary_command(input: &mut FuzzInput<'_>) -> Command {
             before_ms: input.read_u64() as i64,
             rows_max: input.read_u32(),
         },
-        10 => Command::Lock(Box::new(arbitrary_lock_edit(input))),
+        10 => Command::Lock(Box::new(arbitrary_lock_operation(input))),
         kind if kind < 11 + naming::NAMING_COMMAND_KIND_COUNT => naming::arbitrary_command(kind - 11, input),
         _ => Command::ConfigBatch(
             (0..input.number_below(5))
@@ -197,11 +202,11 @@ fn arbitrary_command(input: &mut FuzzInput<'_>) -> Command {
     }
 }
 
-fn arbitrary_batch_step(input: &mut FuzzInput<'_>) -> Step {
+fn arbitrary_batch_step(input: &mut FuzzInput<'_>) -> BatchStep {
     let expected = match input.number_below(3) {
-        0 => StepPrecondition::Any,
-        1 => StepPrecondition::Absent,
-        _ => StepPrecondition::Content(Md5(input.read_u128().to_le_bytes())),
+        0 => BatchStepPrecondition::Any,
+        1 => BatchStepPrecondition::Absent,
+        _ => BatchStepPrecondition::Content(Md5(input.read_u128().to_le_bytes())),
     };
     if input.read_bool() {
         let removal = Removal {
@@ -209,13 +214,13 @@ fn arbitrary_batch_step(input: &mut FuzzInput<'_>) -> Step {
             gray_name: input.read_bool().then(|| input.read_string()),
             authorship: arbitrary_authorship(input),
         };
-        return Step::remove(removal, expected);
+        return BatchStep::remove(removal, expected);
     }
     let publish = Publish {
         precondition: PublishPrecondition::None,
         ..arbitrary_publish(input)
     };
-    Step::publish(publish, expected)
+    BatchStep::publish(publish, expected)
 }
 
 fn arbitrary_publish(input: &mut FuzzInput<'_>) -> Publish {

@@ -12,7 +12,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use domain::model::dns::Namespaces;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Host, Instance, Origin, Owner, Registry, TimestampClock};
-use engine::zone::{AddressRateLimits, FREE_AMPLIFICATION_FACTOR, Lookup, ResponseBuffers, Transport, Zone};
+use engine::zone::{
+    ALLOWED_AMPLIFICATION_FACTOR, AddressRateLimits, Lookup, ResponseBuffers, Transport, Zone,
+};
 use hickory_proto::op::{Edns, Header, Message, MessageType, OpCode, Query};
 use hickory_proto::rr::rdata::opt::EdnsOption;
 use hickory_proto::rr::{Name, RData, Record, RecordType};
@@ -50,7 +52,7 @@ pub fn check(data: &[u8]) {
             if over_tcp.is_empty() {
                 return assert!(over_udp.is_empty() && limited.is_empty());
             }
-            assert!(limited.len() <= FREE_AMPLIFICATION_FACTOR * data.len());
+            assert!(limited.len() <= ALLOWED_AMPLIFICATION_FACTOR * data.len());
             if let Ok(question) = Message::from_vec(data) {
                 assert!(over_udp.len() <= usize::from(question.max_payload()));
             }

@@ -47,8 +47,8 @@ fn check_raw_bytes(data: &[u8]) {
 fn check_generated_record(data: &[u8]) {
     let mut input = FuzzInput::new(data);
     let id = EntryId {
-        term: Term(input.read_number()),
-        index: Index(input.read_number()),
+        term: Term(input.read_mostly_small_number()),
+        index: Index(input.read_mostly_small_number()),
     };
     let kind = [EntryKind::Noop, EntryKind::Command, EntryKind::Configuration][input.number_below(3)];
     let previous = Checksum(input.read_u32());

@@ -6,7 +6,7 @@
 //! * An incomplete write, flipped bits and zeroed sectors never yield a record that was not written. The result is the
 //!   older record, the newer one, or none, and a corrupt slot is reported.
 
-use raft::{Boot, Checksum, EntryId, Incarnation, Index, LogBase, NodeId, Term};
+use raft::{Boot, Checksum, EntryId, Incarnation, Index, LogPosition, NodeId, Term};
 use storage::ClusterId;
 use storage::checkpoint::{
     CheckpointSlots, LogCheckpoint, SLOT_BYTES, SLOT_STRIDE, SlotError, decode_slot, encode_slot,
@@ -19,7 +19,7 @@ use crate::input::FuzzInput;
 const SLOT_STRIDE_BYTES: usize = SLOT_STRIDE as usize;
 
 /// Offset where the fields of a checkpoint slot end. A flag (true if non-zero) and zero padding follow.
-const FIELDS_END: usize = 136;
+const SLOT_FIELDS_END_OFFSET: usize = 136;
 
 /// Maximum number of bits to flip in a checkpoint slot. For data of this length, CRC-32 detects every error of fewer
 /// than six bits.
@@ -40,8 +40,8 @@ fn check_raw_bytes(data: &[u8]) {
         let again = encode_slot(sequence, &mark);
         assert_eq!(decode_slot(&again), Ok((sequence, mark)));
         assert_eq!(
-            again[..FIELDS_END],
-            data[..FIELDS_END],
+            again[..SLOT_FIELDS_END_OFFSET],
+            data[..SLOT_FIELDS_END_OFFSET],
             "two slots with one meaning"
         );
     }
@@ -71,7 +71,7 @@ fn select_slot(
 /// Checks a checkpoint file written by the log writer, after simulated disk errors.
 fn check_generated_file(data: &[u8]) {
     let mut input = FuzzInput::new(data);
-    let sequence = input.read_number().min(u64::MAX - 1);
+    let sequence = input.read_mostly_small_number().min(u64::MAX - 1);
     let marks = [arbitrary_checkpoint(&mut input), arbitrary_checkpoint(&mut input)];
     let mut file = vec![0; 2 * SLOT_STRIDE_BYTES];
     // The newer checkpoint can be in either of the file's two slots.
@@ -148,13 +148,13 @@ fn arbitrary_checkpoint(input: &mut FuzzInput<'_>) -> LogCheckpoint {
     let some_cluster = |id: u128| (id != 0).then_some(ClusterId(id));
     LogCheckpoint {
         cluster_id: some_cluster(input.read_u128()),
-        node_id: NodeId(input.read_number()),
+        node_id: NodeId(input.read_mostly_small_number()),
         incarnation: Incarnation(input.read_u64()),
-        boot: Boot(input.read_number()),
-        suspicion: some(input.read_number()).map(Boot),
-        term: Term(input.read_number()),
-        vote: some(input.read_number()).map(NodeId),
-        synced: LogBase {
+        boot: Boot(input.read_mostly_small_number()),
+        suspicion: some(input.read_mostly_small_number()).map(Boot),
+        term: Term(input.read_mostly_small_number()),
+        vote: some(input.read_mostly_small_number()).map(NodeId),
+        synced: LogPosition {
             id: arbitrary_entry_id(input),
             checksum: Checksum(input.read_u32()),
         },
@@ -166,8 +166,8 @@ fn arbitrary_checkpoint(input: &mut FuzzInput<'_>) -> LogCheckpoint {
 
 fn arbitrary_entry_id(input: &mut FuzzInput<'_>) -> EntryId {
     EntryId {
-        term: Term(input.read_number()),
-        index: Index(input.read_number()),
+        term: Term(input.read_mostly_small_number()),
+        index: Index(input.read_mostly_small_number()),
     }
 }
 

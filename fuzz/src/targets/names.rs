@@ -71,7 +71,10 @@ fn check_config_fields(texts: &[String], rest: &str) {
         app_name: &texts[1],
         encrypted_data_key: &texts[2],
     };
-    for limits in [validate::PUBLISH_LIMITS, validate::COPY_LIMITS] {
+    for limits in [
+        validate::PUBLISH_ATTRIBUTE_LIMITS,
+        validate::IMPORT_ATTRIBUTE_LIMITS,
+    ] {
         if validate::attributes(&attributes, &limits).is_ok() {
             let tags = texts[0].split(',').filter(|_| !texts[0].is_empty());
             assert!(tags.count() <= limits.tags);

@@ -13,8 +13,8 @@ use bytes::Bytes;
 use domain::distro::{IncompleteRegistryStatus, Message, OriginDigest};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, Batch, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordBody,
-    RecordKey, Revision, Timestamp,
+    BUCKET_COUNT, Batch, BucketPage, Instance, InstanceKind, LogicalTimes, Origin, Owner, RecordBody,
+    RecordDelta, RecordKey, Revision, Timestamp,
 };
 use engine::discovery::forward::{Frame, Reply, Request};
 use engine::discovery::wire::{decode_forward_frame, decode_message, encode_forward_frame, encode_message};
@@ -122,7 +122,7 @@ fn sample_messages() -> Vec<Message> {
 }
 
 /// Returns one registry delta of each type, for two services.
-fn sample_deltas() -> Vec<Delta> {
+fn sample_deltas() -> Vec<RecordDelta> {
     let live = RecordBody::Live {
         instance: sample_instance(),
         healthy: true,
@@ -138,7 +138,7 @@ fn sample_deltas() -> Vec<Delta> {
     ];
     let numbered = bodies.into_iter().zip(1u16..);
     numbered
-        .map(|((owner, body), number)| Delta {
+        .map(|((owner, body), number)| RecordDelta {
             key: RecordKey {
                 service: sample_service(if number < 4 { "orders" } else { "users" }),
                 endpoint: Endpoint::new("10.0.0.1", 8_080 + number, ""),
@@ -181,8 +181,8 @@ fn forwarded_request_frames() -> Vec<Frame> {
         OperationResult::Success,
         OperationResult::Beat { interval_ms: 5_000 },
         OperationResult::UnknownBeat,
-        OperationResult::WrongKind(Kind::Ephemeral),
-        OperationResult::WrongKind(Kind::Persistent),
+        OperationResult::WrongKind(InstanceKind::Ephemeral),
+        OperationResult::WrongKind(InstanceKind::Persistent),
         OperationResult::Full,
         OperationResult::NotExecuted,
     ];

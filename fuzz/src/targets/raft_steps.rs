@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use raft::{
     AppendReply, Body, Boot, Change, Checksum, Config, Configuration, DiskSpaceLevel, Entry, EntryId,
-    EntryKind, HardState, Identity, Index, Input as Step, LoadRequest, LoadResult, LoadTarget, LogBase,
+    EntryKind, HardState, Identity, Index, Input as Step, LoadRequest, LoadResult, LoadTarget, LogPosition,
     Message, NodeId, Persist, Proposal, ProposalId, Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotTask,
     Status, Term, Token,
 };
@@ -30,7 +30,7 @@ use crate::mutate::SplitMix64;
 /// Maximum number of actions applied to the Raft node per fuzz input.
 const STEPS_MAX: usize = 600;
 
-const OWN_ID: NodeId = NodeId(1);
+const LOCAL_NODE_ID: NodeId = NodeId(1);
 
 /// Drives one Raft node with actions derived from the input, and checks its safety invariants.
 pub fn check(data: &[u8]) {
@@ -79,7 +79,7 @@ impl SimulatedDisk {
                 self.snapshot.as_ref() == Some(meta),
                 "a restart after a file that is not there"
             );
-            self.log.base = LogBase {
+            self.log.base = LogPosition {
                 id: meta.last,
                 checksum: meta.checksum,
             };
@@ -592,12 +592,12 @@ impl SimulatedNode {
     /// Checks that all state reported in a message is on disk when the message is sent. `is_cut` is true if the same
     /// write truncated the log; an acknowledgement may then refer to an entry that the leader has since replaced.
     fn assert_durable_before_send(&mut self, to: NodeId, message: &Message, is_cut: bool) {
-        assert!(to != OWN_ID, "a message to itself");
-        assert!(message.sender.id == OWN_ID && message.sender.boot == Boot(self.boot));
+        assert!(to != LOCAL_NODE_ID, "a message to itself");
+        assert!(message.sender.id == LOCAL_NODE_ID && message.sender.boot == Boot(self.boot));
         let hard = self.disk.hard;
         let reaches = |index: Index| is_cut || index <= self.disk.last_index();
         match &message.body {
-            Body::Vote(request) => self.assert_single_vote_per_term(request.term, OWN_ID),
+            Body::Vote(request) => self.assert_single_vote_per_term(request.term, LOCAL_NODE_ID),
             Body::VoteReply(reply) if reply.granted => self.assert_single_vote_per_term(reply.term, to),
             Body::Append(_) | Body::Heartbeat(_) | Body::Snapshot(_) => {
                 assert!(
@@ -638,7 +638,7 @@ impl SimulatedNode {
 
 fn start_raft(config: Config, boot: u64, recovered: RecoveredState, seed: u64) -> Raft {
     let identity = Identity {
-        id: OWN_ID,
+        id: LOCAL_NODE_ID,
         incarnation: node_incarnation(1),
         boot: Boot(boot),
     };
@@ -678,7 +678,7 @@ fn initial_disk(choice: u8) -> SimulatedDisk {
         2 => arbitrary_membership(&mut FuzzInput::new(&[0x07, 0xf5])),
         _ => return disk,
     };
-    let base = LogBase {
+    let base = LogPosition {
         id: EntryId {
             term: Term(2),
             index: Index(9),

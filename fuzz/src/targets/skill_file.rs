@@ -11,7 +11,7 @@ use crate::damage::FileCorruption;
 use crate::input::FuzzInput;
 
 /// Memory allowed in addition to the input: the unpacked files, plus the overhead of a vector that grows by doubling.
-const UNPACKING_BYTES: usize = 3 * UNPACKED_BYTES_MAX;
+const UNPACK_MEMORY_BYTES_MAX: usize = 3 * UNPACKED_BYTES_MAX;
 
 /// Checks that unpacking a skill archive respects the size and path limits, and that skills round-trip.
 pub fn check(data: &[u8]) {
@@ -32,7 +32,7 @@ pub fn check(data: &[u8]) {
 }
 
 fn unpack(packed: &[u8]) -> Option<Files> {
-    let unpacked = assert_memory_limit("a skill", 8 * packed.len() + UNPACKING_BYTES, || {
+    let unpacked = assert_memory_limit("a skill", 8 * packed.len() + UNPACK_MEMORY_BYTES_MAX, || {
         skill::unpack(packed)
     });
     let files = unpacked.ok()?;

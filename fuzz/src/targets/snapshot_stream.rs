@@ -5,7 +5,7 @@
 //! * An intact file returns its last applied entry, its membership and its rows. A corrupted file (flipped bits, zeroed
 //!   sectors, truncation, trailing bytes) returns a prefix of its rows and then an error, never a normal end of stream.
 
-use raft::{Checksum, Configuration, EntryId, Incarnation, Index, LogBase, Member, NodeId, Term};
+use raft::{Checksum, Configuration, EntryId, Incarnation, Index, LogPosition, Member, NodeId, Term};
 use storage::snapshot::SnapshotStream;
 
 use crate::alloc::assert_memory_limit;
@@ -19,7 +19,7 @@ pub(super) type Row = (Vec<u8>, Vec<u8>);
 
 /// Result of reading a stream: its header, the rows before the first error, and whether it ended without an error.
 struct SnapshotReadResult {
-    head: Option<(LogBase, Configuration)>,
+    head: Option<(LogPosition, Configuration)>,
     rows: Vec<Row>,
     is_complete: bool,
 }
@@ -58,10 +58,10 @@ fn read_snapshot(data: &[u8]) -> SnapshotReadResult {
 
 fn check_generated_file(data: &[u8]) {
     let mut input = FuzzInput::new(data);
-    let point = LogBase {
+    let point = LogPosition {
         id: EntryId {
-            term: Term(input.read_number()),
-            index: Index(input.read_number()),
+            term: Term(input.read_mostly_small_number()),
+            index: Index(input.read_mostly_small_number()),
         },
         checksum: Checksum(input.read_u32()),
     };
@@ -121,7 +121,7 @@ pub(super) fn sample_membership(voters: u64) -> Configuration {
 
 /// A minimal writer for the format in docs/internals/storage-format.md.
 pub(super) fn encode_snapshot(
-    point: LogBase,
+    point: LogPosition,
     configuration: &Configuration,
     rows: &[Row],
     block_bytes: usize,
@@ -164,7 +164,7 @@ fn compute_crc(parts: &[&[u8]]) -> u32 {
 
 /// Seed inputs: files with zero, one and several blocks, intact and corrupted.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
-    let point = LogBase {
+    let point = LogPosition {
         id: EntryId {
             term: Term(2),
             index: Index(40),
@@ -219,7 +219,7 @@ mod tests {
             .finish_init(cluster, Some(&configuration))
             .expect("formed");
         let opened = directory.start(storage::Options::default()).expect("open");
-        let point = LogBase {
+        let point = LogPosition {
             id: opened.recovered.last,
             checksum: opened.recovered.last_checksum,
         };

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, Once, OnceLock, mpsc};
 
 use bytes::Bytes;
-use raft::{Boot, Entry, EntryId, EntryKind, HardState, Index, LogBase, NodeId, Persist, Term, Token};
+use raft::{Boot, Entry, EntryId, EntryKind, HardState, Index, LogPosition, NodeId, Persist, Term, Token};
 use storage::checkpoint::{CheckpointSlots, LogCheckpoint};
 use storage::{ClusterId, DataDir, OpenedStorage, Options, Table, Volume, WriterEvent, WriterHandle};
 
@@ -25,12 +25,12 @@ use crate::damage::FileCorruption;
 use crate::input::FuzzInput;
 use crate::messages::{membership_with_voters, node_incarnation};
 
-const CLUSTER: ClusterId = ClusterId(0xc1);
+const FUZZ_CLUSTER_ID: ClusterId = ClusterId(0xc1);
 const ROWS_TABLE: Table = Table(1);
 
 /// Number of WAL batches in each generated data directory, and of log entries per batch.
-const BATCHES: u64 = 4;
-const BATCH_ENTRIES: u64 = 3;
+const WAL_BATCH_COUNT: u64 = 4;
+const ENTRIES_PER_WAL_BATCH: u64 = 3;
 
 /// Maximum number of corruptions in one directory.
 const CORRUPTIONS_MAX: usize = 3;
@@ -242,7 +242,7 @@ struct RunningLogWriter {
     handle: Option<WriterHandle>,
     completions: mpsc::Receiver<WriterEvent>,
     token: u64,
-    last: LogBase,
+    last: LogPosition,
     entries: Vec<Entry>,
 }
 
@@ -263,7 +263,7 @@ impl RunningLogWriter {
 
     fn append_batch(&mut self, term: Term) -> Vec<Entry> {
         let first = self.entries.len();
-        for _ in 0..BATCH_ENTRIES {
+        for _ in 0..ENTRIES_PER_WAL_BATCH {
             let index = self.last.id.index.next();
             let payload = Bytes::from(format!(
                 "entry {index} of term {term}, {}",
@@ -271,7 +271,7 @@ impl RunningLogWriter {
             ));
             let id = EntryId { term, index };
             let entry = Entry::with_checksum(id, EntryKind::Command, payload, self.last.checksum);
-            self.last = LogBase {
+            self.last = LogPosition {
                 id,
                 checksum: entry.checksum,
             };
@@ -287,10 +287,10 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
     let dir = super::temp_dir();
     let mut directory = DataDir::open(dir.path()).expect("a folder");
     directory
-        .begin_init(NodeId(1), node_incarnation(1), Some(CLUSTER))
+        .begin_init(NodeId(1), node_incarnation(1), Some(FUZZ_CLUSTER_ID))
         .expect("begun");
     directory
-        .finish_init(CLUSTER, Some(&membership_with_voters([1, 2, 3])))
+        .finish_init(FUZZ_CLUSTER_ID, Some(&membership_with_voters([1, 2, 3])))
         .expect("formed");
     let opened = directory.start(storage_options()).expect("open");
     let boot = opened.identity.boot;
@@ -306,7 +306,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
         handle: Some(handle.expect("a thread")),
         completions,
         token: 0,
-        last: LogBase {
+        last: LogPosition {
             id: opened.recovered.last,
             checksum: opened.recovered.last_checksum,
         },
@@ -315,7 +315,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
     let journal = newest_wal_file(&dir.path().join("wal"));
     let mut batches = Vec::new();
     let mut hard = opened.recovered.hard_state;
-    for batch in 0..BATCHES {
+    for batch in 0..WAL_BATCH_COUNT {
         let start = read_without_trailing_zeros(&journal).len();
         let term = Term(1 + batch / 2);
         let entries = writer.append_batch(term);
@@ -335,7 +335,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
             writer.last.id.index,
         ));
     }
-    let applied = Index(1 + BATCH_ENTRIES * BATCHES / 2);
+    let applied = Index(1 + ENTRIES_PER_WAL_BATCH * WAL_BATCH_COUNT / 2);
     apply_entries(&opened.tables, &writer.entries, applied);
     if is_cut {
         let configuration = membership_with_voters([1, 2, 3]);
@@ -343,7 +343,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
             .snapshots
             .create_from_view(&opened.tables.view(), &configuration)
             .expect("a snapshot");
-        let base = LogBase {
+        let base = LogPosition {
             id: meta.last,
             checksum: meta.checksum,
         };
@@ -390,7 +390,7 @@ fn apply_entries(tables: &storage::Tables, entries: &[Entry], applied: Index) {
     for entry in entries.iter().take(applied.0 as usize) {
         let mut batch = tables.batch();
         batch.put(ROWS_TABLE, &entry.id.index.0.to_be_bytes(), entry.payload.clone());
-        let point = LogBase {
+        let point = LogPosition {
             id: entry.id,
             checksum: entry.checksum,
         };

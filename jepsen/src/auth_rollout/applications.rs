@@ -10,7 +10,8 @@ use std::time::Duration;
 use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes};
 use loadtest::http::encode_form;
 use loadtest::naming::{
-    GROUP, INSTANCE_PATH, InstanceList, PORT, REGISTER, Registration, heartbeat_response_code, instance_ip,
+    GROUP, INSTANCE_PATH, InstanceList, PORT, REGISTER_REQUEST_TYPE, Registration, heartbeat_response_code,
+    instance_ip,
 };
 use proto::nacos::config::ConfigPublishRequest;
 use proto::nacos::naming::SubscribeServiceRequest;
@@ -375,7 +376,12 @@ impl GrpcApplication {
             subscribe: true,
             ..SubscribeServiceRequest::default()
         };
-        let registered = request(&mut sdk, &registration.grpc_request(REGISTER, &[]), token).await;
+        let registered = request(
+            &mut sdk,
+            &registration.grpc_request(REGISTER_REQUEST_TYPE, &[]),
+            token,
+        )
+        .await;
         self.record_result(&registered);
         let subscribed = request(&mut sdk, &subscribe, token).await;
         self.record_result(&subscribed);

@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use super::history::{ABSENT, Action, Operation, OperationResult};
+use super::history::{ABSENT_REGISTER_VALUE, Action, Operation, OperationResult};
 
 /// Maximum number of cached (linearized operations, state) pairs per register, about 100 bytes each. Above this limit
 /// the register is undecided and the run is inconclusive.
@@ -92,7 +92,7 @@ fn apply_to_register(operation: &Operation, value: u32) -> Option<u32> {
     match (operation.action, operation.answer) {
         (Action::Read, OperationResult::Value(read)) => (read == value).then_some(value),
         (Action::Write(new), _) => Some(new),
-        (Action::Delete, _) => Some(ABSENT),
+        (Action::Delete, _) => Some(ABSENT_REGISTER_VALUE),
         (Action::Cas { expected, .. }, OperationResult::Mismatch) => (expected != value).then_some(value),
         (Action::Cas { expected, new }, _) => (expected == value).then_some(new),
         (Action::Read, _) => None,
@@ -277,7 +277,7 @@ impl<'a> LinearizationSearch<'a> {
         let mut placed = LinearizedSet::empty(self.operations.len());
         let mut taken: Vec<(usize, RegisterState)> = Vec::new();
         let mut state = RegisterState {
-            value: ABSENT,
+            value: ABSENT_REGISTER_VALUE,
             to_be_seen: false,
         };
         let mut at = self.next[0];
@@ -291,7 +291,7 @@ impl<'a> LinearizationSearch<'a> {
             if !returns {
                 let known = self.return_of[operation] != 0;
                 let after = state.after_operation(self.operations[operation]);
-                if let Some(after) = after.filter(|_| self.is_next_in_delete_order(operation, &placed)) {
+                if let Some(after) = after.filter(|_| self.is_next_indeterminate_delete(operation, &placed)) {
                     placed.set(operation, known, true);
                     if remembered.insert(&placed, after) {
                         taken.push((at, state));
@@ -347,7 +347,7 @@ impl<'a> LinearizationSearch<'a> {
 
     /// Deletes with unknown outcomes all have the same effect, and remain possible once invoked. It is therefore
     /// sufficient to try them in invocation order.
-    fn is_next_in_delete_order(&self, operation: usize, placed: &LinearizedSet) -> bool {
+    fn is_next_indeterminate_delete(&self, operation: usize, placed: &LinearizedSet) -> bool {
         self.delete_before[operation]
             .is_none_or(|before| placed.unknown[before / 64] & (1 << (before % 64)) != 0)
     }
@@ -557,7 +557,7 @@ mod tests {
     fn linearizable_history(seed: u64) -> Vec<Operation> {
         let mut rng = SeededRng::new(seed);
         let mut history = Vec::new();
-        let mut value = ABSENT;
+        let mut value = ABSENT_REGISTER_VALUE;
         for number in 1..=100_u32 {
             // Times are multiples of 1,000 plus a unique offset, so that no two are equal.
             let effect = u64::from(number) * 1000;
@@ -590,7 +590,7 @@ mod tests {
                 (Action::Write(new) | Action::Cas { new, .. }, OperationResult::Applied) if happens => {
                     value = new
                 }
-                (Action::Delete, _) if happens => value = ABSENT,
+                (Action::Delete, _) if happens => value = ABSENT_REGISTER_VALUE,
                 _ => {}
             }
             history.push(build_operation(

@@ -9,11 +9,11 @@ use loadtest::content::SeededRng;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
-use super::history::{ABSENT, Action, History, Operation, OperationResult};
+use super::history::{ABSENT_REGISTER_VALUE, Action, History, Operation, OperationResult};
 use crate::api::{Client, Outcome};
 
 /// Number of registers in use at the same time. It is small, so that several clients use each of them.
-const REGISTERS: usize = 5;
+const ACTIVE_REGISTER_COUNT: usize = 5;
 
 /// Number of operations after which a register is replaced by a new one. The cost of the check grows steeply with the
 /// length of a register's history.
@@ -26,7 +26,7 @@ const OPERATION_DELAY_MS: (u64, u64) = (2, 30);
 const SAME_REGISTER_PERCENT: u64 = 40;
 
 /// Delay after a rejected operation, so that a client does not reconnect to a stopped node in a busy loop.
-const REJECTED_BACKOFF: Duration = Duration::from_millis(50);
+const BACKOFF_AFTER_REJECTION: Duration = Duration::from_millis(50);
 
 /// Client types, assigned round-robin.
 #[derive(Debug, Clone, Copy)]
@@ -94,7 +94,7 @@ impl Registers {
     #[must_use]
     pub fn new(seed: u64) -> Self {
         let mut rng = SeededRng::new(seed);
-        let current = (0..REGISTERS as u32)
+        let current = (0..ACTIVE_REGISTER_COUNT as u32)
             .map(|key| {
                 (
                     key,
@@ -105,7 +105,7 @@ impl Registers {
         Self {
             slots: Mutex::new(ActiveRegisters {
                 current,
-                next: REGISTERS as u32,
+                next: ACTIVE_REGISTER_COUNT as u32,
                 rng,
             }),
             next_value: AtomicU32::new(1),
@@ -115,7 +115,7 @@ impl Registers {
     /// Returns the register to use for the next operation.
     fn next_register(&self, slot: usize) -> u32 {
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
-        let slot = slot % REGISTERS;
+        let slot = slot % ACTIVE_REGISTER_COUNT;
         if slots.current[slot].1 == 0 {
             let life = slots
                 .rng
@@ -169,7 +169,7 @@ impl Clients {
                         .collect(),
                     rng: SeededRng::new(seed ^ ((number as u64 + 1) << 40)),
                     slot: 0,
-                    seen: (0, ABSENT),
+                    seen: (0, ABSENT_REGISTER_VALUE),
                     registers: Arc::clone(registers),
                     history: Arc::clone(history),
                 };
@@ -209,7 +209,7 @@ impl ClientWorker {
         while !stop.load(Ordering::Relaxed) {
             // Often reuse the same register, so that a compare-and-set can follow a read.
             if !self.rng.chance(SAME_REGISTER_PERCENT) {
-                self.slot = self.rng.next_below(REGISTERS);
+                self.slot = self.rng.next_below(ACTIVE_REGISTER_COUNT);
             }
             let key = self.registers.next_register(self.slot);
             let node = match self.kind {
@@ -219,7 +219,7 @@ impl ClientWorker {
             let action = self.choose_action(key);
             let response = self.execute(key, node, action).await;
             if response == OperationResult::Refused {
-                sleep(REJECTED_BACKOFF).await;
+                sleep(BACKOFF_AFTER_REJECTION).await;
             }
             sleep(Duration::from_millis(
                 self.rng.next_in_range(OPERATION_DELAY_MS.0, OPERATION_DELAY_MS.1),
@@ -234,8 +234,8 @@ impl ClientWorker {
         let (seen_key, seen) = self.seen;
         match self.rng.next_below(10) {
             0..=4 => Action::Read,
-            5..=7 if key.is_multiple_of(2) && seen_key == key && seen != ABSENT => {
-                self.seen = (key, ABSENT);
+            5..=7 if key.is_multiple_of(2) && seen_key == key && seen != ABSENT_REGISTER_VALUE => {
+                self.seen = (key, ABSENT_REGISTER_VALUE);
                 Action::Cas {
                     expected: seen,
                     new: self.registers.next_unique_value(),
@@ -252,7 +252,7 @@ impl ClientWorker {
         let invoked = self.history.next_timestamp();
         let answer = match action {
             Action::Read => match client.get(&id, true).await {
-                Outcome::Done(None) => OperationResult::Value(ABSENT),
+                Outcome::Done(None) => OperationResult::Value(ABSENT_REGISTER_VALUE),
                 // Map content that no client wrote to a value that was never written.
                 Outcome::Done(Some(found)) => {
                     OperationResult::Value(decode_value(&found).unwrap_or(u32::MAX))

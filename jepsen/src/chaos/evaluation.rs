@@ -10,7 +10,7 @@ use crate::ledger::{Ledger, WriteOutcome};
 use crate::verdict::Report;
 
 /// Minimum number of successful operations per second of the planned duration. With fewer, the run is inconclusive.
-const SUCCESSES_PER_SECOND: usize = 20;
+const SUCCESSES_PER_SECOND_MIN: usize = 20;
 
 /// Activity counters that determine whether a run is conclusive. Any machine eventually reaches the required counts; on
 /// a slow one the run takes longer.
@@ -48,7 +48,7 @@ impl ActivityCounts {
             notifications,
         } = self;
         let seconds = usize::try_from(duration.as_secs()).unwrap_or(usize::MAX).max(1);
-        let wanted = SUCCESSES_PER_SECOND * seconds;
+        let wanted = SUCCESSES_PER_SECOND_MIN * seconds;
         report.mark_inconclusive_unless(successes >= wanted, || {
             format!("only {successes} operations succeeded, fewer than {wanted}")
         });

@@ -7,7 +7,7 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 /// Value of a register that does not exist. Written values begin at 1 and are unique within a run.
-pub const ABSENT: u32 = 0;
+pub const ABSENT_REGISTER_VALUE: u32 = 0;
 
 /// An operation on a register.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]

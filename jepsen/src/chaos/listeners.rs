@@ -22,7 +22,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use super::clients::{Registers, data_id, decode_value, encode_value};
-use super::history::{ABSENT, Action, History, HistoryTimestamp, Operation, OperationResult};
+use super::history::{ABSENT_REGISTER_VALUE, Action, History, HistoryTimestamp, Operation, OperationResult};
 use crate::api::{Client, Outcome};
 use crate::node::POLL_INTERVAL;
 use crate::verdict::Report;
@@ -192,7 +192,13 @@ impl Listener {
     async fn poll(&mut self, node: usize) -> bool {
         let has: Vec<(String, Option<String>)> = {
             let notes = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-            let value = |key| notes.values.get(&key).copied().filter(|value| *value != ABSENT);
+            let value = |key| {
+                notes
+                    .values
+                    .get(&key)
+                    .copied()
+                    .filter(|value| *value != ABSENT_REGISTER_VALUE)
+            };
             (0..self.registers.used_count())
                 .map(|key| (data_id(key), value(key).map(encode_value)))
                 .collect()
@@ -221,7 +227,9 @@ impl Listener {
             return;
         };
         let returned = self.history.next_timestamp();
-        let found = found.map_or(ABSENT, |found| decode_value(&found).unwrap_or(u32::MAX));
+        let found = found.map_or(ABSENT_REGISTER_VALUE, |found| {
+            decode_value(&found).unwrap_or(u32::MAX)
+        });
         let on_one_connection = self.clients[node].connection_count() == connections;
         let had = self
             .state
@@ -235,7 +243,7 @@ impl Listener {
         self.notifications.fetch_add(1, Ordering::Relaxed);
         // Written values are unique, so reading the same value after a change notification is an error. An absent
         // register is an exception: it may have been created and deleted in between.
-        if had == Some(found) && found != ABSENT {
+        if had == Some(found) && found != ABSENT_REGISTER_VALUE {
             self.record_error(format!(
                 "node {} reported a change to register {key}, but its value is still {found}",
                 node + 1

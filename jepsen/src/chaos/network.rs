@@ -46,13 +46,13 @@ pub enum PartitionMethod {
 /// The simulated network between the nodes, whose links can be cut.
 #[derive(Debug)]
 pub struct Network {
-    links: Links,
+    links: PartitionBackend,
     /// Number of active faults that cut each directed link. A link is healed when the last of these faults ends.
     cuts: HashMap<(usize, usize), usize>,
 }
 
 #[derive(Debug)]
-enum Links {
+enum PartitionBackend {
     Namespaces {
         /// A sleeping process per node that keeps its namespace alive.
         holders: Vec<Child>,
@@ -105,11 +105,11 @@ impl Network {
         directory: &Path,
     ) -> anyhow::Result<Self> {
         let links = match kind {
-            PartitionMethod::Namespaces => Links::Namespaces {
+            PartitionMethod::Namespaces => PartitionBackend::Namespaces {
                 holders: create_namespaces(specs, directory)?,
             },
             PartitionMethod::Auto | PartitionMethod::Cutter => {
-                Links::Proxy(PartitionProxy::start(specs).await?)
+                PartitionBackend::Proxy(PartitionProxy::start(specs).await?)
             }
         };
         let founder = specs[0].advertised.clone();
@@ -127,8 +127,8 @@ impl Network {
     #[must_use]
     pub fn method_name(&self) -> &'static str {
         match self.links {
-            Links::Namespaces { .. } => "network namespaces",
-            Links::Proxy(_) => "TCP proxy",
+            PartitionBackend::Namespaces { .. } => "network namespaces",
+            PartitionBackend::Proxy(_) => "TCP proxy",
         }
     }
 
@@ -158,8 +158,8 @@ impl Network {
 
     fn set_link_cut(&self, from: usize, to: usize, cut: bool) -> anyhow::Result<()> {
         match &self.links {
-            Links::Proxy(cutter) => cutter.set_link_cut(from, to, cut),
-            Links::Namespaces { holders } => {
+            PartitionBackend::Proxy(cutter) => cutter.set_link_cut(from, to, cut),
+            PartitionBackend::Namespaces { holders } => {
                 let target = node_address(to).to_string();
                 let words: &[&str] = if cut {
                     &[
@@ -184,7 +184,7 @@ impl Network {
 
     /// Registers the process behind each proxy. Not needed with namespaces.
     pub fn set_pids(&self, pids: &[Option<u32>]) {
-        if let Links::Proxy(cutter) = &self.links {
+        if let PartitionBackend::Proxy(cutter) = &self.links {
             cutter.set_pids(pids);
         }
     }
@@ -192,7 +192,7 @@ impl Network {
 
 impl Drop for Network {
     fn drop(&mut self) {
-        if let Links::Namespaces { holders } = &self.links {
+        if let PartitionBackend::Namespaces { holders } = &self.links {
             // Delete the links explicitly: the next run in this process creates its own network, and the kernel removes
             // a namespace only some time after its last process exits. Ignore errors, since the links of a removed
             // namespace no longer exist.

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use loadtest::content::SeededRng;
 use md5::{Digest as _, Md5};
 
-use super::sample::{AUDIT_TEXT, HISTORY_TEXT, SampleKind};
+use super::sample::{AUDIT_ROW_MARKER, OLD_VERSION_MARKER, SampleKind};
 use crate::data_dir_image::{DataDirImage, FileContent, is_sst_file};
 use crate::strace::Syscall;
 
@@ -139,8 +139,8 @@ impl Corruption {
                 None
             }
             Self::Flipped => Some(anywhere),
-            Self::History => middle_occurrence(HISTORY_TEXT, &content).map(|(_, at)| at),
-            Self::Audit => middle_occurrence(AUDIT_TEXT, &content).map(|(_, at)| at),
+            Self::History => middle_occurrence(OLD_VERSION_MARKER, &content).map(|(_, at)| at),
+            Self::Audit => middle_occurrence(AUDIT_ROW_MARKER, &content).map(|(_, at)| at),
         };
         if let Some(byte) = flipped.and_then(|at| content.used.get_mut(at)) {
             *byte ^= 1 << rng.next_below(8);
@@ -173,8 +173,8 @@ pub fn file_faults(image: &DataDirImage) -> Vec<Fault> {
         faults.push(Fault::Unreadable(path.clone()));
     }
     for (damage, text) in [
-        (Corruption::History, HISTORY_TEXT),
-        (Corruption::Audit, AUDIT_TEXT),
+        (Corruption::History, OLD_VERSION_MARKER),
+        (Corruption::Audit, AUDIT_ROW_MARKER),
     ] {
         let tables = image
             .files
@@ -290,7 +290,7 @@ mod tests {
 
     #[test]
     fn corruption_changes_only_target_file() {
-        let table = format!("rows {HISTORY_TEXT} {AUDIT_TEXT}");
+        let table = format!("rows {OLD_VERSION_MARKER} {AUDIT_ROW_MARKER}");
         let sample = build_image(&[
             ("state/tables/1", table.as_bytes()),
             ("lock", b""),

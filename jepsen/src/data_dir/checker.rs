@@ -334,9 +334,9 @@ fn non_info_lines(output: &str) -> impl Iterator<Item = &str> {
 
 /// Formats the last non-INFO lines, each on an indented line.
 fn log_excerpt(output: &str) -> String {
-    const LINES: usize = 4;
+    const EXCERPT_LINE_COUNT: usize = 4;
     let lines: Vec<&str> = non_info_lines(output).collect();
-    let last = &lines[lines.len().saturating_sub(LINES)..];
+    let last = &lines[lines.len().saturating_sub(EXCERPT_LINE_COUNT)..];
     last.iter().map(|line| format!("\n      {line:.600}")).collect()
 }
 

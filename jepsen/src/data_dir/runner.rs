@@ -22,7 +22,7 @@ use crate::node::{Node, POLL_INTERVAL};
 use crate::strace;
 
 /// Maximum number of starts per case. A node may exit to repair itself, because its supervisor restarts it.
-const STARTS_MAX: usize = 3;
+const STARTS_PER_CASE_MAX: usize = 3;
 
 /// Runs fault cases sequentially on one sample data directory.
 #[derive(Debug)]
@@ -199,7 +199,7 @@ impl CaseRunner {
         let file = self.data_dir().join(path);
         let is_in_use =
             || table.is_some_and(|table| fs::read(&file).is_ok_and(|bytes| matches_content(bytes, table)));
-        while seen.starts.len() < STARTS_MAX
+        while seen.starts.len() < STARTS_PER_CASE_MAX
             && seen
                 .starts
                 .last()
@@ -232,7 +232,7 @@ impl CaseRunner {
             let as_before = |start: &StartAttempt| {
                 serves(start) && (served != ServedData::Everything || start.served == served)
             };
-            for _ in 1..STARTS_MAX {
+            for _ in 1..STARTS_PER_CASE_MAX {
                 seen.starts
                     .push(self.start_and_observe(Vec::new(), as_before).await?);
                 if self.node.is_running() {

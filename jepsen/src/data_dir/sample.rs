@@ -16,10 +16,10 @@ use crate::data_dir_image::{self, DataDirImage, is_sst_file, is_wal_file};
 use crate::node::{NodeSpec, POLL_INTERVAL};
 
 /// A substring of old config versions that occurs in no current content.
-pub const HISTORY_TEXT: &str = "an-old-text";
+pub const OLD_VERSION_MARKER: &str = "an-old-text";
 
 /// A substring of the audit row of each publish.
-pub const AUDIT_TEXT: &str = "config.publish";
+pub const AUDIT_ROW_MARKER: &str = "config.publish";
 
 const CONFIG_COUNT: usize = 5;
 
@@ -31,13 +31,13 @@ const OLD_VERSION_BYTES: usize = 20_000;
 const AUDITED_WRITES: usize = 200;
 
 /// Maximum number of megabytes to write until the log is compacted and has several WAL files.
-const MEGABYTES_MAX: usize = 250;
+const MEGABYTES_UNTIL_COMPACTION_MAX: usize = 250;
 
 /// Offset of the synced log index in each of the two slots of the log checkpoint file
 /// (`docs/internals/storage-format.md`).
 const SYNCED_INDEX_OFFSETS: [usize; 2] = [84, 4_096 + 84];
 
-const SETTINGS: [(&str, &str); 2] = [
+const SAMPLE_NODE_SETTINGS: [(&str, &str); 2] = [
     // Disable console authentication, because the test reads the audit log through the console API.
     ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
     ("RNACOS_CONFIG_HISTORY_MAX", "6"),
@@ -109,7 +109,9 @@ impl SampleDataDirs {
     /// Starts these nodes, writes data to them, and stops them.
     pub async fn write(mut specs: Vec<NodeSpec>, shape: SampleKind) -> anyhow::Result<Self> {
         for spec in &mut specs {
-            spec.extra = SETTINGS.map(|(name, value)| (name.into(), value.into())).into();
+            spec.extra = SAMPLE_NODE_SETTINGS
+                .map(|(name, value)| (name.into(), value.into()))
+                .into();
         }
         let spec = specs.last().context("no node")?.clone();
         let mut cluster = Cluster::bootstrap(specs).await?;
@@ -220,7 +222,7 @@ async fn write_old_data(client: &mut Client) -> anyhow::Result<()> {
     for version in 0..3 {
         for number in 0..CONFIG_COUNT {
             let text = format!(
-                "{version} {HISTORY_TEXT} {number} {}",
+                "{version} {OLD_VERSION_MARKER} {number} {}",
                 "x".repeat(OLD_VERSION_BYTES)
             );
             publish(client, &data_id(number), &text).await?;
@@ -273,7 +275,7 @@ async fn wait_for_fsync_position(client: &mut Client, dir: &Path) -> anyhow::Res
 async fn write_until_compacted(client: &mut Client, dir: &Path) -> anyhow::Result<()> {
     let filler = "x".repeat(1_000_000);
     let mut is_cut = false;
-    for version in 0..MEGABYTES_MAX {
+    for version in 0..MEGABYTES_UNTIL_COMPACTION_MAX {
         publish(client, "large", &format!("{version}{filler}")).await?;
         is_cut = client
             .fetch_metric("rnacos_raft_base_index")
@@ -283,7 +285,10 @@ async fn write_until_compacted(client: &mut Client, dir: &Path) -> anyhow::Resul
             break;
         }
     }
-    anyhow::ensure!(is_cut, "the log was not truncated after {MEGABYTES_MAX} MB");
+    anyhow::ensure!(
+        is_cut,
+        "the log was not truncated after {MEGABYTES_UNTIL_COMPACTION_MAX} MB"
+    );
     Ok(())
 }
 
@@ -333,7 +338,7 @@ async fn record_config_responses(client: &mut Client) -> anyhow::Result<Vec<Expe
 
 async fn record_history_and_audit_responses(client: &mut Client) -> anyhow::Result<Vec<ExpectedResponse>> {
     let audit = "/nacos/v3/console/rnacos/audit/export?target=sample.".to_owned();
-    let mut questions = vec![record_response(client, audit, 200, AUDIT_TEXT).await?];
+    let mut questions = vec![record_response(client, audit, 200, AUDIT_ROW_MARKER).await?];
     for key in (0..=CONFIG_COUNT).map(data_id) {
         let history = format!(
             "/nacos/v1/cs/history?{}",

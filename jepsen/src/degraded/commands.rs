@@ -57,7 +57,12 @@ impl CliTestCase {
     }
 
     /// Sets the config or instance to its original value from before the fault, or to its changed value.
-    async fn set_item(self, trial: &ConditionTest, admin: &Session, is_original: bool) -> anyhow::Result<()> {
+    async fn write_test_value(
+        self,
+        trial: &ConditionTest,
+        admin: &Session,
+        is_original: bool,
+    ) -> anyhow::Result<()> {
         let content = match self.command {
             CommandKind::TakeOut => return self.set_instance_enabled(trial, admin, !is_original).await,
             CommandKind::PutBack => return self.set_instance_enabled(trial, admin, is_original).await,
@@ -91,7 +96,7 @@ impl CliTestCase {
         if matches!(self.command, CommandKind::TakeOut | CommandKind::PutBack) {
             admin.register(&name, &self.address(), false).await?;
         }
-        self.set_item(trial, admin, true).await?;
+        self.write_test_value(trial, admin, true).await?;
         match self.command {
             CommandKind::Put => fs::write(input, OLD_CONTENT)?,
             CommandKind::Push => {
@@ -134,7 +139,9 @@ impl CliTestCase {
     async fn run(self, trial: &ConditionTest, admin: &Session) -> anyhow::Result<()> {
         let name = self.name();
         let output = match self.command {
-            CommandKind::TakeOut | CommandKind::PutBack => return self.set_item(trial, admin, true).await,
+            CommandKind::TakeOut | CommandKind::PutBack => {
+                return self.write_test_value(trial, admin, true).await;
+            }
             CommandKind::Put => admin.run_cli(&["config", "put", "-g", GROUP, &name, &name]).await,
             CommandKind::Push => admin.run_cli(&["config", "push", &name, "--yes"]).await,
             CommandKind::Promote => {
@@ -183,7 +190,7 @@ pub(super) async fn write_during_fault(trial: &ConditionTest, bed: &Testbed, adm
         trial.try_operation(
             "write through the healthy majority of nodes",
             trial.condition.accepts_writes_between_phases(),
-            move || case.set_item(trial, admin, false),
+            move || case.write_test_value(trial, admin, false),
         )
     };
     join_all(bed.nodes().flat_map(CliTestCase::all_for_node).map(change)).await;

@@ -109,7 +109,8 @@ impl DegradedCondition {
         }
     }
 
-    /// Whether the other nodes accept writes between [`DegradedCondition::inject_first_phase`] and [`DegradedCondition::inject_second_phase`].
+    /// Whether the other nodes accept writes between [`DegradedCondition::inject_first_phase`] and
+    /// [`DegradedCondition::inject_second_phase`].
     pub(super) fn accepts_writes_between_phases(self) -> bool {
         !matches!(self, Self::AllLow | Self::NoMajority)
     }

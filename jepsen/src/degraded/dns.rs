@@ -14,12 +14,12 @@ use super::testbed::DNS_PORT;
 use super::write_tracker::{TrackedItem, to_write_outcome};
 
 /// Names of two services, whose persistent instances are registered before and during the fault, respectively.
-const EARLY_SERVICE: &str = "early";
-const LATE_SERVICE: &str = "late";
-const ADDRESS: &str = "198.51.100.250";
+const SERVICE_CREATED_BEFORE_FAULT: &str = "early";
+const SERVICE_CREATED_DURING_FAULT: &str = "late";
+const INSTANCE_IP: &str = "198.51.100.250";
 
 pub(super) async fn register_initial_instance(trial: &ConditionTest, admin: &Session) -> anyhow::Result<()> {
-    register(trial, admin, EARLY_SERVICE).await
+    register(trial, admin, SERVICE_CREATED_BEFORE_FAULT).await
 }
 
 pub(super) async fn write_during_fault(trial: &ConditionTest, admin: &Session) {
@@ -27,13 +27,13 @@ pub(super) async fn write_during_fault(trial: &ConditionTest, admin: &Session) {
         .try_operation(
             "persistent instance",
             trial.condition.accepts_writes_between_phases(),
-            || register(trial, admin, LATE_SERVICE),
+            || register(trial, admin, SERVICE_CREATED_DURING_FAULT),
         )
         .await;
 }
 
 pub(super) async fn check_dns(trial: &ConditionTest, target: &NodeUnderTest) {
-    for service in [EARLY_SERVICE, LATE_SERVICE] {
+    for service in [SERVICE_CREATED_BEFORE_FAULT, SERVICE_CREATED_DURING_FAULT] {
         let may_be_missing = trial
             .ledger
             .possible_values(&TrackedItem::Service(service.to_owned()))
@@ -46,9 +46,10 @@ pub(super) async fn check_dns(trial: &ConditionTest, target: &NodeUnderTest) {
             let is_allowed = match code {
                 ResponseCode::NoError => true,
                 ResponseCode::NXDomain => {
-                    may_be_missing || (service == LATE_SERVICE && target.state == ReplicaState::Isolated)
+                    may_be_missing
+                        || (service == SERVICE_CREATED_DURING_FAULT && target.state == ReplicaState::Isolated)
                 }
-                _ => service == LATE_SERVICE && target.state == ReplicaState::Lagging,
+                _ => service == SERVICE_CREATED_DURING_FAULT && target.state == ReplicaState::Lagging,
             };
             anyhow::ensure!(
                 is_allowed,
@@ -62,10 +63,12 @@ pub(super) async fn check_dns(trial: &ConditionTest, target: &NodeUnderTest) {
 }
 
 async fn register(trial: &ConditionTest, admin: &Session, service: &str) -> anyhow::Result<()> {
-    let outcome = to_write_outcome(admin.register(service, ADDRESS, false).await);
-    trial
-        .ledger
-        .record(TrackedItem::Service(service.to_owned()), Some(ADDRESS), outcome)
+    let outcome = to_write_outcome(admin.register(service, INSTANCE_IP, false).await);
+    trial.ledger.record(
+        TrackedItem::Service(service.to_owned()),
+        Some(INSTANCE_IP),
+        outcome,
+    )
 }
 
 async fn query(target: &NodeUnderTest, service: &str) -> anyhow::Result<ResponseCode> {

@@ -20,7 +20,7 @@ pub(super) const OLD_CONTENT: &str = "old";
 pub(super) const NEW_CONTENT: &str = "new";
 
 /// Size of a large write. A node that is low on disk space still accepts smaller log entries.
-const LARGE_BYTES: usize = 80_000;
+const LARGE_WRITE_BYTES: usize = 80_000;
 
 pub(super) async fn publish_initial_configs(
     trial: &ConditionTest,
@@ -39,7 +39,7 @@ pub(super) async fn publish_initial_configs(
 /// Writes configs during the fault, so that the degraded node misses them.
 pub(super) async fn write_during_fault(trial: &ConditionTest, admin: &Session) {
     let mut rng = loadtest::content::SeededRng::new(1);
-    let large: String = (0..LARGE_BYTES / 8)
+    let large: String = (0..LARGE_WRITE_BYTES / 8)
         .map(|_| format!("{:016x}", rng.next_u64()))
         .collect();
     for (key, content) in [

@@ -21,7 +21,7 @@ const TOKENS_PATH: &str = "/nacos/v3/console/rnacos/access/tokens";
 
 /// Paths and parameters of the requests that give the user write access. A DELETE with the same parameters revokes
 /// each.
-const GRANTS: [(&str, &[(&str, &str)]); 3] = [
+const GRANT_REQUESTS: [(&str, &[(&str, &str)]); 3] = [
     (USERS_PATH, &[("username", USER), ("password", PASSWORD)]),
     (ROLES_PATH, &[("username", USER), ("role", ROLE)]),
     (
@@ -29,7 +29,7 @@ const GRANTS: [(&str, &[(&str, &str)]); 3] = [
         &[("role", ROLE), ("resource", "public:*:*"), ("action", "rw")],
     ),
 ];
-const TOKEN: [(&str, &str); 2] = [("name", "pipeline"), ("role", ROLE)];
+const API_TOKEN_PARAMS: [(&str, &str); 2] = [("name", "pipeline"), ("role", ROLE)];
 
 #[derive(Debug)]
 pub(super) struct RevocationCheck {
@@ -41,12 +41,12 @@ pub(super) struct RevocationCheck {
 
 impl RevocationCheck {
     pub(super) async fn prepare(admin: &Session, rng: &mut SeededRng) -> anyhow::Result<RevocationCheck> {
-        for (path, parameters) in GRANTS {
+        for (path, parameters) in GRANT_REQUESTS {
             admin.request_ok("POST", path, parameters).await?;
         }
-        let created = admin.request_json("POST", TOKENS_PATH, &TOKEN).await?;
+        let created = admin.request_json("POST", TOKENS_PATH, &API_TOKEN_PARAMS).await?;
         let revocation = RevocationCheck {
-            grant: rng.next_below(GRANTS.len()),
+            grant: rng.next_below(GRANT_REQUESTS.len()),
             login_token: Session::login(&admin.spec, USER).await?.token,
             api_token: created["data"]["token"]
                 .as_str()
@@ -69,7 +69,7 @@ impl RevocationCheck {
 
     /// Revokes the user's access and the API token. Returns whether both changes were acknowledged.
     pub(super) async fn revoke(&self, trial: &ConditionTest, admin: &Session) -> bool {
-        for (path, parameters) in [(TOKENS_PATH, &TOKEN[..]), GRANTS[self.grant]] {
+        for (path, parameters) in [(TOKENS_PATH, &API_TOKEN_PARAMS[..]), GRANT_REQUESTS[self.grant]] {
             let delete = || admin.request_ok("DELETE", path, parameters);
             if trial
                 .try_operation(

@@ -20,7 +20,7 @@ const FUTURE_RELEASE: (&str, Duration) = ("release-tonight", Duration::from_secs
 
 /// A config whose history and audit rows must be retained.
 const AUDITED_CONFIG: &str = "audited";
-const VERSIONS: usize = 3;
+const AUDITED_VERSION_COUNT: usize = 3;
 
 #[derive(Debug)]
 pub(super) struct ScheduledJobs {
@@ -37,7 +37,7 @@ impl ScheduledJobs {
             foreign_backups: list_backups(&template.foreign_backups)?,
         };
         retry(AVAILABILITY_TIMEOUT, || schedules.verify_backups(bed)).await?;
-        for version in 0..VERSIONS {
+        for version in 0..AUDITED_VERSION_COUNT {
             anyhow::ensure!(
                 admin
                     .write(AUDITED_CONFIG, Some(&version.to_string()))
@@ -79,7 +79,7 @@ impl ScheduledJobs {
         for (key, expected) in [
             (DUE_RELEASE.0, 2),
             (FUTURE_RELEASE.0, 1),
-            (AUDITED_CONFIG, VERSIONS),
+            (AUDITED_CONFIG, AUDITED_VERSION_COUNT),
         ] {
             let rows = admin.config_history(key).await?.len();
             anyhow::ensure!(
@@ -100,8 +100,8 @@ impl ScheduledJobs {
             .context("the response contains no audit log entries")?
             .len();
         anyhow::ensure!(
-            rows == VERSIONS,
-            "{rows} audit rows on node {}, expected {VERSIONS}",
+            rows == AUDITED_VERSION_COUNT,
+            "{rows} audit rows on node {}, expected {AUDITED_VERSION_COUNT}",
             admin.spec.id
         );
         Ok(())

@@ -61,7 +61,7 @@ impl Applications {
             for node in bed.nodes() {
                 trial
                     .ledger
-                    .write(admin, &key(sdk, "delete", node), Some(OLD_CONTENT))
+                    .write(admin, &config_data_id(sdk, "delete", node), Some(OLD_CONTENT))
                     .await?;
                 listen(sdk, &config_client(node), &addresses[node..=node]).await?;
                 register_and_subscribe(sdk, node, addresses[node]).await?;
@@ -185,7 +185,7 @@ async fn check_sdk_operations(trial: &ConditionTest, target: &NodeUnderTest, sdk
         }
     };
     let change = async |verb: &str, content: Option<&str>| {
-        let key = key(sdk, verb, node);
+        let key = config_data_id(sdk, verb, node);
         let attempt = async || {
             trial.ledger.record(
                 TrackedItem::config(&key),
@@ -202,12 +202,12 @@ async fn check_sdk_operations(trial: &ConditionTest, target: &NodeUnderTest, sdk
             .await;
     };
     let keep_instances = async || {
-        let late = key(sdk, "late", node);
+        let late = config_data_id(sdk, "late", node);
         register(sdk, node, &late).await?;
         for service in [SERVICE, &late] {
             let listed = target.admin.instances(service).await?;
             anyhow::ensure!(
-                listed.contains(&address(sdk, node)),
+                listed.contains(&instance_ip(sdk, node)),
                 "node {} lists {listed:?} for {service}",
                 node + 1
             );
@@ -262,7 +262,7 @@ async fn register_and_subscribe(sdk: &SdkProcess, node: usize, server: SocketAdd
 
 async fn register(sdk: &SdkProcess, node: usize, service: &str) -> anyhow::Result<()> {
     let instance = json!({
-        "ip": address(sdk, node), "port": 80, "weight": 1.0, "healthy": true, "enabled": true, "ephemeral": true,
+        "ip": instance_ip(sdk, node), "port": 80, "weight": 1.0, "healthy": true, "enabled": true, "ephemeral": true,
         "cluster": "DEFAULT", "metadata": {},
     });
     let register = json!({"op": "register", "service": service, "group": "DEFAULT_GROUP", "clusters": [], "instance": instance});
@@ -295,11 +295,11 @@ fn naming_client(node: usize) -> String {
     format!("naming-{}", node + 1)
 }
 
-fn key(sdk: &SdkProcess, verb: &str, node: usize) -> String {
+fn config_data_id(sdk: &SdkProcess, verb: &str, node: usize) -> String {
     format!("{verb}-{}-{node}", sdk.name)
 }
 
-fn address(sdk: &SdkProcess, node: usize) -> String {
+fn instance_ip(sdk: &SdkProcess, node: usize) -> String {
     let position = SDKS.iter().position(|name| *name == sdk.name).unwrap_or_default();
     format!("198.51.100.{}", 1 + position * 10 + node)
 }

@@ -203,10 +203,10 @@ pub(super) async fn run_rnacos_command(
     environment: Vec<(String, String)>,
     arguments: &[&str],
 ) -> anyhow::Result<CliOutput> {
-    static COMMANDS: AtomicU64 = AtomicU64::new(0);
+    static COMMAND_COUNTER: AtomicU64 = AtomicU64::new(0);
     let name = format!(
         "command-{}-{}.log",
-        COMMANDS.fetch_add(1, Ordering::Relaxed),
+        COMMAND_COUNTER.fetch_add(1, Ordering::Relaxed),
         arguments[0]
     );
     let program = Program {

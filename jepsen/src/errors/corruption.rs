@@ -16,7 +16,7 @@ use crate::cluster::START_TIMEOUT;
 use crate::node::{Node, POLL_INTERVAL};
 
 /// Number of writes in the log. It is large enough that the middle of the log is far from both ends.
-const WRITES: usize = 200;
+const WRITES_BEFORE_CORRUPTION: usize = 200;
 
 /// Keywords that the message must contain: a term for corruption, and the command that inspects it.
 const EXPECTED_KEYWORDS: [&str; 2] = ["rnacos recover", "damage|corrupt|suspect|checksum"];
@@ -29,7 +29,7 @@ pub(super) async fn corrupt_log(ground: &CaseEnvironment<'_>) -> anyhow::Result<
     node.start()?;
     node.wait_until_writable(START_TIMEOUT).await?;
     let mut client = node.client(Duration::from_secs(10));
-    for number in 0..WRITES {
+    for number in 0..WRITES_BEFORE_CORRUPTION {
         let written = client
             .publish(&format!("damage.{number}"), &config_content(number))
             .await;

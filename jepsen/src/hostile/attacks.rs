@@ -204,7 +204,10 @@ impl AttackContext {
             self.busy_key
         );
         let listen = encode_message("ConfigBatchListenRequest", listen.as_bytes(), false);
-        let query = format!(r#"{{"dataId":"{}","group":"jepsen"}}"#, super::LARGE_KEY);
+        let query = format!(
+            r#"{{"dataId":"{}","group":"jepsen"}}"#,
+            super::LARGE_CONFIG_DATA_ID
+        );
         let query = encode_message("ConfigQueryRequest", query.as_bytes(), false);
         raw.send_request(&listen, &[]).await?;
         while self.is_running() {

@@ -37,7 +37,7 @@ const FLOOD_CONNECTIONS: &str = "2000";
 /// Connection limit in the connection leak case.
 const CONNECTIONS_MAX: usize = 120;
 /// Number of providers behind the proxy, and the source address of the proxy.
-const PROVIDERS: u16 = 240;
+const PROVIDER_COUNT: u16 = 240;
 const PROXY_ADDRESS: &str = "127.0.66.200";
 /// Timeout for a client to be served during the reconnect storm.
 const STORM_TIMEOUT: Duration = Duration::from_secs(120);
@@ -118,11 +118,11 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &OverloadPlan) -> an
     played?;
     let elections = scene.highest_term().await? - term;
     scene.report.add_measurement("elections", elections);
-    scene.require(elections == 0, || format!("{elections} elections"));
+    scene.add_violation_unless(elections == 0, || format!("{elections} elections"));
     if matches!(&*plan.case, "reads" | "writes") {
         let reconnects = scene.connection_setup_count().await? - setups;
         scene.report.add_measurement("reconnects", reconnects);
-        scene.require(reconnects == 0.0, || format!("{reconnects} reconnects"));
+        scene.add_violation_unless(reconnects == 0.0, || format!("{reconnects} reconnects"));
     }
     for ((name, quiet), loaded) in SDKS.into_iter().zip(&quiet).zip(&loaded) {
         scene.check_probe_results(name, quiet, loaded);
@@ -280,7 +280,7 @@ impl<'a> OverloadContext<'a> {
             "new applications that connected despite the connection leak",
             format!("{connected} of {}", new.len()),
         );
-        self.require(connected == new.len(), || {
+        self.add_violation_unless(connected == new.len(), || {
             "new applications cannot connect".to_owned()
         });
         Ok(())
@@ -335,10 +335,10 @@ impl<'a> OverloadContext<'a> {
         let generated = procfs::usage(&own)?.since(own_before).cpu;
         self.report
             .add_measurement("client CPU time", format!("{generated:.1?}"));
-        self.require(returning.is_empty(), || {
+        self.add_violation_unless(returning.is_empty(), || {
             "some clients were not served during the reconnect storm".to_owned()
         });
-        self.require(took <= needed.mul_f64(1.5), || {
+        self.add_violation_unless(took <= needed.mul_f64(1.5), || {
             "the reconnect storm lasted more than 1.5 times as long as the nodes' CPU work required"
                 .to_owned()
         });
@@ -359,7 +359,7 @@ impl<'a> OverloadContext<'a> {
         std::fs::write(self.dir.join("haproxy.cfg"), text)?;
         let haproxy = program_from_path(self.dir, "haproxy", &["-db", "-f", "haproxy.cfg"]);
         let (mut running, mut providers, mut subscribers) = (haproxy.start()?, JoinSet::new(), Vec::new());
-        for number in 0..PROVIDERS {
+        for number in 0..PROVIDER_COUNT {
             providers.spawn(light_clients::run_provider(number, front));
         }
         for name in SDKS {
@@ -370,7 +370,7 @@ impl<'a> OverloadContext<'a> {
             judge.sdk.call("judge", subscribe).await?;
             subscribers.push(judge);
         }
-        let all = usize::from(PROVIDERS);
+        let all = usize::from(PROVIDER_COUNT);
         let have_all = async || subscribers.iter().all(|judge| judge.instance_count() == all);
         wait_until("the subscribers have all instances", HEAL_TIMEOUT, have_all).await?;
         let killed = Instant::now();
@@ -384,7 +384,7 @@ impl<'a> OverloadContext<'a> {
                 &format!("{name}, incomplete list"),
                 format!("{time:.1?}, at least {least} of {all}"),
             );
-            self.require(time <= Duration::from_secs(1), || {
+            self.add_violation_unless(time <= Duration::from_secs(1), || {
                 format!("subscriber {name} had an incomplete instance list for {time:.1?}")
             });
         }
@@ -400,7 +400,7 @@ impl<'a> OverloadContext<'a> {
             self.report
                 .add_measurement(&format!("{name}, {kind}"), format!("{loaded}; before: {quiet}"));
             let p99 = loaded.percentile(99);
-            self.require(!is_flood || p99 <= self.plan.p99_max, || {
+            self.add_violation_unless(!is_flood || p99 <= self.plan.p99_max, || {
                 format!("{name}: p99 of {} ms for {kind}", p99.as_millis())
             });
         }
@@ -416,7 +416,7 @@ impl<'a> OverloadContext<'a> {
         }
     }
 
-    fn require(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
+    fn add_violation_unless(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
         if !holds {
             self.report.add_violation(otherwise());
         }

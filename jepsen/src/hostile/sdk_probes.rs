@@ -14,7 +14,7 @@ use crate::verdict::DurationSamples;
 /// Delay between two publish-and-read rounds of an SDK client.
 const ROUND_INTERVAL: Duration = Duration::from_millis(40);
 /// Number of configs, used round-robin. The Go SDK rate-limits reads of one config to a few per second.
-const CONFIGS: u64 = 20;
+const PROBE_CONFIG_COUNT: u64 = 20;
 
 /// An SDK process whose client (named `judge`) measures request latency.
 pub(super) struct SdkProbe {
@@ -63,7 +63,7 @@ impl SdkProbe {
         let (mut seen, first) = (ProbeResults::default(), Instant::now());
         for round in (0..).take_while(|round| goes_on(*round)) {
             let (key, content) = (
-                format!("{}-{}", self.sdk.name, round % CONFIGS),
+                format!("{}-{}", self.sdk.name, round % PROBE_CONFIG_COUNT),
                 round.to_string(),
             );
             let started = Instant::now();

@@ -1,9 +1,10 @@
 //! Checks the record of a naming run. This is a pure function of the record. The rules, with their exceptions:
 //!
-//! - **Losses.** A node knows a registration once it has listed it, or once there was no fault for [`QUIET_PERIOD`]. From then
-//!   on every list from this node must contain the instance, until the client ends the registration or the node dies.
-//!   If a connection breaks because its node dies, the instance must stay listed for `DISCONNECTED_RETENTION`, since the client
-//!   re-registers. A heartbeat for an instance that all nodes know must not return 20404.
+//! - **Losses.** A node knows a registration once it has listed it, or once there was no fault for [`QUIET_PERIOD`].
+//!   From then on every list from this node must contain the instance, until the client ends the registration or the
+//!   node dies. If a connection breaks because its node dies, the instance must stay listed for
+//!   `RETENTION_AFTER_NODE_CRASH`, since the client re-registers. A heartbeat for an instance that all nodes know must
+//!   not return 20404.
 //!
 //!   Exceptions: registrations without an acknowledged heartbeat for a third of their timeout, and those with a short
 //!   timeout, since a partition can block the heartbeats of an instance for that long.
@@ -43,7 +44,7 @@ pub const LOST_NODE_GRACE_PERIOD: Micros = 45 * SECOND;
 
 /// How long an instance must remain listed if its connection broke because its node died. This is shorter than the
 /// grace period, so it does not matter when the other nodes detected the failure.
-const DISCONNECTED_RETENTION: Micros = 20 * SECOND;
+const RETENTION_AFTER_NODE_CRASH: Micros = 20 * SECOND;
 
 /// Maximum time after which a request without a response may still be applied. It is longer than any pause of a node.
 const LATE_REQUEST_WINDOW: Micros = 15 * SECOND;
@@ -56,7 +57,7 @@ const REPLICATION_WINDOW: Micros = 2 * SECOND;
 pub const EXPIRY_SLACK: Micros = 8 * SECOND;
 
 /// Only instances with at least this heartbeat timeout are required to appear in every list.
-const CHECKED_TIMEOUT_MIN: Micros = 20 * SECOND;
+const CHECKED_HEARTBEAT_TIMEOUT_MIN: Micros = 20 * SECOND;
 
 /// Time that clients need to re-register after all nodes were restarted. Until then the nodes must return the last
 /// known instances, or reject the query.
@@ -64,7 +65,7 @@ const REREGISTRATION_TIME: Micros = 6 * SECOND;
 
 /// Minimum number of instances that a service must have had for an empty list to count as an error. One or two may just
 /// have been removed by their clients.
-const PRIOR_INSTANCES_MIN: usize = 3;
+const INSTANCES_BEFORE_EMPTY_MIN: usize = 3;
 
 /// Time for which a node may be slow after a pause.
 const RESUME_SLACK: Micros = SECOND;
@@ -238,7 +239,7 @@ fn check_empty_lists(
             .map(|life| life.instance)
             .collect();
         let there = there.len();
-        if there < PRIOR_INSTANCES_MIN {
+        if there < INSTANCES_BEFORE_EMPTY_MIN {
             continue;
         }
         findings.violations.push(format!(
@@ -259,7 +260,7 @@ fn registration_to_check<'r>(
     registration: &'r Registration,
 ) -> Option<CheckedRegistration<'r>> {
     let acknowledged = registration.acknowledged?;
-    if registration.expires < CHECKED_TIMEOUT_MIN {
+    if registration.expires < CHECKED_HEARTBEAT_TIMEOUT_MIN {
         return None;
     }
     let until = match registration.end {
@@ -268,7 +269,7 @@ fn registration_to_check<'r>(
             let with_its_node =
                 problems.was_dead(registration.node, end.asked.saturating_sub(SECOND), end.asked);
             if with_its_node {
-                (end.asked + DISCONNECTED_RETENTION).min(next_removal_attempt(
+                (end.asked + RETENTION_AFTER_NODE_CRASH).min(next_removal_attempt(
                     record,
                     registration,
                     end.asked,

@@ -34,7 +34,7 @@ const HEARTBEAT_INTERVAL_MS: (u64, u64) = (600, 1200);
 const HEARTBEATS_PER_ACTION: (u64, u64) = (4, 14);
 
 /// How long a client stays unregistered after it deregisters or crashes, in milliseconds.
-const UNREGISTERED_MS: (u64, u64) = (1000, 6000);
+const UNREGISTERED_DURATION_MS: (u64, u64) = (1000, 6000);
 
 /// Pause before the next node is tried.
 const FAILOVER_DELAY: Duration = Duration::from_millis(50);
@@ -156,7 +156,7 @@ pub(super) fn random_heartbeat_count(rng: &mut SeededRng) -> u64 {
 /// Waits without a registered instance. When the run ends, half of the clients register immediately.
 pub(super) async fn stay_unregistered(world: &SharedClientState, rng: &mut SeededRng) -> bool {
     let back = rng.chance(50);
-    let end = tokio::time::Instant::now() + random_duration(rng, UNREGISTERED_MS);
+    let end = tokio::time::Instant::now() + random_duration(rng, UNREGISTERED_DURATION_MS);
     while tokio::time::Instant::now() < end && !world.is_run_ending() {
         sleep(Duration::from_millis(50)).await;
     }

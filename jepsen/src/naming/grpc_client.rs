@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use loadtest::content::SeededRng;
 use loadtest::grpc::{CallError, SdkClient, grpc_address, ignore_pushes, parse_success};
-use loadtest::naming::{DEREGISTER, REGISTER, Registration};
+use loadtest::naming::{DEREGISTER_REQUEST_TYPE, REGISTER_REQUEST_TYPE, Registration};
 use proto::nacos::naming::InstanceResponse;
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 use tokio::time::{sleep, timeout};
@@ -151,7 +151,7 @@ impl GrpcClient {
         );
         let sent = self.shared.log.now();
         match self
-            .send_instance_request(&mut sdk, REGISTER, registration_id)
+            .send_instance_request(&mut sdk, REGISTER_REQUEST_TYPE, registration_id)
             .await
         {
             Ok(()) => {
@@ -218,7 +218,7 @@ impl GrpcClient {
             held.node,
         );
         let outcome = self
-            .send_instance_request(&mut held.sdk, DEREGISTER, held.registration_id)
+            .send_instance_request(&mut held.sdk, DEREGISTER_REQUEST_TYPE, held.registration_id)
             .await;
         let acknowledged = outcome.is_ok().then(|| self.shared.log.now());
         self.shared.record_request(

@@ -275,7 +275,7 @@ impl SharedRunRecord {
 }
 
 /// Maximum time for which a node counts as starting if it has not served an instance list yet.
-pub const STARTUP_MAX: Micros = 15 * SECOND;
+pub const STARTUP_DURATION_MAX: Micros = 15 * SECOND;
 
 /// The periods during which faults were active.
 #[derive(Debug, Clone, Default)]
@@ -303,7 +303,7 @@ impl FaultPeriods {
                 .map(|seen| seen.answered)
                 .min()
                 .unwrap_or(Micros::MAX)
-                .min(to + STARTUP_MAX)
+                .min(to + STARTUP_DURATION_MAX)
         };
         let each = faults.iter().flat_map(|fault| {
             fault.broken.iter().map(|what| FaultPeriod {

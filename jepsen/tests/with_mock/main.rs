@@ -146,15 +146,15 @@ async fn correct_server_passes_all_scenarios() {
 
 /// Repeats `run` until it detects the bug. A buggy mock misbehaves only occasionally, so a single run may miss it.
 async fn assert_bug_detected(what: &str, run: impl AsyncFn(u64) -> Report) {
-    const RUNS: u64 = 20;
-    for seed in 7..7 + RUNS {
+    const DETECTION_ATTEMPTS_MAX: u64 = 20;
+    for seed in 7..7 + DETECTION_ATTEMPTS_MAX {
         let report = run(seed).await;
         if report.verdict() == Verdict::Violated {
             return;
         }
         report.print().expect("stdout");
     }
-    panic!("{what} was not found in {RUNS} runs");
+    panic!("{what} was not found in {DETECTION_ATTEMPTS_MAX} runs");
 }
 
 async fn lost_acknowledged_writes_are_detected() {

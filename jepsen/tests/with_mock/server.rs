@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// A mock server with a bug misbehaves on one in this many requests.
-const BUG_FREQUENCY: u64 = 25;
+const REQUESTS_PER_INJECTED_BUG: u64 = 25;
 
 /// A process that has had no heartbeat for this long is assumed to have been paused.
 const PAUSE_THRESHOLD: Duration = Duration::from_millis(300);
@@ -28,7 +28,7 @@ const RESUME_WINDOW: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Key under which the mock stores the current leader's ID.
-const LEADER_REGISTER: &str = "leader";
+const LEADER_ID_KEY: &str = "leader";
 
 /// Prefix of a stored value. A value without it means that the register was deleted.
 const VALUE_PREFIX: char = '=';
@@ -138,7 +138,8 @@ impl MockServer {
         parameters: &HashMap<String, String>,
     ) -> (u16, String) {
         let key = parameters.get("dataId").map(String::as_str).unwrap_or_default();
-        let turn = self.requests.fetch_add(1, Ordering::Relaxed) % BUG_FREQUENCY == BUG_FREQUENCY - 1;
+        let turn = self.requests.fetch_add(1, Ordering::Relaxed) % REQUESTS_PER_INJECTED_BUG
+            == REQUESTS_PER_INJECTED_BUG - 1;
         match (method, path) {
             ("GET", "/nacos/v1/raft/metrics") => (200, self.metrics()),
             ("GET", "/nacos/v1/cs/history") => {
@@ -237,8 +238,8 @@ impl MockServer {
         let leader = (1..=9).find_map(|id| alive(&id)).unwrap_or(self.id);
         // The leader is stored in an ordinary register, whose version number is the term.
         let name = leader.to_string();
-        self.compare_and_set(LEADER_REGISTER, Some(&name), |found| found != Some(&name));
-        let (term, _) = self.newest_value(LEADER_REGISTER);
+        self.compare_and_set(LEADER_ID_KEY, Some(&name), |found| found != Some(&name));
+        let (term, _) = self.newest_value(LEADER_ID_KEY);
         let state = if leader == self.id { "Leader" } else { "Follower" };
         let id = self.id;
         format!(

@@ -18,7 +18,7 @@ use proto::nacos::{Message, Payload};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::lists::{SERVICE_SIZE, ServiceView};
+use super::lists::{APPLICATIONS_PER_SERVICE, ServiceView};
 use crate::content::SeededRng;
 use crate::grpc::{ClientOptions, PushHandler, SdkClient, grpc_address, parse_success};
 use crate::lock_ignoring_poison;
@@ -27,12 +27,12 @@ use crate::naming::{GROUP, instance_id_from_ip};
 use crate::results::{latency_histogram, record_latency};
 
 /// Number of services that an application subscribes to, if that many exist.
-const SUBSCRIPTIONS: usize = 30;
+const SUBSCRIPTIONS_PER_APPLICATION: usize = 30;
 /// Number of configs that an application listens to: two are global, the others belong to its service. None of them
 /// exists.
-const LISTENERS: usize = 10;
+const LISTENERS_PER_APPLICATION: usize = 10;
 /// Maximum number of applications that start or reconnect concurrently.
-const STARTING_MAX: usize = 64;
+const CONCURRENT_STARTS_MAX: usize = 64;
 /// Pause between two health checks of an idle application, as in SDKs.
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Timeout of a request.
@@ -100,10 +100,10 @@ impl Default for PhaseStats {
 impl SimulatedApplications {
     /// Creates the applications. `http` are the HTTP addresses of the nodes.
     pub(super) fn new(applications: usize, http: &[SocketAddr]) -> Self {
-        let (services, mut rng) = (applications.div_ceil(SERVICE_SIZE), SeededRng::new(2));
+        let (services, mut rng) = (applications.div_ceil(APPLICATIONS_PER_SERVICE), SeededRng::new(2));
         let application = |_| {
             let mut known = BTreeMap::new();
-            while known.len() < SUBSCRIPTIONS.min(services) {
+            while known.len() < SUBSCRIPTIONS_PER_APPLICATION.min(services) {
                 known.insert(rng.next_below(services), ServiceView::default());
             }
             Application {
@@ -122,7 +122,7 @@ impl SimulatedApplications {
                 std::process::id(),
                 RUN_COUNT.fetch_add(1, SeqCst)
             ),
-            starting: Semaphore::new(STARTING_MAX),
+            starting: Semaphore::new(CONCURRENT_STARTS_MAX),
             stats: Mutex::default(),
         }
     }
@@ -262,7 +262,7 @@ async fn start_application(
     });
     let opened = timeout(
         REQUEST_TIMEOUT,
-        SdkClient::open_with_options(ClientOptions::JAVA, company.nodes[node], on_push),
+        SdkClient::open_with_options(ClientOptions::JAVA_NAMING_CLIENT, company.nodes[node], on_push),
     );
     let mut sdk = opened.await.context("connect")??;
     register_instance(company, number, &mut sdk).await?;
@@ -286,14 +286,14 @@ async fn start_application(
             ListSource::Response,
         );
     }
-    let own = company.service_name(number / SERVICE_SIZE);
+    let own = company.service_name(number / APPLICATIONS_PER_SERVICE);
     let context = |config| ListenContext {
         data_id: format!("{}-{config}.yaml", if config < 2 { "company" } else { &own }).into(),
         group: GROUP.into(),
         ..Default::default()
     };
     let listen = ConfigBatchListenRequest {
-        config_listen_contexts: (0..LISTENERS).map(context).collect(),
+        config_listen_contexts: (0..LISTENERS_PER_APPLICATION).map(context).collect(),
         ..Default::default()
     };
     parse_success::<ConfigChangeBatchListenResponse<'_>>(&send_request(&mut sdk, &listen).await?)?;
@@ -309,7 +309,7 @@ async fn register_instance(
     let version = lock_ignoring_poison(&company.applications[number].version)
         .0
         .to_string();
-    let service = company.service_name(number / SERVICE_SIZE);
+    let service = company.service_name(number / APPLICATIONS_PER_SERVICE);
     register(sdk, &service, number as u32, &[(CHANGE_METADATA_KEY, &version)]).await
 }
 

@@ -1,16 +1,16 @@
 //! A subscriber's view of one service. Applications are numbered, and each gives its instance an increasing version.
 
-/// Number of applications per service. Application numbers of service `s` start at `s * SERVICE_SIZE`.
-pub(super) const SERVICE_SIZE: usize = 10;
+/// Number of applications per service. Application numbers of service `s` start at `s * APPLICATIONS_PER_SERVICE`.
+pub(super) const APPLICATIONS_PER_SERVICE: usize = 10;
 
 /// The last instance list of a service that a subscriber has accepted.
 #[derive(Debug, Default)]
 pub(super) struct ServiceView {
     stamp: i64,
     /// Version of each instance; 0 if it is missing from the list.
-    versions: [u32; SERVICE_SIZE],
+    versions: [u32; APPLICATIONS_PER_SERVICE],
     /// Highest version of each instance in any list so far.
-    highest: [u32; SERVICE_SIZE],
+    highest: [u32; APPLICATIONS_PER_SERVICE],
 }
 
 /// The changes that a new instance list contains.
@@ -35,9 +35,11 @@ impl ServiceView {
         if stamp < self.stamp {
             return news;
         }
-        (self.stamp, self.versions) = (stamp, [0; SERVICE_SIZE]);
-        for (application, version) in hosts.filter(|(application, _)| application / SERVICE_SIZE == service) {
-            let place = application % SERVICE_SIZE;
+        (self.stamp, self.versions) = (stamp, [0; APPLICATIONS_PER_SERVICE]);
+        for (application, version) in
+            hosts.filter(|(application, _)| application / APPLICATIONS_PER_SERVICE == service)
+        {
+            let place = application % APPLICATIONS_PER_SERVICE;
             if (1..version).contains(&self.highest[place]) {
                 news.changed.push((application, version));
             }
@@ -52,7 +54,7 @@ impl ServiceView {
     /// Returns true if the list has the current version of each instance. `version_of` returns 0 if there is no such
     /// application.
     pub(super) fn is_up_to_date(&self, service: usize, version_of: impl Fn(usize) -> u32) -> bool {
-        let mut versions = (service * SERVICE_SIZE..).zip(self.versions);
+        let mut versions = (service * APPLICATIONS_PER_SERVICE..).zip(self.versions);
         versions.all(|(application, version)| version == version_of(application))
     }
 }

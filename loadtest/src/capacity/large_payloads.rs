@@ -53,7 +53,7 @@ pub(super) async fn measure_large_list(plan: &CapacityPlan) -> anyhow::Result<La
             Arc::clone(&check)
         };
         clients.push(
-            plan.open_with_options(
+            plan.open_client_with_options(
                 ClientOptions {
                     skips_decompression,
                     ..plan.client_options()

@@ -9,8 +9,8 @@ use proto::nacos::naming::{QueryServiceResponse, ServiceQueryRequest};
 use tokio::time::{Instant, sleep};
 
 use super::{
-    BYTES_PER_WATCH, CapacityCase, CapacityPlan, KIB_PER_CLIENT, LabelledResults, REQUEST_TIMEOUT,
-    WATCHING_CLIENTS, bytes_per_item, for_each_client, listen, register, send_request,
+    BYTES_PER_WATCH_LABEL, CapacityCase, CapacityPlan, KIB_PER_CLIENT_LABEL, LabelledResults,
+    REQUEST_TIMEOUT, WATCHING_CLIENTS, bytes_per_item, for_each_client, listen, register, send_request,
 };
 use crate::grpc::{SdkClient, parse_success};
 use crate::metrics::fetch_metric;
@@ -67,9 +67,12 @@ pub(super) async fn measure_watch_memory(
     Ok(vec![
         ("clients", count as f64),
         ("watches", (count * each) as f64),
-        (KIB_PER_CLIENT, bytes_per_item(empty, connected, count) / 1_024.0),
         (
-            BYTES_PER_WATCH,
+            KIB_PER_CLIENT_LABEL,
+            bytes_per_item(empty, connected, count) / 1_024.0,
+        ),
+        (
+            BYTES_PER_WATCH_LABEL,
             bytes_per_item(connected, full, count * (each - 1)),
         ),
     ])

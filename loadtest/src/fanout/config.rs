@@ -36,14 +36,14 @@ struct ConfigFanoutTarget {
 
 impl FanoutTarget for ConfigFanoutTarget {
     /// Pause between publishes, so that acknowledgements of one change do not affect the next measurement.
-    const PAUSE: Duration = Duration::from_millis(200);
-    const CLIENT: ClientOptions = ClientOptions::PLAIN;
+    const PAUSE_AROUND_CHANGE: Duration = Duration::from_millis(200);
+    const CLIENT_OPTIONS: ClientOptions = ClientOptions::GENERIC_CONFIG_CLIENT;
 
     fn push_matcher(&self) -> PushMatcher {
         config_push_matcher(self.data_id.clone())
     }
 
-    async fn join(&self, client: &mut SdkClient) -> anyhow::Result<()> {
+    async fn start_watching(&self, client: &mut SdkClient) -> anyhow::Result<()> {
         let listen = ConfigBatchListenRequest {
             config_listen_contexts: vec![ListenContext {
                 data_id: self.data_id.as_str().into(),
@@ -59,7 +59,7 @@ impl FanoutTarget for ConfigFanoutTarget {
         Ok(())
     }
 
-    async fn change(&mut self, number: u32) -> anyhow::Result<()> {
+    async fn apply_change(&mut self, number: u32) -> anyhow::Result<()> {
         let request = ConfigPublishRequest {
             data_id: self.data_id.as_str().into(),
             group: GROUP.into(),

@@ -30,7 +30,7 @@ use crate::peers::RunningServer;
 use crate::process::ScratchDir;
 
 /// Number of instances of each service.
-const INSTANCES: u32 = 2;
+const MIGRATED_INSTANCES_PER_SERVICE: u32 = 2;
 /// Number of rnacos nodes.
 const NODES: usize = 3;
 /// Time that an application needs to stop and start.
@@ -136,7 +136,10 @@ pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationResults> {
     };
     let here_at = here.iter().flat_map(|here| &here.addresses);
     let here_at: Vec<SocketAddr> = here_at.map(|at| at.parse()).collect::<Result<_, _>>()?;
-    let ledger = Arc::new(LivenessTracker::new(plan.services, INSTANCES));
+    let ledger = Arc::new(LivenessTracker::new(
+        plan.services,
+        MIGRATED_INSTANCES_PER_SERVICE,
+    ));
     let mut clients = JoinSet::new();
     let started = Instant::now();
     let half = plan.moves / 2;
@@ -144,9 +147,14 @@ pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationResults> {
     let first = started + SETTLE_DELAY * 2;
     let restart = first + half + SETTLE_DELAY;
     let second = restart + SETTLE_DELAY * 3;
-    for instance in 0..plan.services * INSTANCES {
-        let share = half.mul_f64(f64::from(instance / INSTANCES) / f64::from(plan.services));
-        let from = if instance % INSTANCES == 0 { first } else { second };
+    for instance in 0..plan.services * MIGRATED_INSTANCES_PER_SERVICE {
+        let share =
+            half.mul_f64(f64::from(instance / MIGRATED_INSTANCES_PER_SERVICE) / f64::from(plan.services));
+        let from = if instance % MIGRATED_INSTANCES_PER_SERVICE == 0 {
+            first
+        } else {
+            second
+        };
         let route = MigrationSchedule {
             remote: there_at,
             local: here_at.clone(),
@@ -166,7 +174,7 @@ pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationResults> {
     if let Some(here) = &mut here {
         sleep_until(first + half / 2).await;
         let follows = find_leader(&here_at).await?;
-        here.kill_and_start(follows)?;
+        here.kill_and_restart_node(follows)?;
     }
     sleep_until(if plan.is_alone {
         started + SETTLE_DELAY * 2
@@ -184,7 +192,7 @@ pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationResults> {
         moved: if plan.is_alone {
             0
         } else {
-            plan.services * INSTANCES
+            plan.services * MIGRATED_INSTANCES_PER_SERVICE
         },
         here: here_found,
         there: there_found,
@@ -202,7 +210,7 @@ async fn restart_r_nacos(
     ledger: &LivenessTracker,
 ) -> anyhow::Result<(f64, u32)> {
     ledger.set_remote_down(true);
-    there.kill_and_start(0)?;
+    there.kill_and_restart_node(0)?;
     let started = Instant::now();
     let mut emptied = std::collections::BTreeSet::new();
     let mut requester = RegistryClient::new(at);
@@ -250,7 +258,7 @@ async fn find_leader(nodes: &[SocketAddr]) -> anyhow::Result<usize> {
 
 /// Runs an application with one instance. It reconnects like an SDK, and migrates at its scheduled time.
 async fn run_application(instance: u32, route: MigrationSchedule, ledger: Arc<LivenessTracker>) {
-    let name = service_name(instance / INSTANCES);
+    let name = service_name(instance / MIGRATED_INSTANCES_PER_SERVICE);
     let (mut has_moved, mut attempts) = (false, instance as usize);
     loop {
         let at = match has_moved {

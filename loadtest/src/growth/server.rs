@@ -23,7 +23,7 @@ const PAGE_SIZE: u32 = 100;
 
 /// A query sample ends when the server has used this much CPU time, or after `REQUESTS_MAX` requests.
 const SAMPLE_CPU_TIME: Duration = Duration::from_millis(15);
-const REQUESTS_MAX: u32 = 10_000;
+const REQUESTS_PER_SAMPLE_MAX: u32 = 10_000;
 
 /// Number of concurrent connections, and of requests per connection between two CPU time samples. Requests are batched,
 /// because waking idle cores costs up to four times as much as serving a single request.
@@ -126,11 +126,11 @@ impl GrowingServer {
         let any = || [String::new(), String::new()];
         let one = || data_id(&self.plan, self.random_key(ConfigSubset::Overwritten));
         match query {
-            Query::FirstPage => self.page(any, 1, total).await,
-            Query::MiddlePage => self.page(any, total / PAGE_SIZE / 2, total).await,
-            Query::ExactSearch => self.page(|| [one(), GROUP.to_owned()], 1, 1).await,
-            Query::DataIdSearch => self.page(|| [one(), String::new()], 1, 1).await,
-            Query::History => self.history().await,
+            Query::FirstPage => self.measure_page_query(any, 1, total).await,
+            Query::MiddlePage => self.measure_page_query(any, total / PAGE_SIZE / 2, total).await,
+            Query::ExactSearch => self.measure_page_query(|| [one(), GROUP.to_owned()], 1, 1).await,
+            Query::DataIdSearch => self.measure_page_query(|| [one(), String::new()], 1, 1).await,
+            Query::History => self.measure_history_query().await,
         }
     }
 
@@ -148,7 +148,12 @@ impl GrowingServer {
     }
 
     /// Returns the server's CPU time to list one page of configs. The response must report `total` as the total count.
-    async fn page(&self, name: impl Fn() -> [String; 2], number: u32, total: u32) -> anyhow::Result<f64> {
+    async fn measure_page_query(
+        &self,
+        name: impl Fn() -> [String; 2],
+        number: u32,
+        total: u32,
+    ) -> anyhow::Result<f64> {
         let (number, size) = (number.max(1).to_string(), PAGE_SIZE.to_string());
         let target = || {
             let [data_id, group] = name();
@@ -165,7 +170,7 @@ impl GrowingServer {
     }
 
     /// Returns the server's CPU time to query the history of a config that was written once.
-    async fn history(&self) -> anyhow::Result<f64> {
+    async fn measure_history_query(&self) -> anyhow::Result<f64> {
         let target = || {
             let data_id = data_id(&self.plan, self.random_key(ConfigSubset::Untouched));
             let query = encode_form(&[("search", "accurate"), ("dataId", &data_id), ("group", GROUP)]);
@@ -183,16 +188,16 @@ impl GrowingServer {
         try_join_all(
             connections
                 .iter_mut()
-                .map(|one| self.query_on(one, &target, total, 1)),
+                .map(|one| self.send_queries(one, &target, total, 1)),
         )
         .await?;
         let before = self.thread_cpu_time()?;
         let (mut cpu, mut asked) = (Duration::ZERO, 0);
-        while cpu < SAMPLE_CPU_TIME && asked < REQUESTS_MAX {
+        while cpu < SAMPLE_CPU_TIME && asked < REQUESTS_PER_SAMPLE_MAX {
             try_join_all(
                 connections
                     .iter_mut()
-                    .map(|one| self.query_on(one, &target, total, REQUESTS_PER_BATCH)),
+                    .map(|one| self.send_queries(one, &target, total, REQUESTS_PER_BATCH)),
             )
             .await?;
             asked += CONCURRENCY * REQUESTS_PER_BATCH;
@@ -201,7 +206,7 @@ impl GrowingServer {
         Ok(cpu.as_secs_f64() * 1e6 / f64::from(asked))
     }
 
-    async fn query_on(
+    async fn send_queries(
         &self,
         connection: &mut Connection,
         target: &impl Fn() -> String,
@@ -226,7 +231,7 @@ impl GrowingServer {
     }
 
     /// Waits until the server is idle.
-    pub(super) async fn settle(&self) -> anyhow::Result<()> {
+    pub(super) async fn wait_for_idle(&self) -> anyhow::Result<()> {
         Ok(procfs::wait_until_idle(&self.plan.pids, SETTLE_TIMEOUT).await?)
     }
 }

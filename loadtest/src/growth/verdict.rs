@@ -7,17 +7,17 @@ use serde::Serialize;
 use crate::statistics::median;
 
 /// Maximum allowed ratio of a cost on the large node to the same cost on the reference node.
-pub const GROWTH_MAX: f64 = 1.3;
+pub const COST_GROWTH_RATIO_MAX: f64 = 1.3;
 
 /// Maximum allowed cost ratio for a config history query. These queries read from disk and search every sorted run of
 /// the LSM tree, and the number of runs grows.
-pub const HISTORY_GROWTH_MAX: f64 = 2.0;
+pub const HISTORY_GROWTH_RATIO_MAX: f64 = 2.0;
 
-pub(super) const HISTORY: &str = "history";
+pub(super) const HISTORY_QUERY_LABEL: &str = "history";
 
 /// The costs measured at one number of configs.
 #[derive(Debug, Clone, Serialize)]
-pub struct Step {
+pub struct GrowthStep {
     /// Name of the server.
     pub name: String,
     /// Number of configs on the large node.
@@ -51,17 +51,17 @@ impl Cost {
 
 /// Describes each cost whose median ratio over these steps exceeds its limit.
 #[must_use]
-pub fn excessive_growth(steps: &[Step]) -> Vec<String> {
+pub fn excessive_growth(steps: &[GrowthStep]) -> Vec<String> {
     let describe = |&Cost { name, .. }: &Cost| {
         let costs = steps
             .iter()
             .flat_map(|step| &step.costs)
             .filter(|cost| cost.name == name);
         let ratio = median(costs.map(|cost| cost.ratio))?;
-        let limit = if name == HISTORY {
-            HISTORY_GROWTH_MAX
+        let limit = if name == HISTORY_QUERY_LABEL {
+            HISTORY_GROWTH_RATIO_MAX
         } else {
-            GROWTH_MAX
+            COST_GROWTH_RATIO_MAX
         };
         (ratio > limit).then(|| format!("{name}: {ratio:.2} times, limit {limit}"))
     };
@@ -73,7 +73,7 @@ pub fn excessive_growth(steps: &[Step]) -> Vec<String> {
         .collect()
 }
 
-impl fmt::Display for Step {
+impl fmt::Display for GrowthStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:>9} configs", self.configs)?;
         for Cost { name, value, ratio } in &self.costs {
@@ -88,13 +88,13 @@ mod tests {
     use super::*;
 
     /// Simulates a machine that slows down to a third of its speed, and disturbs every fifth sample.
-    fn step(name: &'static str, growth: f64) -> Step {
+    fn simulated_growth_step(name: &'static str, growth: f64) -> GrowthStep {
         let pair = |slice: u32| {
             let cost = 50.0 + 5.0 * f64::from(slice);
             [cost * growth * if slice % 5 == 1 { 4.0 } else { 1.0 }, cost]
         };
         let pairs: Vec<_> = (0..21).map(pair).collect();
-        Step {
+        GrowthStep {
             name: String::new(),
             configs: 0,
             costs: vec![Cost::from_pairs(name, &pairs)],
@@ -103,13 +103,18 @@ mod tests {
 
     #[test]
     fn growth_is_reported_and_noise_is_ignored() {
-        let verdict = |name, growth: [f64; 3]| excessive_growth(&growth.map(|growth| step(name, growth)));
+        let verdict = |name, growth: [f64; 3]| {
+            excessive_growth(&growth.map(|growth| simulated_growth_step(name, growth)))
+        };
         assert_eq!(verdict("update", [1.25, 1.25, 5.0]), [""; 0]);
         assert_eq!(
             verdict("update", [1.35, 1.0, 1.4]),
             ["update: 1.35 times, limit 1.3"]
         );
-        assert_eq!(verdict(HISTORY, [1.9; 3]), [""; 0]);
-        assert_eq!(verdict(HISTORY, [2.1; 3]), ["history: 2.10 times, limit 2"]);
+        assert_eq!(verdict(HISTORY_QUERY_LABEL, [1.9; 3]), [""; 0]);
+        assert_eq!(
+            verdict(HISTORY_QUERY_LABEL, [2.1; 3]),
+            ["history: 2.10 times, limit 2"]
+        );
     }
 }

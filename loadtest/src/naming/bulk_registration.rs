@@ -24,7 +24,7 @@ use crate::stored_configs::join_all;
 use crate::traffic::Traffic;
 
 /// Maximum time to register all instances.
-const FILL_TIMEOUT: Duration = Duration::from_secs(600);
+const BULK_REGISTRATION_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Maximum time from the last acknowledgement until every node lists all instances.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(120);
@@ -36,7 +36,7 @@ const RELOAD_TIMEOUT: Duration = Duration::from_secs(120);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Number of connections that request instance lists.
-const READERS: usize = 16;
+const LIST_QUERY_CONNECTIONS: usize = 16;
 
 /// Number of connections that register instances and send heartbeats over HTTP.
 const HTTP_CONNECTIONS: usize = 64;
@@ -353,7 +353,7 @@ async fn register_instances(
             let service_of = Arc::new(move |instance| named.service_for_instance(instance));
             let mut keepers =
                 HeartbeatClients::start(for_clients, HTTP_CONNECTIONS, plan.instances, service_of);
-            keepers.wait_until_registered(FILL_TIMEOUT).await?;
+            keepers.wait_until_registered(BULK_REGISTRATION_TIMEOUT).await?;
             Ok(InstanceConnections::Heartbeats(keepers))
         }
         RegistrationProtocol::Grpc => {
@@ -423,9 +423,9 @@ async fn wait_until_all_listed(
     address: SocketAddr,
     deadline: Instant,
 ) -> anyhow::Result<ListScanStats> {
-    let readers = (0..READERS).map(|reader| async move {
+    let readers = (0..LIST_QUERY_CONNECTIONS).map(|reader| async move {
         let (mut swept, mut request, mut connection) = (ListScanStats::default(), Vec::new(), None);
-        for service in (0..plan.services).skip(reader).step_by(READERS) {
+        for service in (0..plan.services).skip(reader).step_by(LIST_QUERY_CONNECTIONS) {
             let wanted = plan.instance_count(service);
             list_request(&mut request, &address.to_string(), &service_name(service));
             loop {

@@ -14,7 +14,7 @@ use proto::nacos::naming::{
 use proto::nacos::{Message as _, Payload};
 use tokio::time::timeout;
 
-use super::{GROUP, InstanceList, REGISTER, Registration, instance_id_from_ip};
+use super::{GROUP, InstanceList, REGISTER_REQUEST_TYPE, Registration, instance_id_from_ip};
 use crate::fanout::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
 use crate::grpc::{
     ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
@@ -22,7 +22,7 @@ use crate::grpc::{
 use crate::run::resolve_addresses;
 
 /// Number of instances in the service besides the one that changes.
-const OTHER_INSTANCES: u32 = 9;
+const UNCHANGED_INSTANCE_COUNT: u32 = 9;
 
 /// Instance metadata key that holds the sequence number of the latest change.
 pub const CHANGE_METADATA_KEY: &str = "change";
@@ -46,18 +46,18 @@ struct ServiceFanoutTarget {
 
 impl FanoutTarget for ServiceFanoutTarget {
     /// Longer than the push debounce time of any server, so that each change is pushed separately.
-    const PAUSE: Duration = Duration::from_millis(1500);
-    const CLIENT: ClientOptions = ClientOptions::NAMING;
+    const PAUSE_AROUND_CHANGE: Duration = Duration::from_millis(1500);
+    const CLIENT_OPTIONS: ClientOptions = ClientOptions::GENERIC_NAMING_CLIENT;
 
     fn push_matcher(&self) -> PushMatcher {
         Arc::new(|push, round| pushed_change_number(push) == Some(round))
     }
 
-    async fn join(&self, client: &mut SdkClient) -> anyhow::Result<()> {
+    async fn start_watching(&self, client: &mut SdkClient) -> anyhow::Result<()> {
         subscribe(client, &self.name).await
     }
 
-    async fn change(&mut self, number: u32) -> anyhow::Result<()> {
+    async fn apply_change(&mut self, number: u32) -> anyhow::Result<()> {
         let number = number.to_string();
         register(
             &mut self.owners[0],
@@ -111,7 +111,7 @@ pub async fn register(
         instance,
         metadata: "",
     };
-    let request = registration.grpc_request(REGISTER, metadata);
+    let request = registration.grpc_request(REGISTER_REQUEST_TYPE, metadata);
     let response = timeout(NOTIFICATION_TIMEOUT, sdk.send_request(&request))
         .await
         .context("register")??;
@@ -122,11 +122,11 @@ pub async fn register(
 /// Opens a connection for each instance of the service.
 async fn open_instance_connections(service: &str, http: &[SocketAddr]) -> anyhow::Result<Vec<SdkClient>> {
     let mut owners = Vec::new();
-    for instance in 0..=OTHER_INSTANCES {
+    for instance in 0..=UNCHANGED_INSTANCE_COUNT {
         let mut sdk = timeout(
             NOTIFICATION_TIMEOUT,
             SdkClient::open_with_options(
-                ServiceFanoutTarget::CLIENT,
+                ServiceFanoutTarget::CLIENT_OPTIONS,
                 grpc_address(http[0]),
                 ignore_pushes(),
             ),

@@ -181,7 +181,7 @@ impl HeartbeatClient {
         };
         let authority = self.address().to_string();
         registration.register(&mut self.request, &authority);
-        match self.exchange().await {
+        match self.send_request().await {
             Ok(body) if body == b"ok" => {
                 self.stats.registered.fetch_add(1, Ordering::Relaxed);
                 // First heartbeats are spread over one interval, as if the clients had started one by one. The queue
@@ -208,7 +208,7 @@ impl HeartbeatClient {
         registration.heartbeat(&mut self.request, &authority);
         let started = Instant::now();
         match self
-            .exchange()
+            .send_request()
             .await
             .map(|body| (heartbeat_response_code(&body), body))
         {
@@ -246,7 +246,7 @@ impl HeartbeatClient {
     }
 
     /// Sends the request, and returns the response body. Fails unless the status is 200.
-    async fn exchange(&mut self) -> anyhow::Result<Vec<u8>> {
+    async fn send_request(&mut self) -> anyhow::Result<Vec<u8>> {
         let address = self.address();
         let mut connection = match self.connection.take() {
             Some(connection) if connection.is_usable() => connection,

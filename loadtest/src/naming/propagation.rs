@@ -103,7 +103,7 @@ impl fmt::Display for PropagationResults {
 }
 
 /// A node and the connections to it.
-struct Node {
+struct ConnectedNode {
     address: SocketAddr,
     /// HTTP connection for registrations and instance list queries.
     http: Connection,
@@ -112,7 +112,7 @@ struct Node {
     pushes: mpsc::Receiver<(Instant, u32)>,
 }
 
-impl Node {
+impl ConnectedNode {
     async fn open(address: SocketAddr) -> anyhow::Result<Self> {
         let (sender, pushes) = mpsc::channel(PUSHES_MAX);
         let on_push: PushHandler = Arc::new(move |push: &Payload| {
@@ -185,7 +185,7 @@ pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationResults> {
     wait_for_grpc_ports(&addresses).await?;
     let mut nodes = Vec::new();
     for address in &addresses {
-        let node = timeout(PROPAGATION_TIMEOUT, Node::open(*address))
+        let node = timeout(PROPAGATION_TIMEOUT, ConnectedNode::open(*address))
             .await
             .context("connection timed out")??;
         nodes.push(node);
@@ -235,7 +235,7 @@ struct VisibilityTimes {
 }
 
 async fn measure_visibility(
-    nodes: &mut [Node],
+    nodes: &mut [ConnectedNode],
     writer: usize,
     over_grpc: bool,
     service: &str,

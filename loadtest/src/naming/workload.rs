@@ -11,7 +11,9 @@ use proto::nacos::Payload;
 use proto::nacos::naming::{InstanceResponse, QueryServiceResponse, ServiceQueryRequest};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{GROUP, InstanceList, REGISTER, Registration, heartbeat_response_code, list_request};
+use super::{
+    GROUP, InstanceList, REGISTER_REQUEST_TYPE, Registration, heartbeat_response_code, list_request,
+};
 use crate::grpc::{
     ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
 };
@@ -32,7 +34,7 @@ const SETUP_CONCURRENCY: usize = 32;
 
 /// Maximum age of an instance without heartbeats for it to be verified after the run. Such an instance becomes
 /// unhealthy after 15 s, and is removed after 30 s.
-const VERIFIED_AGE_MAX: Duration = Duration::from_secs(12);
+const VERIFIED_INSTANCE_AGE_MAX: Duration = Duration::from_secs(12);
 
 /// Number of services that are verified on each node after a registration workload. They are sampled at even intervals.
 const VERIFIED_SERVICES_MAX: usize = 2_000;
@@ -214,7 +216,7 @@ async fn register_over_grpc(sdk: &mut SdkClient, service: &str, instance: u32) -
         metadata: "",
     };
     let response = sdk
-        .send_request(&registration.grpc_request(REGISTER, &[]))
+        .send_request(&registration.grpc_request(REGISTER_REQUEST_TYPE, &[]))
         .await?;
     parse_success::<InstanceResponse<'_>>(&response).map_err(classify_call_error)?;
     Ok(())
@@ -287,7 +289,7 @@ pub(crate) async fn prefill_instances(
             let address = grpc_address(addresses[host as usize % addresses.len()]);
             let mut sdk = timeout(
                 REQUEST_TIMEOUT,
-                SdkClient::open_with_options(ClientOptions::NAMING, address, ignore_pushes()),
+                SdkClient::open_with_options(ClientOptions::GENERIC_NAMING_CLIENT, address, ignore_pushes()),
             )
             .await
             .context("connection timed out")??;
@@ -325,7 +327,7 @@ pub(crate) async fn verify_registrations(
     for (at, service, instance) in parts.flat_map(NamingClientState::acknowledged_registrations) {
         // Over HTTP no heartbeats are sent, so old instances have expired. Over gRPC the connections keep the instances
         // alive.
-        if plan.workload == Workload::GrpcRegister || started.duration_since(at) < VERIFIED_AGE_MAX {
+        if plan.workload == Workload::GrpcRegister || started.duration_since(at) < VERIFIED_INSTANCE_AGE_MAX {
             expected.entry(service).or_default().push(instance);
         }
     }

@@ -2,16 +2,16 @@
 
 use super::results::{Sample, SectionResults, Server};
 use super::servers::{Servers, Topology};
-use super::tables::with_separators;
+use super::tables::with_thousands_separators;
 use super::{ReportOptions, progress};
 use crate::app_simulation::{self, PhaseResults, SimulationPlan, SimulationResults};
 use crate::peers::RunningServer;
 
-pub(super) const STARTUP_TIME: &str = "startup: time until every list is correct";
-pub(super) const MEMORY: &str = "idle: memory";
+pub(super) const STARTUP_TIME_LABEL: &str = "startup: time until every list is correct";
+pub(super) const IDLE_MEMORY_LABEL: &str = "idle: memory";
 
 /// The warm-up run for Nacos uses the number of applications divided by this value.
-const WARM_UP_DIVISOR: usize = 5;
+const WARM_UP_APP_COUNT_DIVISOR: usize = 5;
 
 pub(super) async fn measure(
     options: &ReportOptions,
@@ -19,31 +19,42 @@ pub(super) async fn measure(
     topology: Topology,
 ) -> anyhow::Result<SectionResults> {
     let mut results = SectionResults::new(options.rounds, &describe_parameters(options, topology));
-    if servers.has(topology, Server::Nacos) {
-        let nacos = servers.activate_fresh(topology, Server::Nacos).await?;
-        run(options, nacos, options.applications.div_ceil(WARM_UP_DIVISOR)).await?;
+    if servers.is_configured(topology, Server::Nacos) {
+        let nacos = servers.start_fresh_or_resume(topology, Server::Nacos).await?;
+        run(
+            options,
+            nacos,
+            options.applications.div_ceil(WARM_UP_APP_COUNT_DIVISOR),
+        )
+        .await?;
     }
     let (sizes, mut skipped) = match topology {
         Topology::SingleNode => (vec![options.applications], vec![]),
         Topology::Cluster => (options.cluster_applications.clone(), vec![Server::RNacos]),
     };
     for size in sizes {
-        let table = format!("{} applications", with_separators(size as u64));
-        for (round, server) in servers.schedule(topology, options.rounds) {
+        let table = format!("{} applications", with_thousands_separators(size as u64));
+        for (round, server) in servers.measurement_order(topology, options.rounds) {
             if skipped.contains(&server) {
                 continue;
             }
-            let outcome = run(options, servers.activate_fresh(topology, server).await?, size).await;
-            let Some(SimulationResults { phases, .. }) = results.accept(server, round, &table, outcome)
+            let outcome = run(
+                options,
+                servers.start_fresh_or_resume(topology, server).await?,
+                size,
+            )
+            .await;
+            let Some(SimulationResults { phases, .. }) =
+                results.ok_or_note_failure(server, round, &table, outcome)
             else {
                 continue;
             };
-            for sample in phases.iter().flat_map(samples) {
+            for sample in phases.iter().flat_map(phase_samples) {
                 results.record(&table, server, round, sample);
             }
             let total = |count: fn(&PhaseResults) -> u64| phases.iter().map(count).sum();
-            results.note_count(server, round, "rejected requests", total(|phase| phase.refusals));
-            results.note_count(
+            results.add_note_if_nonzero(server, round, "rejected requests", total(|phase| phase.refusals));
+            results.add_note_if_nonzero(
                 server,
                 round,
                 "incomplete lists",
@@ -54,7 +65,7 @@ pub(super) async fn measure(
                     "still had stale lists at the timeout in round {}, and ran no more rounds",
                     round + 1
                 );
-                results.note(server, note);
+                results.add_note(server, note);
                 skipped.push(server);
             }
         }
@@ -104,17 +115,20 @@ async fn run(
 }
 
 /// Returns the samples of a phase. If the phase timed out, its values are incomplete, so all are reported as timeouts.
-fn samples(phase: &PhaseResults) -> Vec<Sample<'static>> {
+fn phase_samples(phase: &PhaseResults) -> Vec<Sample<'static>> {
     let value = |value: f64| phase.right_after_s.map(|_| value);
     let (cpu, pushed) = (value(phase.cpu_s), value(phase.pushed_lists as f64));
     match phase.name {
-        app_simulation::ARRIVE => vec![
-            (STARTUP_TIME, "s", phase.right_after_s),
+        app_simulation::APPLICATION_START_PHASE => vec![
+            (STARTUP_TIME_LABEL, "s", phase.right_after_s),
             ("startup: CPU", "s", cpu),
             ("startup: pushed lists", "", pushed),
         ],
-        app_simulation::IDLE => vec![("idle: CPU", "s", cpu), (MEMORY, "MiB", value(phase.rss_mib))],
-        app_simulation::CHANGE => vec![
+        app_simulation::IDLE_PHASE => vec![
+            ("idle: CPU", "s", cpu),
+            (IDLE_MEMORY_LABEL, "MiB", value(phase.rss_mib)),
+        ],
+        app_simulation::CHANGE_PHASE => vec![
             ("updates: CPU", "s", cpu),
             (
                 "updates: push latency, p50",

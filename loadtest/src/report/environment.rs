@@ -41,7 +41,7 @@ impl Environment {
 
     /// Returns the benchmark environment shared by all report sections. Fails if the sections were measured with
     /// different machines, builds or versions.
-    pub(super) fn common(results: &Results) -> anyhow::Result<Self> {
+    pub(super) fn common_to_all_sections(results: &Results) -> anyhow::Result<Self> {
         let (first, measured) = results
             .sections
             .first_key_value()
@@ -129,7 +129,7 @@ mod tests {
             (Section::Push, "b", true),
         ] {
             results.sections.entry(section).or_default().environment.build = build.to_owned();
-            assert_eq!(Environment::common(&results).is_ok(), is_ok);
+            assert_eq!(Environment::common_to_all_sections(&results).is_ok(), is_ok);
         }
     }
 }

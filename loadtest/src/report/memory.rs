@@ -9,7 +9,7 @@ use anyhow::Context as _;
 
 use super::results::{Sample, SectionResults, Server};
 use super::servers::{Servers, Topology};
-use super::tables::with_separators;
+use super::tables::with_thousands_separators;
 use super::{ReportOptions, operations, progress};
 use crate::capacity::{self, CapacityCase, CapacityPlan};
 use crate::naming::bulk_registration::{BulkRegistrationPlan, RegistrationProtocol, register_and_measure};
@@ -20,7 +20,7 @@ use crate::{footprint, procfs};
 const LISTENERS_PER_CLIENT: usize = 100;
 
 #[derive(Debug, Clone, Copy)]
-enum Kind {
+enum MeasuredResource {
     Configs,
     Instances,
     Listeners,
@@ -31,26 +31,36 @@ pub(super) async fn measure(
     servers: &mut Servers,
 ) -> anyhow::Result<SectionResults> {
     let (count, settle) = (
-        with_separators(options.memory_items as u64),
+        with_thousands_separators(options.memory_items as u64),
         options.settle.as_secs_f64(),
     );
     let parameters = format!(
         "The node has {count} items of one kind. Configs and instances are measured after {settle} s."
     );
     let mut results = SectionResults::new(options.rounds, &parameters);
-    for (round, server) in servers.schedule(Topology::SingleNode, options.rounds) {
+    for (round, server) in servers.measurement_order(Topology::SingleNode, options.rounds) {
         if server == Server::Nacos {
             continue;
         }
-        for kind in [Kind::Configs, Kind::Instances, Kind::Listeners] {
-            let running = servers.activate_fresh(Topology::SingleNode, server).await?;
+        for kind in [
+            MeasuredResource::Configs,
+            MeasuredResource::Instances,
+            MeasuredResource::Listeners,
+        ] {
+            let running = servers
+                .start_fresh_or_resume(Topology::SingleNode, server)
+                .await?;
             let (what, outcome) = match kind {
-                Kind::Configs => ("configs", configs(options, running).await),
-                Kind::Instances => ("instances", instances(options, running).await),
-                Kind::Listeners => ("listeners", listeners(options, running).await),
+                MeasuredResource::Configs => ("configs", measure_config_memory(options, running).await),
+                MeasuredResource::Instances => ("instances", measure_instance_memory(options, running).await),
+                MeasuredResource::Listeners => ("listeners", measure_listener_memory(options, running).await),
             };
             progress(format!("{server}: measured the memory of {what}"));
-            for sample in results.accept(server, round, what, outcome).into_iter().flatten() {
+            for sample in results
+                .ok_or_note_failure(server, round, what, outcome)
+                .into_iter()
+                .flatten()
+            {
                 results.record("Resident memory", server, round, sample);
             }
         }
@@ -58,10 +68,13 @@ pub(super) async fn measure(
     Ok(results)
 }
 
-async fn configs(options: &ReportOptions, server: &RunningServer) -> anyhow::Result<Vec<Sample<'static>>> {
+async fn measure_config_memory(
+    options: &ReportOptions,
+    server: &RunningServer,
+) -> anyhow::Result<Vec<Sample<'static>>> {
     let plan = LoadPlan {
         keys: options.memory_items as u32,
-        ..operations::plan(server, Workload::Read, Duration::ZERO, 0)
+        ..operations::load_plan(server, Workload::Read, Duration::ZERO, 0)
     };
     let empty_mib = procfs::usage(&plan.pids)?.rss_bytes as f64 / f64::from(1 << 20);
     let full = footprint::fill_and_measure(&plan, server.directory(0), options.settle).await?;
@@ -77,7 +90,10 @@ async fn configs(options: &ReportOptions, server: &RunningServer) -> anyhow::Res
     ])
 }
 
-async fn instances(options: &ReportOptions, server: &RunningServer) -> anyhow::Result<Vec<Sample<'static>>> {
+async fn measure_instance_memory(
+    options: &ReportOptions,
+    server: &RunningServer,
+) -> anyhow::Result<Vec<Sample<'static>>> {
     let instances = options.memory_items as u32;
     let plan = BulkRegistrationPlan {
         name: server.peer.name.clone(),
@@ -99,7 +115,10 @@ async fn instances(options: &ReportOptions, server: &RunningServer) -> anyhow::R
     Ok(vec![("per instance", "bytes", Some(full.rss_bytes_per_instance))])
 }
 
-async fn listeners(options: &ReportOptions, server: &RunningServer) -> anyhow::Result<Vec<Sample<'static>>> {
+async fn measure_listener_memory(
+    options: &ReportOptions,
+    server: &RunningServer,
+) -> anyhow::Result<Vec<Sample<'static>>> {
     let plan = CapacityPlan {
         address: server.addresses[0].parse()?,
         pids: server.pids(),
@@ -117,7 +136,15 @@ async fn listeners(options: &ReportOptions, server: &RunningServer) -> anyhow::R
             .with_context(|| format!("the result {label:?} is missing"))
     };
     Ok(vec![
-        ("per gRPC client", "KiB", Some(figure(capacity::KIB_PER_CLIENT)?)),
-        ("per listener", "bytes", Some(figure(capacity::BYTES_PER_WATCH)?)),
+        (
+            "per gRPC client",
+            "KiB",
+            Some(figure(capacity::KIB_PER_CLIENT_LABEL)?),
+        ),
+        (
+            "per listener",
+            "bytes",
+            Some(figure(capacity::BYTES_PER_WATCH_LABEL)?),
+        ),
     ])
 }

@@ -10,27 +10,27 @@ use crate::procfs::wait_until_idle;
 use crate::run::{LoadPlan, Workload, run};
 use crate::statistics::is_steady;
 
-pub(super) const PUBLISH: &str = "publish over HTTP";
-pub(super) const READ: &str = "read over HTTP";
-pub(super) const REGISTER: &str = "register over HTTP";
+pub(super) const HTTP_PUBLISH_LABEL: &str = "publish over HTTP";
+pub(super) const HTTP_READ_LABEL: &str = "read over HTTP";
+pub(super) const HTTP_REGISTER_LABEL: &str = "register over HTTP";
 
 /// The measured operations. Registrations come last, because servers keep removing empty services in the background
 /// long afterwards.
 const OPERATIONS: [(Workload, &str); 10] = [
-    (Workload::Write, PUBLISH),
+    (Workload::Write, HTTP_PUBLISH_LABEL),
     (Workload::GrpcWrite, "publish over gRPC"),
-    (Workload::Read, READ),
+    (Workload::Read, HTTP_READ_LABEL),
     (Workload::GrpcRead, "read over gRPC"),
     (Workload::Beat, "heartbeat over HTTP"),
     (Workload::GrpcBeat, "health check over gRPC"),
     (Workload::Query, "list instances over HTTP"),
     (Workload::GrpcQuery, "list instances over gRPC"),
-    (Workload::Register, REGISTER),
+    (Workload::Register, HTTP_REGISTER_LABEL),
     (Workload::GrpcRegister, "register over gRPC"),
 ];
 
 /// Duration of one rate sample during the warm-up of Nacos.
-const WARM_UP_SAMPLE: Duration = Duration::from_secs(2);
+const WARM_UP_SAMPLE_DURATION: Duration = Duration::from_secs(2);
 
 /// Maximum time to wait for a server's background work to finish between two measurements.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -46,19 +46,19 @@ pub(super) async fn measure(
         topology == Topology::SingleNode || *work == Workload::Write || work.is_register()
     };
     for (work, label) in OPERATIONS.into_iter().filter(is_measured) {
-        if servers.has(topology, Server::Nacos) {
-            let nacos = servers.activate(topology, Server::Nacos).await?;
+        if servers.is_configured(topology, Server::Nacos) {
+            let nacos = servers.start_or_resume(topology, Server::Nacos).await?;
             if !warm_up(nacos, work, options.warm_up_max).await {
                 let limit = options.warm_up_max.as_secs_f64();
-                results.note(
+                results.add_note(
                     Server::Nacos,
                     format!("did not reach a steady rate within {limit} s ({label})"),
                 );
             }
         }
-        for (round, server) in servers.schedule(topology, options.rounds) {
-            let running = servers.activate(topology, server).await?;
-            let outcome = run(plan(running, work, options.seconds, round)).await;
+        for (round, server) in servers.measurement_order(topology, options.rounds) {
+            let running = servers.start_or_resume(topology, server).await?;
+            let outcome = run(load_plan(running, work, options.seconds, round)).await;
             let outcome = outcome.and_then(|measured| {
                 anyhow::ensure!(
                     measured.operations > 0,
@@ -67,11 +67,11 @@ pub(super) async fn measure(
                 );
                 Ok(measured)
             });
-            let Some(measured) = results.accept(server, round, label, outcome) else {
+            let Some(measured) = results.ok_or_note_failure(server, round, label, outcome) else {
                 continue;
             };
             progress(measured.summary_line());
-            results.note_count(
+            results.add_note_if_nonzero(
                 server,
                 round,
                 &format!("failed requests ({label})"),
@@ -100,13 +100,13 @@ pub(super) async fn measure(
 /// Runs a workload until its throughput is steady. Returns false if that takes longer than `limit`.
 async fn warm_up(server: &RunningServer, work: Workload, limit: Duration) -> bool {
     let mut rates = Vec::new();
-    for sample in 0..limit.div_duration_f64(WARM_UP_SAMPLE).ceil() as u64 {
+    for sample in 0..limit.div_duration_f64(WARM_UP_SAMPLE_DURATION).ceil() as u64 {
         let plan = LoadPlan {
             // Use few keys: each sample first creates its configs, which is slow on Nacos.
             keys: 100,
             seed: u64::from(u32::MAX) - sample,
             warm_up: Duration::ZERO,
-            ..plan(server, work, WARM_UP_SAMPLE, 0)
+            ..load_plan(server, work, WARM_UP_SAMPLE_DURATION, 0)
         };
         match run(plan).await {
             Ok(measured) => rates.push(measured.per_second),
@@ -124,7 +124,12 @@ async fn warm_up(server: &RunningServer, work: Workload, limit: Duration) -> boo
     is_steady(&rates)
 }
 
-pub(super) fn plan(server: &RunningServer, workload: Workload, duration: Duration, round: usize) -> LoadPlan {
+pub(super) fn load_plan(
+    server: &RunningServer,
+    workload: Workload,
+    duration: Duration,
+    round: usize,
+) -> LoadPlan {
     LoadPlan {
         name: server.peer.name.clone(),
         addresses: server.addresses.clone(),

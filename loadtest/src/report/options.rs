@@ -38,51 +38,51 @@ pub struct ReportOptions {
     #[arg(long)]
     pub(super) no_pages: bool,
     /// Number of rounds.
-    #[arg(long, default_value_t = 3, value_parser = count())]
+    #[arg(long, default_value_t = 3, value_parser = count_parser())]
     pub(super) rounds: usize,
     /// Seconds to measure each operation in a round.
-    #[arg(long, default_value = "1.5", value_parser = seconds)]
+    #[arg(long, default_value = "1.5", value_parser = parse_seconds)]
     pub(super) seconds: Duration,
     /// Maximum seconds of load to warm up Nacos, per operation.
-    #[arg(long, default_value = "40", value_parser = seconds)]
+    #[arg(long, default_value = "40", value_parser = parse_seconds)]
     pub(super) warm_up_max: Duration,
     /// Number of applications on a single node.
-    #[arg(long, default_value_t = 3_000, value_parser = count())]
+    #[arg(long, default_value_t = 3_000, value_parser = count_parser())]
     pub(super) applications: usize,
     /// Numbers of applications on three nodes.
-    #[arg(long, value_delimiter = ',', default_values_t = [1_500, 15_000], value_parser = count())]
+    #[arg(long, value_delimiter = ',', default_values_t = [1_500, 15_000], value_parser = count_parser())]
     pub(super) cluster_applications: Vec<usize>,
     /// Seconds of the idle phase, and of the update phase.
-    #[arg(long, default_value = "5", value_parser = seconds)]
+    #[arg(long, default_value = "5", value_parser = parse_seconds)]
     pub(super) phase_seconds: Duration,
     /// Minimum seconds to measure after a node is killed.
-    #[arg(long, default_value = "10", value_parser = seconds)]
+    #[arg(long, default_value = "10", value_parser = parse_seconds)]
     pub(super) after_loss: Duration,
     /// Seconds to wait for correct lists after the applications start, or a node is killed.
-    #[arg(long, default_value = "300", value_parser = seconds)]
+    #[arg(long, default_value = "300", value_parser = parse_seconds)]
     pub(super) connect_timeout: Duration,
     /// Seconds to wait for correct lists after the last update.
-    #[arg(long, default_value = "15", value_parser = seconds)]
+    #[arg(long, default_value = "15", value_parser = parse_seconds)]
     pub(super) change_timeout: Duration,
     /// Number of listeners or subscribers whose push latency is measured.
-    #[arg(long, default_value_t = 100, value_parser = count())]
+    #[arg(long, default_value_t = 100, value_parser = count_parser())]
     pub(super) push_clients: usize,
     /// Number of pushed changes in a round.
-    #[arg(long, default_value_t = 4, value_parser = count())]
+    #[arg(long, default_value_t = 4, value_parser = count_parser())]
     pub(super) push_changes: usize,
     /// Number of configs, instances and listeners whose memory is measured.
-    #[arg(long, default_value_t = 50_000, value_parser = count())]
+    #[arg(long, default_value_t = 50_000, value_parser = count_parser())]
     pub(super) memory_items: usize,
     /// Seconds to wait before measuring the memory of configs and instances.
-    #[arg(long, default_value = "2", value_parser = seconds)]
+    #[arg(long, default_value = "2", value_parser = parse_seconds)]
     pub(super) settle: Duration,
 }
 
-fn count() -> RangedU64ValueParser<usize> {
+fn count_parser() -> RangedU64ValueParser<usize> {
     RangedU64ValueParser::new().range(1..=1_000_000)
 }
 
-fn seconds(text: &str) -> anyhow::Result<Duration> {
+fn parse_seconds(text: &str) -> anyhow::Result<Duration> {
     let duration = Duration::try_from_secs_f64(text.parse()?)?;
     anyhow::ensure!(!duration.is_zero(), "must be greater than 0");
     Ok(duration)

@@ -15,15 +15,15 @@ const PAGES: [&str; 3] = ["docs/reference/benchmarks.md", "README.md", "README.z
 /// labels. `{}` is replaced with the number of applications.
 #[rustfmt::skip]
 const README_ROWS: [(Section, &str, [&str; 2]); 5] = [
-    (Section::Applications, applications::STARTUP_TIME,
+    (Section::Applications, applications::STARTUP_TIME_LABEL,
         ["{} applications connect, until all have their instance lists", "{} 个应用同时连接，到全部拿到实例列表的耗时"]),
-    (Section::Applications, applications::MEMORY,
+    (Section::Applications, applications::IDLE_MEMORY_LABEL,
         ["memory with {} applications", "{} 个应用在线时占用的内存"]),
-    (Section::Operations, operations::PUBLISH,
+    (Section::Operations, operations::HTTP_PUBLISH_LABEL,
         ["CPU per publish over HTTP (r-nacos does not sync it to disk)", "通过 HTTP 发布一次配置的 CPU 耗时（r-nacos 不同步刷盘）"]),
-    (Section::Operations, operations::READ,
+    (Section::Operations, operations::HTTP_READ_LABEL,
         ["CPU per read over HTTP", "通过 HTTP 读取一次配置的 CPU 耗时"]),
-    (Section::Operations, operations::REGISTER,
+    (Section::Operations, operations::HTTP_REGISTER_LABEL,
         ["CPU per registration over HTTP", "通过 HTTP 注册一个实例的 CPU 耗时"]),
 ];
 
@@ -56,29 +56,29 @@ pub(super) fn update(results: &Results) -> anyhow::Result<()> {
 }
 
 fn render(results: &Results, [benchmarks, english, chinese]: [&str; 3]) -> anyhow::Result<[String; 3]> {
-    let environment = Environment::common(results)?;
-    let mut benchmarks = replace_marked(benchmarks, "environment", &environment.describe())?;
+    let environment = Environment::common_to_all_sections(results)?;
+    let mut benchmarks = replace_between_markers(benchmarks, "environment", &environment.describe())?;
     for (section, measured) in &results.sections {
-        benchmarks = replace_marked(
+        benchmarks = replace_between_markers(
             &benchmarks,
             &section.to_string(),
-            &tables::for_page(*section, measured),
+            &tables::render_for_docs(*section, measured),
         )?;
     }
     let [english_table, chinese_table] = readme_tables(results, &environment);
-    let updated = replace_marked(english, "figures", &english_table)?;
+    let updated = replace_between_markers(english, "figures", &english_table)?;
     // Update the translation marker only if it was current, so that the docs test still reports untranslated text.
     let chinese = chinese.replace(&translation_marker(english)?, &translation_marker(&updated)?);
     Ok([
         benchmarks,
         updated,
-        replace_marked(&chinese, "figures", &chinese_table)?,
+        replace_between_markers(&chinese, "figures", &chinese_table)?,
     ])
 }
 
 /// Returns the benchmark tables for the English and the Chinese README.
 fn readme_tables(results: &Results, environment: &Environment) -> [String; 2] {
-    let titles = Server::PUBLISHED.map(|server| environment.title(server));
+    let titles = Server::SHOWN_IN_DOCS.map(|server| environment.title(server));
     let mut texts = ["One node", "单节点"].map(|title| tables::header(title, titles.to_vec()));
     for (section, source, labels) in README_ROWS {
         // The first row of an operation is its CPU time.
@@ -90,24 +90,26 @@ fn readme_tables(results: &Results, environment: &Environment) -> [String; 2] {
         let Some(row) = rows.find(|row| row.label == source) else {
             continue;
         };
-        let medians = Server::PUBLISHED.map(|server| {
+        let medians = Server::SHOWN_IN_DOCS.map(|server| {
             row.summary(server).map_or(String::new(), |summary| {
-                tables::quantity(summary.median, &row.unit)
+                tables::format_with_unit(summary.median, &row.unit)
             })
         });
         let count = row.table.trim_end_matches(" applications");
         for (text, label) in texts.iter_mut().zip(labels) {
-            *text += &tables::line(&label.replace("{}", count), medians.clone());
+            *text += &tables::format_row(&label.replace("{}", count), medians.clone());
         }
     }
     let [english, chinese] = texts;
     [
         english,
-        chinese.replace(" s |", " 秒 |").replace(tables::TIMEOUT, "超时"),
+        chinese
+            .replace(" s |", " 秒 |")
+            .replace(tables::TIMEOUT_LABEL, "超时"),
     ]
 }
 
-fn replace_marked(page: &str, name: &str, content: &str) -> anyhow::Result<String> {
+fn replace_between_markers(page: &str, name: &str, content: &str) -> anyhow::Result<String> {
     let (begin, end) = (format!("<!-- {name}:begin -->\n"), format!("<!-- {name}:end -->"));
     let missing = || format!("a page is missing the marker {} or {end}", begin.trim_end());
     let (before, rest) = page.split_once(&begin).with_context(missing)?;
@@ -133,10 +135,10 @@ fn translation_marker(readme: &str) -> anyhow::Result<String> {
 mod tests {
     use super::*;
 
-    fn example() -> (Results, [String; 3]) {
+    fn sample_results_and_pages() -> (Results, [String; 3]) {
         let mut results = Results::default();
         for section in Section::value_variants() {
-            let sample = (applications::STARTUP_TIME, "s", Some(7.0));
+            let sample = (applications::STARTUP_TIME_LABEL, "s", Some(7.0));
             results.sections.entry(*section).or_default().record(
                 "1,234 applications",
                 Server::Rnacos,
@@ -150,7 +152,7 @@ mod tests {
 
     #[test]
     fn pages_get_same_figures_and_current_translation_marker() {
-        let (results, [benchmarks, english, chinese]) = example();
+        let (results, [benchmarks, english, chinese]) = sample_results_and_pages();
         let pages = render(&results, [&benchmarks, &english, &chinese]).unwrap();
         let [benchmarks, english, chinese] = &pages;
         assert_eq!(benchmarks.matches("| 7.0 s |").count(), results.sections.len());
@@ -164,7 +166,7 @@ mod tests {
 
     #[test]
     fn outdated_translation_stays_outdated() {
-        let (results, [benchmarks, english, chinese]) = example();
+        let (results, [benchmarks, english, chinese]) = sample_results_and_pages();
         let english = english.replace("## Performance\n", "## Performance\nNew text.\n");
         let [_, english, chinese] = render(&results, [&benchmarks, &english, &chinese]).unwrap();
         assert!(!chinese.contains(&translation_marker(&english).unwrap()));
@@ -172,6 +174,6 @@ mod tests {
 
     #[test]
     fn missing_marker_is_error() {
-        assert!(replace_marked("<!-- push:begin -->\n", "push", "").is_err());
+        assert!(replace_between_markers("<!-- push:begin -->\n", "push", "").is_err());
     }
 }

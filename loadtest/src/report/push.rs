@@ -2,7 +2,7 @@
 
 use super::results::SectionResults;
 use super::servers::{Servers, Topology};
-use super::tables::with_separators;
+use super::tables::with_thousands_separators;
 use super::{ReportOptions, progress};
 use crate::fanout::{self, FanoutPlan};
 use crate::naming;
@@ -15,9 +15,14 @@ pub(super) async fn measure(
         options.rounds,
         &format!("Changes per round: {}.", options.push_changes),
     );
-    let table = format!("{} clients", with_separators(options.push_clients as u64));
-    for (round, server) in servers.schedule(Topology::SingleNode, options.rounds) {
-        let running = servers.activate_fresh(Topology::SingleNode, server).await?;
+    let table = format!(
+        "{} clients",
+        with_thousands_separators(options.push_clients as u64)
+    );
+    for (round, server) in servers.measurement_order(Topology::SingleNode, options.rounds) {
+        let running = servers
+            .start_fresh_or_resume(Topology::SingleNode, server)
+            .await?;
         let plan = FanoutPlan {
             name: server.to_string(),
             addresses: running.addresses.clone(),
@@ -29,11 +34,11 @@ pub(super) async fn measure(
             ("config change", fanout::config::run(&plan).await),
             ("instance change", naming::fanout::run(&plan).await),
         ] {
-            let Some(measured) = results.accept(server, round, event, outcome) else {
+            let Some(measured) = results.ok_or_note_failure(server, round, event, outcome) else {
                 continue;
             };
             progress(&measured);
-            results.note_count(
+            results.add_note_if_nonzero(
                 server,
                 round,
                 &format!("missing pushes ({event})"),

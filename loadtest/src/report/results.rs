@@ -147,20 +147,20 @@ impl SectionResults {
             .insert(round, value);
     }
 
-    pub(super) fn note(&mut self, server: Server, text: String) {
+    pub(super) fn add_note(&mut self, server: Server, text: String) {
         super::progress(format!("{server} {text}"));
         self.notes.push((server, text));
     }
 
     /// Adds a note that reports `count` for this server and round, unless `count` is zero.
-    pub(super) fn note_count(&mut self, server: Server, round: usize, what: &str, count: u64) {
+    pub(super) fn add_note_if_nonzero(&mut self, server: Server, round: usize, what: &str, count: u64) {
         if count > 0 {
-            self.note(server, format!("had {what} in round {}: {count}", round + 1));
+            self.add_note(server, format!("had {what} in round {}: {count}", round + 1));
         }
     }
 
     /// Records an error as a note in the report, so that one failed measurement does not discard all others.
-    pub(super) fn accept<T>(
+    pub(super) fn ok_or_note_failure<T>(
         &mut self,
         server: Server,
         round: usize,
@@ -169,7 +169,7 @@ impl SectionResults {
     ) -> Option<T> {
         if let Err(error) = &outcome {
             super::progress(format!("{server}: {error:#}"));
-            self.note(server, format!("did not complete round {} ({what})", round + 1));
+            self.add_note(server, format!("did not complete round {} ({what})", round + 1));
         }
         outcome.ok()
     }
@@ -211,7 +211,7 @@ impl Row {
 
 impl Server {
     /// The servers that appear in the published benchmarks.
-    pub(super) const PUBLISHED: [Self; 3] = [Self::Rnacos, Self::RNacos, Self::Nacos];
+    pub(super) const SHOWN_IN_DOCS: [Self; 3] = [Self::Rnacos, Self::RNacos, Self::Nacos];
     pub(super) const ALL: [Self; 4] = [Self::Rnacos, Self::Baseline, Self::RNacos, Self::Nacos];
 }
 

@@ -69,10 +69,11 @@ impl Servers {
                 .with_context(|| format!("failed to find {}; specify {flag}", path.display()))?;
             peers.insert(
                 (Topology::SingleNode, server),
-                load_peer("with-nacos.json", name, server, &path)?,
+                load_server_spec("with-nacos.json", name, server, &path)?,
             );
             if server != Server::Nacos {
-                let peer = load_peer("three-nodes.json", &format!("{name}, three nodes"), server, &path)?;
+                let peer =
+                    load_server_spec("three-nodes.json", &format!("{name}, three nodes"), server, &path)?;
                 peers.insert((Topology::Cluster, server), peer);
             }
         }
@@ -83,22 +84,22 @@ impl Servers {
         })
     }
 
-    pub(super) fn has(&self, topology: Topology, server: Server) -> bool {
+    pub(super) fn is_configured(&self, topology: Topology, server: Server) -> bool {
         self.peers.contains_key(&(topology, server))
     }
 
     /// Returns all (round, server) pairs in the order of measurement.
-    pub(super) fn schedule(&self, topology: Topology, rounds: usize) -> Vec<(usize, Server)> {
+    pub(super) fn measurement_order(&self, topology: Topology, rounds: usize) -> Vec<(usize, Server)> {
         let of_round =
             |round| alternating_order(Server::ALL.len(), round).map(move |index| (round, Server::ALL[index]));
         (0..rounds)
             .flat_map(of_round)
-            .filter(|(_, server)| self.has(topology, *server))
+            .filter(|(_, server)| self.is_configured(topology, *server))
             .collect()
     }
 
-    /// Starts or resumes a server. Call [`Self::stop_native`] before changing the topology.
-    pub(super) async fn activate(
+    /// Starts or resumes a server. Call [`Self::stop_all_except_nacos`] before changing the topology.
+    pub(super) async fn start_or_resume(
         &mut self,
         topology: Topology,
         server: Server,
@@ -128,19 +129,19 @@ impl Servers {
 
     /// Like [`Self::activate`], but restarts any server other than Nacos with empty data, and waits until the server is
     /// idle.
-    pub(super) async fn activate_fresh(
+    pub(super) async fn start_fresh_or_resume(
         &mut self,
         topology: Topology,
         server: Server,
     ) -> anyhow::Result<&mut RunningServer> {
-        self.stop_native();
-        let running = self.activate(topology, server).await?;
+        self.stop_all_except_nacos();
+        let running = self.start_or_resume(topology, server).await?;
         wait_until_idle(&running.pids(), IDLE_TIMEOUT).await?;
         Ok(running)
     }
 
     /// Kills all servers except Nacos, and deletes their data.
-    pub(super) fn stop_native(&mut self) {
+    pub(super) fn stop_all_except_nacos(&mut self) {
         self.running.retain(|server, _| *server == Server::Nacos);
     }
 
@@ -150,7 +151,7 @@ impl Servers {
 }
 
 /// Reads a server's description from a comparison file, and replaces its installation path.
-fn load_peer(file: &str, name: &str, server: Server, path: &Path) -> anyhow::Result<ServerSpec> {
+fn load_server_spec(file: &str, name: &str, server: Server, path: &Path) -> anyhow::Result<ServerSpec> {
     let mut comparison = Comparison::load(&Path::new("loadtest/compare").join(file))
         .context("run this command in the root of the repository")?;
     comparison.retain_servers(&[name.to_owned()])?;

@@ -21,7 +21,7 @@ fn inflight_matches_list_model() {
                 model.push((last, bytes));
             } else {
                 let to = u64::from(rng.next_u32()) % (last + 2);
-                inflight.free_to(Index(to));
+                inflight.release_up_to(Index(to));
                 model.retain(|append| append.0 > to);
             }
             let bytes: usize = model.iter().map(|append| append.1).sum();
@@ -42,7 +42,7 @@ fn empty_window_accepts_any_size() {
     assert!(!inflight.is_full(0, 0));
     inflight.push(Index(1), 1 << 30);
     assert!(inflight.is_full(256, 1 << 20));
-    inflight.free_to(Index(1));
+    inflight.release_up_to(Index(1));
     assert!(!inflight.is_full(256, 1 << 20));
 }
 
@@ -63,7 +63,7 @@ fn entry_size_queue_matches_reference_model() {
                 }
                 2 => {
                     let to = u64::from(rng.next_u32()) % (last + 2);
-                    sizes.free_to(Index(to));
+                    sizes.release_up_to(Index(to));
                     model.retain(|size| size.0 > to);
                 }
                 _ if rng.next_u32() % 8 == 0 => {

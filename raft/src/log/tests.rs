@@ -7,12 +7,12 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 use super::Log;
 use crate::entry::{Entry, EntryKind};
 use crate::recovered_state::RecoveredState;
-use crate::types::{EntryId, Index, LogBase, Term};
+use crate::types::{EntryId, Index, LogPosition, Term};
 use crate::writes::WriteTracker;
 
 /// A minimal reference model of the log.
 struct Model {
-    base: LogBase,
+    base: LogPosition,
     entries: Vec<Entry>,
     durable: Index,
 }
@@ -114,7 +114,7 @@ fn run_random_operations(seed: u64) {
     let retained = [0, 300, 5_000][random_below(&mut rng, 3) as usize];
     let mut log = Log::new(&RecoveredState::default(), retained);
     let mut model = Model {
-        base: LogBase::default(),
+        base: LogPosition::default(),
         entries: Vec::new(),
         durable: Index(0),
     };
@@ -148,7 +148,7 @@ fn run_random_operations(seed: u64) {
                 assert!(cut <= limit);
                 if cut > model.base.id.index {
                     let entry = model.get(cut).unwrap().clone();
-                    model.base = LogBase {
+                    model.base = LogPosition {
                         id: entry.id,
                         checksum: entry.checksum,
                     };

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use raft::{
     Body, Boot, Config, Configuration, Effects, Entry, EntryKind, HardState, Identity, Incarnation, Index,
-    Input, LoadRequest, LoadResult, LoadTarget, LogBase, Member, Message, NodeId, Persist, Proposal,
+    Input, LoadRequest, LoadResult, LoadTarget, LogPosition, Member, Message, NodeId, Persist, Proposal,
     ProposalId, Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotTask, Term,
 };
 
@@ -17,7 +17,7 @@ use raft::{
 #[derive(Clone, Default)]
 pub(crate) struct Disk {
     pub(crate) hard_state: HardState,
-    pub(crate) base: LogBase,
+    pub(crate) base: LogPosition,
     pub(crate) base_configuration: Configuration,
     pub(crate) entries: Vec<Entry>,
     pub(crate) suspicion: Option<Boot>,
@@ -97,7 +97,7 @@ impl Disk {
         }
         if let Some(meta) = &persist.reset_to {
             assert_eq!(self.snapshot.as_ref().map(|(held, _)| held), Some(meta));
-            self.base = LogBase {
+            self.base = LogPosition {
                 id: meta.last,
                 checksum: meta.checksum,
             };
@@ -153,7 +153,7 @@ pub(crate) struct Cluster {
 }
 
 /// Raft settings with small limits, so that tests stay short.
-pub(crate) fn small_config() -> Config {
+pub(crate) fn config_with_small_limits() -> Config {
     Config {
         heartbeat_ticks: 2,
         election_ticks: 10,

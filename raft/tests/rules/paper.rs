@@ -11,11 +11,11 @@ mod membership;
 mod replication;
 mod snapshots;
 
-use crate::cluster::{self, Cluster, small_config};
+use crate::cluster::{self, Cluster, config_with_small_limits};
 use bytes::Bytes;
 use raft::{
-    Append, AppendReply, Body, Boot, Checksum, DiskSpaceLevel, Entry, EntryId, EntryKind, Incarnation, Index,
-    Input, Message, NodeId, Persist, RoleKind, Sender, Status, Term, VoteReply, VoteRequest,
+    AppendReply, AppendRequest, Body, Boot, Checksum, DiskSpaceLevel, Entry, EntryId, EntryKind, Incarnation,
+    Index, Input, Message, NodeId, Persist, RoleKind, Sender, Status, Term, VoteReply, VoteRequest,
 };
 
 /// A single node whose peers are simulated by the test.
@@ -28,7 +28,7 @@ const OWN_ID: u64 = 1;
 impl NodeUnderTest {
     /// Creates a voter whose peers are nodes 2 and 3.
     fn new() -> NodeUnderTest {
-        let mut cluster = Cluster::new(&[1, 2, 3], small_config());
+        let mut cluster = Cluster::new(&[1, 2, 3], config_with_small_limits());
         cluster.nodes.retain(|id, _| *id == NodeId(OWN_ID));
         NodeUnderTest { cluster }
     }
@@ -172,7 +172,7 @@ fn append_request(terms: &[u64], skip: usize, commit: u64) -> Body {
     } else {
         all[skip - 1].id
     };
-    Body::Append(Append {
+    Body::Append(AppendRequest {
         previous,
         entries: all[skip..].to_vec(),
         commit: Index(commit),

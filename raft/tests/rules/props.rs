@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::{Cluster, member, small_config};
+use crate::cluster::{Cluster, config_with_small_limits, member};
 use bytes::Bytes;
 use raft::{
-    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Configuration, DataLossRepaired,
+    AcknowledgedEntry, AppendReply, AppendRequest, Body, Boot, Checksum, Configuration, DataLossRepaired,
     DiskSpaceLevel, Entry, EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, Input, Member,
-    Message, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender,
+    Message, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, RejectionReason, Sender,
     SnapshotChunk, SnapshotMeta, SnapshotReply, Term, VoteReply, VoteRequest, VoteTally,
 };
 use rand_chacha::ChaCha8Rng;
@@ -157,7 +157,7 @@ fn arbitrary_messages_never_panic() {
 
 fn receive_arbitrary_messages(seed: u64) {
     let mut rng = SeededRng::new(seed);
-    let mut cluster = Cluster::new(&[1, 2, 3], small_config());
+    let mut cluster = Cluster::new(&[1, 2, 3], config_with_small_limits());
     if rng.next_bool() {
         cluster.elect(1);
         cluster.propose(1, &["a", "b", "c"]);
@@ -222,7 +222,7 @@ fn random_body(rng: &mut SeededRng, term: Term) -> Body {
     let result = if rng.next_bool() {
         Ok(Index(rng.next_boundary_biased()))
     } else {
-        Err(Refusal::NoLeader)
+        Err(RejectionReason::NoLeader)
     };
     match rng.next_below(17) {
         0 => Body::PreVote(VoteRequest {
@@ -297,7 +297,7 @@ fn random_body(rng: &mut SeededRng, term: Term) -> Body {
             _ => {
                 let outcome = ProposalOutcome {
                     id: ProposalId(rng.next_boundary_biased()),
-                    result: Err(Refusal::NoLeader),
+                    result: Err(RejectionReason::NoLeader),
                 };
                 Body::ForwardReply(vec![outcome])
             }
@@ -310,7 +310,7 @@ fn random_body(rng: &mut SeededRng, term: Term) -> Body {
     }
 }
 
-fn random_append(rng: &mut SeededRng, previous: EntryId) -> Append {
+fn random_append(rng: &mut SeededRng, previous: EntryId) -> AppendRequest {
     let mut entries: Vec<Entry> = Vec::new();
     let mut checksum = Checksum(rng.next_boundary_biased() as u32);
     let mut id = previous;
@@ -337,7 +337,7 @@ fn random_append(rng: &mut SeededRng, previous: EntryId) -> Append {
         checksum = entry.checksum;
         entries.push(entry);
     }
-    Append {
+    AppendRequest {
         previous,
         entries,
         commit: Index(rng.next_boundary_biased()),

@@ -6,7 +6,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::cluster::{self, Cluster, describe_configuration, member, small_config};
+use crate::cluster::{self, Cluster, config_with_small_limits, describe_configuration, member};
 use raft::{Boot, Change, Config, DiskSpaceLevel, Index, Input, NodeId};
 
 #[test]
@@ -74,7 +74,7 @@ fn replay_transcript(text: &str) -> String {
 fn create_cluster(words: &[&str]) -> Cluster {
     assert_eq!(words[0], "nodes", "a scenario begins with its nodes");
     let ids: Vec<u64> = words[1..].iter().filter_map(|word| word.parse().ok()).collect();
-    let mut config = small_config();
+    let mut config = config_with_small_limits();
     for (key, value) in words[1..].iter().filter_map(|word| word.split_once('=')) {
         set_config_option(&mut config, key, value.parse().unwrap());
     }

@@ -12,8 +12,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use raft::{
-    Boot, Configuration, Entry, EntryId, EntryKind, HardState, Identity, Index, LoadResult, LogBase, Persist,
-    RecoveredState, SnapshotMeta,
+    Boot, Configuration, Entry, EntryId, EntryKind, HardState, Identity, Index, LoadResult, LogPosition,
+    Persist, RecoveredState, SnapshotMeta,
 };
 
 use super::bug::SimBug;
@@ -23,14 +23,14 @@ use super::state_machine::{StateMachine, decode_configuration};
 /// A simulated log: its compaction point and the entries after it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Log {
-    pub(crate) base: LogBase,
+    pub(crate) base: LogPosition,
     pub(crate) entries: VecDeque<Entry>,
 }
 
 impl Log {
-    pub(crate) fn last(&self) -> LogBase {
+    pub(crate) fn last(&self) -> LogPosition {
         match self.entries.back() {
-            Some(entry) => LogBase {
+            Some(entry) => LogPosition {
                 id: entry.id,
                 checksum: entry.checksum,
             },
@@ -44,11 +44,11 @@ impl Log {
     }
 
     /// Returns the ID and checksum of the entry at `index`, which may be the compaction point.
-    pub(crate) fn position_at_index(&self, index: Index) -> Option<LogBase> {
+    pub(crate) fn position_at_index(&self, index: Index) -> Option<LogPosition> {
         if index == self.base.id.index {
             return Some(self.base);
         }
-        self.get(index).map(|entry| LogBase {
+        self.get(index).map(|entry| LogPosition {
             id: entry.id,
             checksum: entry.checksum,
         })
@@ -85,7 +85,7 @@ impl Log {
         self.entries.push_back(entry.clone());
     }
 
-    fn compact_to(&mut self, base: LogBase) {
+    fn compact_to(&mut self, base: LogPosition) {
         if base.id.index <= self.base.id.index {
             return;
         }
@@ -233,14 +233,14 @@ impl Disk {
         let count = self.queue.len().min(fold_max);
         self.inflight_write = Some(InflightWrite { count, fails });
         if self.bug != Some(SimBug::CheckpointNotLowered) {
-            self.lower_synced_position(count);
+            self.rewind_synced_position(count);
         }
         true
     }
 
     /// Lowers and syncs the recorded fsync position before a truncation or a snapshot installation removes
     /// entries at or below it.
-    fn lower_synced_position(&mut self, count: usize) {
+    fn rewind_synced_position(&mut self, count: usize) {
         for persist in self.queue.iter().take(count) {
             if let Some(meta) = &persist.reset_to {
                 self.mark.synced = meta.last;
@@ -304,7 +304,7 @@ impl Disk {
         }
         if let Some(meta) = &persist.reset_to {
             self.log = Log {
-                base: LogBase {
+                base: LogPosition {
                     id: meta.last,
                     checksum: meta.checksum,
                 },
@@ -410,10 +410,10 @@ impl Disk {
     }
 
     /// Returns the ID and checksum of the entry that will be at `index` once all submitted writes have completed.
-    pub(crate) fn entry_after_pending_writes(&self, index: Index) -> Option<LogBase> {
+    pub(crate) fn entry_after_pending_writes(&self, index: Index) -> Option<LogPosition> {
         for persist in self.queue.iter().rev() {
             if let Some(entry) = persist.entries.iter().find(|entry| entry.index() == index) {
-                return Some(LogBase {
+                return Some(LogPosition {
                     id: entry.id,
                     checksum: entry.checksum,
                 });
@@ -422,7 +422,7 @@ impl Disk {
                 return None;
             }
             if let Some(meta) = persist.reset_to.as_ref().filter(|meta| index <= meta.last.index) {
-                return (index == meta.last.index).then_some(LogBase {
+                return (index == meta.last.index).then_some(LogPosition {
                     id: meta.last,
                     checksum: meta.checksum,
                 });
@@ -732,7 +732,7 @@ impl Disk {
             return;
         }
         self.log = Log {
-            base: LogBase {
+            base: LogPosition {
                 id: meta.last,
                 checksum: meta.checksum,
             },

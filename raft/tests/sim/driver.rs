@@ -12,7 +12,7 @@ use super::invariants::{
     monotone_progress, no_false_data_loss, no_vote_after_data_loss, quorum_durability,
 };
 use super::network::Envelope;
-use super::node::{Process, is_configuration};
+use super::node::{Process, is_configuration_entry};
 use super::plan::MICROS_PER_MS;
 use super::state_machine::ApplyOutcome;
 use super::world::{SimEvent, World};
@@ -235,7 +235,7 @@ impl World {
         process.memberships.record_write(persist);
         for entry in &persist.entries {
             let fresh = self.oracle.logs.record_append(entry)?;
-            if is_configuration(entry) {
+            if is_configuration_entry(entry) {
                 let before = process.memberships.append(entry)?;
                 if fresh && process.role == RoleKind::Leader {
                     self.counters.changes_accepted += 1;
@@ -385,7 +385,7 @@ impl World {
     fn transmit(&mut self, envelope: Envelope) -> CheckResult {
         let (from, to) = (envelope.from, envelope.to);
         let drops = !self.healing && self.rng.chance_ppm(self.plan.drop_ppm);
-        if drops || self.net.is_cut(from, to) {
+        if drops || self.net.is_link_cut(from, to) {
             self.counters.dropped += 1;
             return Ok(());
         }
@@ -406,7 +406,7 @@ impl World {
             envelope.from,
             envelope.to,
         );
-        let slot = self.net.put(envelope);
+        let slot = self.net.store_in_flight(envelope);
         self.schedule_at(at, SimEvent::Deliver(slot));
     }
 

@@ -29,7 +29,7 @@ impl World {
             (weights.isolate, World::isolate),
             (weights.pause, World::pause),
             (weights.low_space, World::fill_disk),
-            (weights.slow_disk, World::slow_disk),
+            (weights.slow_disk, World::slow_down_disk),
         ];
         let total: u64 = table.iter().map(|(weight, _)| weight).sum();
         if total == 0 {
@@ -273,7 +273,7 @@ impl World {
         Ok(())
     }
 
-    fn slow_disk(&mut self, at: usize) -> CheckResult {
+    fn slow_down_disk(&mut self, at: usize) -> CheckResult {
         let length = self.rng.delay_with_mean(500 * MICROS_PER_MS);
         self.nodes[at].slow_until = self.now + length;
         Ok(())

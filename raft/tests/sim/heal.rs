@@ -3,7 +3,7 @@
 //! key must succeed. Then all replicas must be equal and contain every acknowledged write.
 
 use bytes::Bytes;
-use raft::{Append, Body, Boot, DiskSpaceLevel, Entry, EntryId, EntryKind, Input, Message, Sender};
+use raft::{AppendRequest, Body, Boot, DiskSpaceLevel, Entry, EntryId, EntryKind, Input, Message, Sender};
 
 use super::invariants::{CheckResult, Violation, acknowledged_writes};
 use super::node::SessionState;
@@ -31,7 +31,7 @@ impl World {
         self.plan.sync_max_us = self.plan.sync_max_us.min(self.plan.sync_min_us + MICROS_PER_MS);
         self.plan.delay_max_us = self.plan.delay_max_us.min(self.plan.delay_min_us + MICROS_PER_MS);
         self.run_until_done(
-            |world| world.writes_and_reads_done(),
+            |world| world.all_keys_written_and_read(),
             "one write and one read of every key",
         )?;
         if self.plan.slow_installs {
@@ -103,7 +103,7 @@ impl World {
                     space: DiskSpaceLevel::Ample,
                 },
                 term: id.term,
-                body: Body::Append(Append {
+                body: Body::Append(AppendRequest {
                     previous,
                     entries: vec![entry],
                     commit: index,
@@ -184,7 +184,7 @@ impl World {
     }
 
     /// Returns whether every key was written and read since the faults ended. Issues the missing operations.
-    fn writes_and_reads_done(&mut self) -> Result<bool, Violation> {
+    fn all_keys_written_and_read(&mut self) -> Result<bool, Violation> {
         let goal = *self.heal_goal.get_or_insert_with(|| {
             let mut goal = self.oracle.observations.versions;
             for version in &mut goal {

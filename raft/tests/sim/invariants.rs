@@ -69,7 +69,7 @@ impl MemberRegistry {
     }
 
     /// Returns whether the member is in the bit set.
-    pub(crate) fn set_contains_member(&self, member: &Member, set: u64) -> bool {
+    pub(crate) fn bitset_contains_member(&self, member: &Member, set: u64) -> bool {
         let at = self
             .0
             .iter()
@@ -79,7 +79,7 @@ impl MemberRegistry {
 
     /// Returns whether the set contains a majority of the voters (of both voter sets in a joint configuration).
     pub(crate) fn is_quorum(&self, configuration: &Configuration, set: u64) -> bool {
-        is_quorum(configuration, |member| self.set_contains_member(member, set))
+        is_quorum(configuration, |member| self.bitset_contains_member(member, set))
     }
 }
 

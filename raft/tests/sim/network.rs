@@ -30,7 +30,7 @@ pub(crate) struct Network {
 
 impl Network {
     /// Stores a message in flight. Returns its slot, which is valid until the message is taken.
-    pub(crate) fn put(&mut self, envelope: Envelope) -> u32 {
+    pub(crate) fn store_in_flight(&mut self, envelope: Envelope) -> u32 {
         match self.free.pop() {
             Some(slot) => {
                 self.slots[slot as usize] = Some(envelope);
@@ -44,7 +44,7 @@ impl Network {
     }
 
     /// Takes a message that has arrived.
-    pub(crate) fn take(&mut self, slot: u32) -> Envelope {
+    pub(crate) fn take_in_flight(&mut self, slot: u32) -> Envelope {
         self.free.push(slot);
         self.slots[slot as usize].take().expect("a message arrives once")
     }
@@ -69,7 +69,7 @@ impl Network {
         if plan.fifo { *newest } else { at }
     }
 
-    pub(crate) fn is_cut(&self, from: usize, to: usize) -> bool {
+    pub(crate) fn is_link_cut(&self, from: usize, to: usize) -> bool {
         self.cut[from] & (1 << to) != 0
     }
 

@@ -252,6 +252,6 @@ impl Node {
 }
 
 /// Returns whether the entry contains a membership.
-pub(crate) fn is_configuration(entry: &raft::Entry) -> bool {
+pub(crate) fn is_configuration_entry(entry: &raft::Entry) -> bool {
     entry.kind == EntryKind::Configuration
 }

@@ -3,7 +3,7 @@
 use super::invariants::MemberRegistry;
 use super::invariants::definite_rejections::DefiniteRejections;
 use super::invariants::election_safety::ElectionSafety;
-use super::invariants::exactly_once::ExactlyOnce;
+use super::invariants::exactly_once::ExactlyOnceChecker;
 use super::invariants::linearizable_reads::ClientObservations;
 use super::invariants::log_matching::LogMatching;
 use super::invariants::state_machine_safety::History;
@@ -15,7 +15,7 @@ pub(crate) struct Oracle {
     pub(crate) elections: ElectionSafety,
     pub(crate) logs: LogMatching,
     pub(crate) history: History,
-    pub(crate) exactly_once: ExactlyOnce,
+    pub(crate) exactly_once: ExactlyOnceChecker,
     pub(crate) rejections: DefiniteRejections,
     pub(crate) observations: ClientObservations,
 }

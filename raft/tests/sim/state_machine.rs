@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use raft::{Checksum, Configuration, Entry, EntryId, EntryKind, LogBase};
+use raft::{Checksum, Configuration, Entry, EntryId, EntryKind, LogPosition};
 
 use super::bug::SimBug;
 
@@ -122,7 +122,7 @@ struct Session {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StateMachine {
     /// Last entry applied.
-    pub(crate) applied: LogBase,
+    pub(crate) applied: LogPosition,
     /// Running hash of the checksums of all applied entries. An entry that is duplicated, skipped or reordered changes
     /// it permanently.
     pub(crate) digest: u64,
@@ -136,7 +136,7 @@ pub(crate) struct StateMachine {
 impl StateMachine {
     /// Applies the next entry.
     pub(crate) fn apply(&mut self, entry: &Entry, bug: Option<SimBug>) -> ApplyOutcome {
-        self.applied = LogBase {
+        self.applied = LogPosition {
             id: entry.id,
             checksum: entry.checksum,
         };

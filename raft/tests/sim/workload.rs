@@ -295,7 +295,7 @@ impl World {
         };
         let change = self
             .required_membership_change(leader)
-            .or_else(|| self.random_change(leader));
+            .or_else(|| self.random_membership_change(leader));
         let Some(change) = change else { return Ok(()) };
         if self.trace {
             self.print_trace(&format!("operator asks n{}: {change:?}", leader + 1));
@@ -334,7 +334,7 @@ impl World {
         Some(change)
     }
 
-    fn random_change(&mut self, leader: usize) -> Option<Change> {
+    fn random_membership_change(&mut self, leader: usize) -> Option<Change> {
         let at = self.rng.next_below(self.nodes.len() as u64) as usize;
         if self.rng.one_in(3) {
             let mut member = self.nodes[at].member();

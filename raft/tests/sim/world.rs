@@ -341,18 +341,18 @@ impl World {
     }
 
     fn deliver_message(&mut self, slot: u32) -> CheckResult {
-        let envelope = self.net.take(slot);
+        let envelope = self.net.take_in_flight(slot);
         let to = envelope.to;
         if self.nodes[to].paused_until > self.now && self.nodes[to].is_up() {
             let until = self.nodes[to].paused_until;
-            let slot = self.net.put(envelope);
+            let slot = self.net.store_in_flight(envelope);
             self.schedule_at(until, SimEvent::Deliver(slot));
             return Ok(());
         }
         let node = &self.nodes[to];
         let mut meant = envelope.recipient_incarnations.into_iter().flatten().peekable();
         let other = meant.peek().is_some() && meant.all(|meant| meant != node.incarnation);
-        if !node.is_up() || other || self.net.is_cut(envelope.from, to) {
+        if !node.is_up() || other || self.net.is_link_cut(envelope.from, to) {
             return self.drop_message(envelope.from, to);
         }
         self.counters.steps += 1;
@@ -486,7 +486,7 @@ impl World {
     /// Stops the process and schedules a restart. With `power`, unsynced data is lost.
     pub(crate) fn stop(&mut self, at: usize, power: bool) -> CheckResult {
         if self.nodes[at].is_up() {
-            self.end_process(at, power);
+            self.kill_process(at, power);
         } else if power {
             self.nodes[at].disk.crash(true, &mut self.rng);
         }
@@ -502,7 +502,7 @@ impl World {
         Ok(())
     }
 
-    fn end_process(&mut self, at: usize, power: bool) {
+    fn kill_process(&mut self, at: usize, power: bool) {
         if self.trace {
             self.print_trace(&format!("n{} ends, power cut: {power}", at + 1));
         }

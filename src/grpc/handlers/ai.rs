@@ -16,18 +16,18 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::naming::NamingClientState;
-use crate::grpc::dispatch::{Call, Failure, HandlerEntry, rows};
+use crate::grpc::dispatch::{Call, Failure, HandlerEntry, handler_table};
 use crate::service::ai::skills::resource_key;
 use crate::service::ai::{self, AgentRelease, McpClientKind, McpRelease, McpReleaseMode};
 use crate::service::naming::NewInstance;
 use domain::access::Action;
 use domain::ai::agent::Endpoint as AgentEndpoint;
 use domain::ai::resource::Kind;
-use domain::ai::{Object, mcp, string_field};
+use domain::ai::{JsonObject, mcp, string_field};
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::Instance;
 
-pub(super) const ROWS: &[HandlerEntry] = rows! {
+pub(super) const HANDLERS: &[HandlerEntry] = handler_table! {
     QueryMcpServerRequest => QueryMcpServerResponse: query_mcp;
     ReleaseMcpServerRequest => ReleaseMcpServerResponse: release_mcp;
     McpServerEndpointRequest => McpServerEndpointResponse: handle_mcp_endpoint;
@@ -61,7 +61,7 @@ fn to_json_field(text: String) -> Result<Json<'static>, Failure> {
     Ok(Json(Some(Cow::Owned(value))))
 }
 
-fn parse_json_object(parameter: &'static str, json: &Json<'_>) -> Result<Object, Failure> {
+fn parse_json_object(parameter: &'static str, json: &Json<'_>) -> Result<JsonObject, Failure> {
     let Some(value) = &json.0 else {
         return Err(Failure::invalid_parameter(format!(
             "parameter `{parameter}` can't be empty or null"
@@ -287,7 +287,10 @@ async fn release_agent<'a>(
 }
 
 /// Parses an agent endpoint into the agent version and the instance to register.
-fn parse_agent_endpoint(call: &Call, sent: &Object) -> Result<(String, (Endpoint, Instance, bool)), Failure> {
+fn parse_agent_endpoint(
+    call: &Call,
+    sent: &JsonObject,
+) -> Result<(String, (Endpoint, Instance, bool)), Failure> {
     let missing = |name: &str| {
         Failure::invalid_parameter(format!("parameter `endpoint.{name}` can't be empty or null"))
     };
@@ -327,12 +330,12 @@ async fn handle_agent_endpoint_batch<'a>(
     request: BatchAgentEndpointRequest<'a>,
 ) -> Result<AgentEndpointResponse<'a>, Failure> {
     let namespace = ai::parse_namespace(Some(&request.namespace))?;
-    let sent: Vec<Object> = request
+    let sent: Vec<JsonObject> = request
         .endpoints
         .0
         .as_ref()
         .and_then(|list| serde_json::from_str(list.get()).ok())
-        .filter(|list: &Vec<Object>| !list.is_empty() && list.len() <= ENDPOINTS_MAX)
+        .filter(|list: &Vec<JsonObject>| !list.is_empty() && list.len() <= ENDPOINTS_MAX)
         .ok_or_else(|| {
             Failure::invalid_parameter(format!(
                 "parameter `endpoints` must be a list of 1 to {ENDPOINTS_MAX} endpoints"

@@ -15,27 +15,29 @@ use proto::nacos::config::{
 };
 use proto::nacos::{Message, Response, Text, code};
 
-use crate::grpc::dispatch::{Call, EncodedResponse, Failure, HandlerEntry, malformed_body_response, rows};
+use crate::grpc::dispatch::{
+    Call, EncodedResponse, Failure, HandlerEntry, handler_table, malformed_body_response,
+};
 use crate::grpc::guard;
 use crate::service::config::{PublishRequest, RawConfigName, ServedVersion};
-use domain::config::{Client, Entry, Gray, RuleKind, VersionSelector};
+use domain::config::{Client, Entry, GrayVersion, RuleKind, VersionSelector};
 use domain::model::{ConfigKey, Md5Hex, validate};
 use engine::cluster::BoxFuture;
 use engine::error::Error;
 
 /// The handler table entries for config requests.
 pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
-    ROWS.iter().chain(BORROWING_ROWS).chain(listen::ROWS)
+    HANDLERS.iter().chain(ZERO_COPY_HANDLERS).chain(listen::HANDLERS)
 }
 
-const ROWS: &[HandlerEntry] = rows! {
+const HANDLERS: &[HandlerEntry] = handler_table! {
     ConfigPublishRequest => ConfigPublishResponse: publish;
     ConfigRemoveRequest => ConfigRemoveResponse: remove;
 };
 
 /// Handlers whose responses borrow from data that lives only as long as the handler, so that small content is copied
 /// only once, into the frame.
-const BORROWING_ROWS: &[HandlerEntry] = &[HandlerEntry {
+const ZERO_COPY_HANDLERS: &[HandlerEntry] = &[HandlerEntry {
     name: ConfigQueryRequest::TYPE,
     run: query_config,
 }];
@@ -176,7 +178,7 @@ fn stable_version_response(entry: &Entry) -> ConfigQueryResponse<'_> {
     }
 }
 
-fn gray_version_response<'a>(gray: &'a Gray, tag: Option<&'a str>) -> ConfigQueryResponse<'a> {
+fn gray_version_response<'a>(gray: &'a GrayVersion, tag: Option<&'a str>) -> ConfigQueryResponse<'a> {
     ConfigQueryResponse {
         md5: Some(md5_text(&gray.md5_hex)),
         content_type: Some(gray.attributes.kind.as_str().into()),

@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 use self::messages::FuzzyMessages;
 use super::naming;
 use crate::grpc::connection::Client;
-use crate::grpc::dispatch::{Call, Failure, HandlerEntry, rows};
+use crate::grpc::dispatch::{Call, Failure, HandlerEntry, handler_table};
 use crate::grpc::guard::{self, PermissionCheck};
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::access::AccessRequirement;
@@ -34,7 +34,7 @@ const TOO_MANY_PATTERNS: i32 = 50_310;
 /// Error code: there are too many matches, and the client is not notified of the remaining ones.
 const TOO_MANY_MATCHES: i32 = 50_311;
 
-pub(super) const ROWS: &[HandlerEntry] = rows! {
+pub(super) const HANDLERS: &[HandlerEntry] = handler_table! {
     ConfigFuzzyWatchRequest => ConfigFuzzyWatchResponse: watch_configs;
     NamingFuzzyWatchRequest => NamingFuzzyWatchResponse: watch_services;
 };

@@ -5,9 +5,9 @@ use proto::nacos::Response as _;
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
 use super::naming;
-use crate::grpc::dispatch::{Call, Failure, HandlerEntry, rows};
+use crate::grpc::dispatch::{Call, Failure, HandlerEntry, handler_table};
 
-pub(super) const ROWS: &[HandlerEntry] = rows! {
+pub(super) const HANDLERS: &[HandlerEntry] = handler_table! {
     HealthCheckRequest => HealthCheckResponse: health_check;
 };
 
@@ -18,7 +18,7 @@ async fn health_check<'a>(
 ) -> Result<HealthCheckResponse<'a>, Failure> {
     // Naming clients may stay on a lagging node: it serves their instances, and the Python SDK is slow to re-register
     // them.
-    if let Err(lagging) = call.check_not_asked_to_reconnect()
+    if let Err(lagging) = call.reject_if_redirected_and_lagging()
         && call
             .client
             .find_extension::<naming::NamingClientState>()

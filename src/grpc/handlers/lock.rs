@@ -7,7 +7,7 @@ use proto::nacos::lock::{
     LockInstance, LockNotificationRequest, LockOperationRequest, LockOperationResponse, LockResult,
 };
 
-use crate::grpc::dispatch::{Call, Failure, HandlerEntry, rows};
+use crate::grpc::dispatch::{Call, Failure, HandlerEntry, handler_table};
 use crate::grpc::gateway::Gateway;
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::Services;
@@ -23,7 +23,7 @@ const LEASE_MS_MAX: u64 = 1_800_000;
 /// Maximum time to wait for a lock. Clients repeat their request after five minutes.
 const WAIT_MS_MAX: u64 = 3_600_000;
 
-pub(super) const ROWS: &[HandlerEntry] = rows! {
+pub(super) const HANDLERS: &[HandlerEntry] = handler_table! {
     LockOperationRequest => LockOperationResponse: handle_lock_operation;
 };
 

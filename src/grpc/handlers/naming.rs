@@ -12,7 +12,7 @@ use proto::nacos::{Response, Text};
 pub(super) use client_state::NamingClientState;
 
 use crate::grpc::connection::Client;
-use crate::grpc::dispatch::{Call, Failure, HandlerEntry, rows};
+use crate::grpc::dispatch::{Call, Failure, HandlerEntry, handler_table};
 use crate::grpc::gateway::Gateway;
 use crate::grpc::guard::PermissionCheck;
 use crate::grpc::permissions::ClientPermissions;
@@ -25,13 +25,13 @@ use domain::model::{Endpoint, PageRequest, ServiceKey};
 use domain::naming::Instance;
 
 /// Name of the field that contains the service in responses and pushes.
-const SERVICE_INFO: &str = "serviceInfo";
+const SERVICE_INFO_FIELD: &str = "serviceInfo";
 /// Maximum number of services on a page.
 const PAGE_SIZE_MAX: i32 = 500;
 
 /// The handler table entries for naming requests.
 pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
-    ROWS.iter().chain(service_info::ROWS)
+    HANDLERS.iter().chain(service_info::HANDLERS)
 }
 
 /// Called when a client has connected. Clients that only use configs, according to their labels, are ignored.
@@ -89,7 +89,7 @@ fn is_any_service_forbidden(
     services.any(|service| check(AccessRequirement::Resource(Resource::service(service), action)).is_err())
 }
 
-const ROWS: &[HandlerEntry] = rows! {
+const HANDLERS: &[HandlerEntry] = handler_table! {
     InstanceRequest => InstanceResponse: handle_instance_request;
     BatchInstanceRequest => BatchInstanceResponse: handle_batch_instance_request;
     PersistentInstanceRequest => InstanceResponse: handle_persistent_instance_request;

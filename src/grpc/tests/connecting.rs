@@ -226,7 +226,7 @@ async fn active_client_is_never_probed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn clients_are_moved_in_batches_newest_first() {
+async fn clients_are_redirected_in_batches_newest_first() {
     let port = TestGrpcServer::start();
     let mut clients = Vec::new();
     for _ in 0..150 {
@@ -238,7 +238,7 @@ async fn clients_are_moved_in_batches_newest_first() {
     };
     let connections = port.gateway.connections();
     assert_eq!(connections.list().len(), 150);
-    assert_eq!(connections.move_all_but(30, Some(&to)), 120);
+    assert_eq!(connections.redirect_excess(30, Some(&to)), 120);
     sleep(Duration::from_millis(100)).await;
     assert_eq!(port.metrics.resets.load(Relaxed), 100, "the first batch");
     sleep(Duration::from_millis(200)).await;
@@ -259,8 +259,8 @@ async fn clients_are_moved_in_batches_newest_first() {
         asked += 1;
     }
     assert_eq!(asked, 120);
-    assert!(!connections.move_one("nobody", None));
-    assert!(connections.move_one(&clients[0].2.id, None));
+    assert!(!connections.redirect_one("nobody", None));
+    assert!(connections.redirect_one(&clients[0].2.id, None));
     let push = clients[0].1.next().await.expect("a push");
     assert!(json(&push).get("serverIp").is_none(), "no recommendation");
 }

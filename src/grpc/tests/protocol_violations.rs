@@ -12,7 +12,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::Instant;
 
 use super::support::*;
-use crate::grpc::body::BODIES_BYTES_MAX;
+use crate::grpc::body::TOTAL_BODY_BYTES_MAX;
 
 #[tokio::test(start_paused = true)]
 async fn request_checks_run_in_nacos_order() {
@@ -371,7 +371,12 @@ fn split_setup_message(bytes: usize) -> (Bytes, Bytes) {
 #[tokio::test(start_paused = true)]
 async fn incomplete_stream_message_is_counted_and_times_out() {
     let port = TestGrpcServer::start();
-    let whole_room = || port.gateway.body_budget.try_reserve(BODIES_BYTES_MAX).is_some();
+    let whole_room = || {
+        port.gateway
+            .body_budget
+            .try_reserve(TOTAL_BODY_BYTES_MAX)
+            .is_some()
+    };
     let mut client = port.connect_client().await;
     let mut stream = client.open_stream().await;
     let started = Instant::now();
@@ -406,7 +411,7 @@ async fn exhausted_budget_rejects_large_stream_messages_but_not_split_acks() {
     let _all = port
         .gateway
         .body_budget
-        .try_reserve(BODIES_BYTES_MAX)
+        .try_reserve(TOTAL_BODY_BYTES_MAX)
         .expect("nobody has any");
     let (first, second) = split_setup_message(1 << 10);
     acknowledging.send_raw(first).await.unwrap();

@@ -13,7 +13,7 @@ use proto::nacos::config::{
 use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 
 use crate::grpc::Gateway;
-use crate::grpc::dispatch::{Call, Failure, HandlerEntry, HandlerTable, rows};
+use crate::grpc::dispatch::{Call, Failure, HandlerEntry, HandlerTable, handler_table};
 pub(super) use ::support::grpc_client::{
     CallOutcome, Client, Stream, encode_grpc_frame, json, setup_request,
 };
@@ -25,7 +25,7 @@ use engine::shutdown::Shutdown;
 use engine::tls::Tls;
 
 /// Maximum number of bytes in transit in either direction, corresponding to socket buffers.
-const SOCKET_BYTES: usize = 64 << 10;
+const SOCKET_BUFFER_BYTES: usize = 64 << 10;
 
 /// A gRPC test server without the service layer.
 pub(super) struct TestGrpcServer {
@@ -47,10 +47,10 @@ impl TestGrpcServer {
     /// Starts a test server that behaves like a node that has not loaded its data yet.
     pub(super) fn start_unready() -> TestGrpcServer {
         let (clients, network) = (Shutdown::new(), Shutdown::new());
-        let metrics = Arc::new(GrpcMetrics::new(ROWS.iter().map(|row| row.name)));
+        let metrics = Arc::new(GrpcMetrics::new(HANDLERS.iter().map(|row| row.name)));
         let gateway = Gateway::from_parts(
             None,
-            HandlerTable::new(ROWS.iter()),
+            HandlerTable::new(HANDLERS.iter()),
             metrics.clone(),
             true,
             clients.clone(),
@@ -95,7 +95,7 @@ impl TestGrpcServer {
     pub(super) fn open_connection(&self) -> tokio::io::DuplexStream {
         static NEXT_CLIENT_PORT: AtomicU64 = AtomicU64::new(1);
         let port = 10_000 + (NEXT_CLIENT_PORT.fetch_add(1, Ordering::Relaxed) % 50_000) as u16;
-        let (ours, theirs) = tokio::io::duplex(SOCKET_BYTES);
+        let (ours, theirs) = tokio::io::duplex(SOCKET_BUFFER_BYTES);
         let (remote, local) = (([10, 0, 0, 9], port).into(), ([127, 0, 0, 1], 9848).into());
         self.server
             .spawn_connection(remote, local, ConnectionStreamKind::Memory(ours));
@@ -114,7 +114,7 @@ impl TestGrpcServer {
     }
 }
 
-const ROWS: &[HandlerEntry] = rows! {
+const HANDLERS: &[HandlerEntry] = handler_table! {
     HealthCheckRequest => HealthCheckResponse: handle_health_check;
     ConfigQueryRequest => ConfigQueryResponse: stub_query_handler;
     ConfigPublishRequest => ConfigPublishResponse: slow_publish_handler;

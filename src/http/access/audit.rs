@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::access::audit::AuditFilter;
 use crate::service::activity::ActivityFilter;
 use crate::service::search::SearchPattern;
@@ -17,7 +17,7 @@ const PAGE_SIZE: u64 = 100;
 const PAGE_SIZE_MAX: u64 = 1_000;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/console/rnacos/activity"        Checked Log V3 search_activity;
     Get "/v3/console/rnacos/activity/export" Checked Log V3 export_activity;
     Get "/v3/console/rnacos/audit"           Users   Log V3 search;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::access::ApiArea;
 use domain::access::{Kind, Resource};
 use domain::model::NamespaceId;
@@ -14,7 +14,7 @@ use engine::clock;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/console/rnacos/access/observed"  Users Nothing V3 list_unauthorized_requests;
     Get    "/v3/console/rnacos/access/logins"    Users Nothing V3 list_logins;
     Get    "/v3/console/rnacos/access/required"  Users Nothing V3 get_auth_required;
@@ -27,7 +27,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// Authentication cannot be made mandatory if an unauthenticated application request was seen within this window, in
 /// milliseconds.
-const OBSERVATION_WINDOW_MS: i64 = 6 * 3_600 * 1_000;
+const UNAUTHENTICATED_LOOKBACK_MS: i64 = 6 * 3_600 * 1_000;
 
 /// Default validity of an API token, in days.
 const DEFAULT_TOKEN_VALIDITY_DAYS: u32 = 90;
@@ -105,7 +105,7 @@ fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
                 .cluster_wide(&services.cluster.peers)
                 .cluster_unauthorized_requests()
                 .await;
-            let since = clock::wall_ms() - OBSERVATION_WINDOW_MS;
+            let since = clock::wall_ms() - UNAUTHENTICATED_LOOKBACK_MS;
             let rejected = observed
                 .requests
                 .iter()

@@ -9,14 +9,14 @@ use http::header::{CACHE_CONTROL, HeaderValue, LOCATION, REFERRER_POLICY};
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::http::{cookie, guard};
 use crate::service::access::{CallbackParams, LOGIN_COOKIE_TTL_S};
 use engine::error::{Error, Result};
 use engine::settings::CALLBACK_PATHS;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/auth/oidc/login"    Open Nothing V3 oidc_login;
     Get "/v3/auth/oidc/callback" Open Nothing V3 oidc_callback;
     Get "/v3/auth/oidc/logout"   Open Nothing V3 oidc_logout;

@@ -34,7 +34,7 @@ const ACTIVITY_FILTER: &[Parameter] = parameters! {
 };
 
 #[rustfmt::skip]
-const CURSOR: &[Parameter] = parameters! {
+const CURSOR_PARAMETERS: &[Parameter] = parameters! {
     Optional "below": u64, "Pagination cursor: the value of `next` in the previous page.";
     Optional "pageSize": u64, "Number of entries per page. The default is 100, and the maximum is 1000.";
 };
@@ -56,13 +56,13 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     } => Response::Redirect;
 
     /// Searches the audit log, newest entries first.
-    Get "/v3/console/rnacos/audit" searchAuditLog [AUDIT_FILTER, CURSOR] => v3_json::<AuditPage>();
+    Get "/v3/console/rnacos/audit" searchAuditLog [AUDIT_FILTER, CURSOR_PARAMETERS] => v3_json::<AuditPage>();
 
     /// Exports all matching entries of the audit log.
     Get "/v3/console/rnacos/audit/export" exportAuditLog [AUDIT_FILTER] => json_lines::<AuditLogRow>();
 
     /// Searches the part of the audit log that the user may read.
-    Get "/v3/console/rnacos/activity" searchActivity [AUDIT_FILTER, ACTIVITY_FILTER, CURSOR] => v3_json::<ActivityPage>();
+    Get "/v3/console/rnacos/activity" searchActivity [AUDIT_FILTER, ACTIVITY_FILTER, CURSOR_PARAMETERS] => v3_json::<ActivityPage>();
 
     /// Exports all matching audit log entries that the user may read.
     Get "/v3/console/rnacos/activity/export" exportActivity [AUDIT_FILTER, ACTIVITY_FILTER] => json_lines::<ActivityEntry>();

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pagination::{PageJson, parse_page};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::access::accounts::AccessFilter;
 use domain::access::Account;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/console/rnacos/access/users"           Users Nothing V3 list_users;
     Post   "/v3/console/rnacos/access/administrators"  Users Leader  V3 grant_admin_role;
     Put    "/v3/console/rnacos/access/users/lock"      Users Leader  V3 set_user_locked;

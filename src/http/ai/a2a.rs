@@ -1,6 +1,6 @@
 //! `/v3/admin/ai/a2a`: agents.
 
-use super::request::twins;
+use super::request::admin_and_console_routes;
 use super::request::{
     OK, apply_change, name_pattern, non_blank_param, requested_namespace, required_param, visibility_filter,
 };
@@ -12,7 +12,7 @@ use domain::model::NamespaceId;
 use engine::error::Result;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = twins! {
+pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
     Get    "/a2a"              get;
     Post   "/a2a"              create;
     Put    "/a2a"              update;

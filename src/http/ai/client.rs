@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::request::{OK, non_blank_param, requested_namespace, required_param};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::ai::http_clients::{self, McpEndpointRegistration};
 use crate::service::ai::skills::resource_key;
@@ -19,7 +19,7 @@ use domain::ai::resource::{Key, Kind, StoredVersion};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/client/ai/capabilities"            Checked Nothing V3 capabilities;
     Get    "/v3/client/ai/prompt"                  Checked Log     V3 get_prompt;
     Get    "/v3/client/ai/skills"                  Shown   Log     V3 download_skill;

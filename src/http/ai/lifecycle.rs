@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::request::twins;
+use super::request::admin_and_console_routes;
 use super::request::{self, OK, non_blank_param, requested_namespace, required_param};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route};
@@ -13,7 +13,7 @@ use engine::clock;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = twins! {
+pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
     Delete "/prompt"               delete;
     Delete "/prompt/draft"         delete_draft;
     Delete "/prompt/versions"      delete_versions;

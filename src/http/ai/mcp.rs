@@ -2,20 +2,20 @@
 
 use serde_json::Value;
 
-use super::request::twins;
+use super::request::admin_and_console_routes;
 use super::request::{
     OK, apply_change, name_pattern, non_blank_param, requested_namespace, required_param, visibility_filter,
 };
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pagination::{PageJson, parse_page_v3};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::ai::{self, McpClientKind, McpRelease, McpReleaseMode};
 use domain::ai::mcp::{self, McpServerSummary};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = twins! {
+pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
     Get    "/mcp"         get_for_operators;
     Post   "/mcp"         create;
     Put    "/mcp"         update;
@@ -28,7 +28,7 @@ pub(super) static ROWS: &[Route] = twins! {
 };
 
 #[rustfmt::skip]
-pub(super) static CLIENT_ROWS: &[Route] = rows! {
+pub(super) static CLIENT_ROUTE_TABLE: &[Route] = route_table! {
     Get  "/v3/client/ai/mcp" Checked Log V3 get;
     Post "/v3/client/ai/mcp" Checked Leader V3 release;
 };

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::mcp::{parse_specification, requested_server, set_field_on_all_versions};
-use super::request::twins;
+use super::request::admin_and_console_routes;
 use super::request::{apply_change, non_blank_param, required_param};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pagination::{PageJson, parse_page_v3};
@@ -19,7 +19,7 @@ use domain::ai::string_field;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = twins! {
+pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
     Get    "/mcp/versions"      list_versions;
     Post   "/mcp/draft"         create_draft;
     Put    "/mcp/draft"         update_draft;

@@ -4,7 +4,7 @@ use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, HeaderValue};
 use serde_json::{Value, json};
 
 use super::lifecycle::{self, requested_resource_key};
-use super::request::twins;
+use super::request::admin_and_console_routes;
 use super::request::{
     OK, apply_change, name_pattern, non_blank_param, requested_namespace, required_param, visibility_filter,
 };
@@ -21,7 +21,7 @@ use domain::ai::resource::{Key, Kind, Resource, StoredVersion, parse_tags};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = twins! {
+pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
     Post "/prompt"                  create_and_publish;
     Get  "/prompt/list"             list;
     Get  "/prompt/versions"         list_versions;

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::request::{non_blank_param, requested_namespace};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::ai::skills::resource_key;
 use crate::service::ai::{self, McpClientKind};
@@ -22,13 +22,13 @@ use crate::service::base::caller::Caller;
 use crate::service::clients::expensive_reads::{LIST_RESERVATION_BYTES, SKILL_RESERVATION_BYTES};
 use domain::access::VisibilityFilter;
 use domain::ai::resource::{Kind, Resource, StoredVersion};
-use domain::ai::{Object, array_field, skill, string_field};
+use domain::ai::{JsonObject, array_field, skill, string_field};
 use domain::config::Pattern;
 use domain::model::{NamespaceId, address, parse_rfc3339_ms};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v0/servers"                                                   Shown Log Plain list_servers;
     Get "/v0/servers/{key}/versions"                                    Shown Log Plain list_versions;
     Get "/v0/servers/{key}/versions/{key}"                              Shown Log Plain get_version;
@@ -68,7 +68,7 @@ impl AiRegistryView {
         let found = servers
             .server_json(namespace, name, version, McpClientKind::Registry, &self.caller)?
             .render()?;
-        let found: Object =
+        let found: JsonObject =
             serde_json::from_str(&found).map_err(|error| Error::Internal(error.to_string()))?;
         Ok(registry_json(&found))
     }
@@ -170,7 +170,7 @@ impl ServerListFilter {
     }
 
     /// Whether an MCP server passes the filters.
-    fn matches_server(&self, server: &Object) -> bool {
+    fn matches_server(&self, server: &JsonObject) -> bool {
         let detail = match &self.version {
             Some(version) => array_field(server, "versionDetails")
                 .iter()
@@ -265,8 +265,8 @@ fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Renders an MCP server in the JSON format of the MCP Registry.
-fn registry_json(server: &Object) -> Value {
-    let mut shown = Object::new();
+fn registry_json(server: &JsonObject) -> Value {
+    let mut shown = JsonObject::new();
     for name in [
         "$schema",
         "_meta",
@@ -307,7 +307,7 @@ fn registry_json(server: &Object) -> Value {
 
 /// Addresses at which clients reach the MCP server: those in its `server.json`, those of a gateway, or else its own
 /// endpoints.
-fn remote_endpoints(server: &Object) -> Vec<Value> {
+fn remote_endpoints(server: &JsonObject) -> Vec<Value> {
     if let named @ [_, ..] = array_field(server, "remotes") {
         return named.to_vec();
     }
@@ -324,7 +324,7 @@ fn remote_endpoints(server: &Object) -> Vec<Value> {
     } else {
         front
     };
-    let remote = |endpoint: &Object| {
+    let remote = |endpoint: &JsonObject| {
         let scheme = string_field(endpoint, "protocol")
             .filter(|scheme| *scheme == "https")
             .unwrap_or("http");

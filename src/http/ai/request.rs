@@ -17,12 +17,12 @@ use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
 /// Defines operator routes under `/v3/admin/ai`, and the same routes for web consoles under `/v3/console/ai`.
-macro_rules! twins {
+macro_rules! admin_and_console_routes {
     (@$verb:ident $path:expr, $handler:path) => {
         $crate::http::routes::Route {
             method: $crate::http::routes::Verb::$verb,
             path: $path,
-            access: $crate::http::routes::Access::Checked,
+            access: $crate::http::routes::RouteAccess::Checked,
             required_data: match $crate::http::routes::Verb::$verb {
                 $crate::http::routes::Verb::Get => $crate::http::routes::RequiredData::Log,
                 _ => $crate::http::routes::RequiredData::Leader,
@@ -33,12 +33,12 @@ macro_rules! twins {
     };
     ($($verb:ident $path:literal $handler:path;)*) => {
         &[$(
-            twins!(@$verb concat!("/v3/admin/ai", $path), $handler),
-            twins!(@$verb concat!("/v3/console/ai", $path), $handler),
+            admin_and_console_routes!(@$verb concat!("/v3/admin/ai", $path), $handler),
+            admin_and_console_routes!(@$verb concat!("/v3/console/ai", $path), $handler),
         )*]
     };
 }
-pub(super) use twins;
+pub(super) use admin_and_console_routes;
 
 /// The response to a successful change.
 pub(super) const OK: &str = "ok";

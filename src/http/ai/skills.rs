@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::client;
 use super::lifecycle::{is_public_scope, requested_resource_key};
 use super::prompt::{self, add_version, find_requested_version, published_version_json, version_json};
-use super::request::twins;
+use super::request::admin_and_console_routes;
 use super::request::{
     OK, apply_change, name_pattern, non_blank_param, requested_namespace, required_param, visibility_filter,
 };
@@ -26,7 +26,7 @@ use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = twins! {
+pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
     Get  "/skills"                  get;
     Get  "/skills/list"             list;
     Get  "/skills/version"          get_version;

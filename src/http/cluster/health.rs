@@ -5,12 +5,12 @@ use http::header::USER_AGENT;
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::with_result_code;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::status::Probe;
 use engine::error::Result;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v2/console/health/liveness"  Open Nothing V2 liveness;
     Get "/v2/console/health/readiness" Open Nothing V2 readiness;
 };

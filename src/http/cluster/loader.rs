@@ -10,13 +10,13 @@ use crate::http::dialect::Dialect;
 use crate::http::form;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::cluster::nodes::{Node, NodeLoad};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get  "/v2/core/loader/current"                  Operator      Nothing V1 list_local_clients;
     Get  "/v3/admin/core/loader/current"            Operator      Nothing V3 list_local_clients;
     Get  "/v2/core/loader/cluster"                  Operator      Nothing V1 get_cluster_load;

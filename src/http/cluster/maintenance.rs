@@ -7,13 +7,13 @@ use serde::Deserialize;
 
 use crate::http::dialect::Dialect;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::{self, TEXT, with_result_code};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::reply::{self, TEXT_PLAIN_UTF8, with_result_code};
+use crate::http::routes::{Call, Route, route_table};
 use engine::error::{Error, Result};
 use engine::telemetry;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Put    "/v1/core/ops/log"                 OperatorWrite Nothing V1       set_log_level_v1;
     Put    "/v1/cs/ops/log"                   OperatorWrite Nothing V1Config set_log_level_v1;
     Put    "/v2/core/ops/log"                 OperatorWrite Nothing V2Core   set_core_log_level;
@@ -213,7 +213,11 @@ fn receive_node_report(call: Call<'_>) -> Result<HandlerOutput> {
         Err(_) => {
             let text = "caused: a JSON object is expected;";
             let status = StatusCode::INTERNAL_SERVER_ERROR;
-            Ok(HandlerOutput::Ready(reply::reply(status, Some(TEXT), text)))
+            Ok(HandlerOutput::Ready(reply::reply(
+                status,
+                Some(TEXT_PLAIN_UTF8),
+                text,
+            )))
         }
     }
 }

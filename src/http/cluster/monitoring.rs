@@ -6,14 +6,14 @@ use http::header::HeaderValue;
 use crate::api_code::truncate_input;
 use crate::http::dialect::Dialect;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::{self, JSON, Reply, TEXT, with_result_code};
-use crate::http::routes::{Access, Call, Route, rows};
+use crate::http::reply::{self, JSON, Reply, TEXT_PLAIN_UTF8, with_result_code};
+use crate::http::routes::{Call, Route, RouteAccess, route_table};
 use engine::error::{Error, Result};
 
 use super::health::check_readiness;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v1/cs/health"                   Open     Nothing V1Config config_health;
     Get "/v1/console/health/liveness"     Open     Nothing V1       liveness;
     Get "/v1/console/health/readiness"    Open     Nothing V1       readiness;
@@ -45,7 +45,7 @@ fn health(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {
 fn unhealthy_reply(reason: &str) -> Reply {
     reply::reply(
         StatusCode::SERVICE_UNAVAILABLE,
-        Some(TEXT),
+        Some(TEXT_PLAIN_UTF8),
         format!("error: {reason}"),
     )
 }
@@ -59,7 +59,7 @@ fn liveness(_call: Call<'_>) -> Result<HandlerOutput> {
 fn readiness(call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::Ready(match check_readiness(&call) {
         Ok(()) => reply::text("OK"),
-        Err(reason) => reply::reply(StatusCode::INTERNAL_SERVER_ERROR, Some(TEXT), reason),
+        Err(reason) => reply::reply(StatusCode::INTERNAL_SERVER_ERROR, Some(TEXT_PLAIN_UTF8), reason),
     }))
 }
 
@@ -103,13 +103,13 @@ pub(in crate::http) fn startup_probe_reply(route: &Route, reason: &str) -> Optio
         .path
         .rsplit('/')
         .next()
-        .filter(|_| route.access == Access::Open)?;
+        .filter(|_| route.access == RouteAccess::Open)?;
     Some(match (last, route.dialect) {
         ("liveness", Dialect::Plain) => actuator_reply(true),
         ("liveness", Dialect::V1) => reply::text("OK"),
         ("liveness", dialect) => dialect.reply("ok"),
         ("readiness" | "health", _) if route.path.starts_with("/actuator/") => actuator_reply(false),
-        ("readiness", Dialect::V1) => reply::reply(failed, Some(TEXT), reason.to_owned()),
+        ("readiness", Dialect::V1) => reply::reply(failed, Some(TEXT_PLAIN_UTF8), reason.to_owned()),
         ("readiness", _) => with_result_code(failed, 30_000, "server error", reason),
         ("health", Dialect::Plain) => unhealthy_reply(reason),
         ("health", _) => reply::text(format!("DOWN:{reason}")),

@@ -9,14 +9,14 @@ use super::health::{liveness, readiness};
 use crate::api_code::truncate_input;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply, with_result_code};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::cluster::nodes::Node;
 use domain::model::address;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v1/core/cluster/self"              Operator Nothing V1Core local_node;
     Get "/v2/core/cluster/node/self"         Operator Nothing V2     local_node;
     Get "/v3/admin/core/cluster/node/self"   Operator Nothing V3     local_node;

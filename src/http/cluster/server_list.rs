@@ -3,12 +3,12 @@
 use http::StatusCode;
 
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::{self, TEXT};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::reply::{self, TEXT_PLAIN_UTF8};
+use crate::http::routes::{Call, Route, route_table};
 use engine::error::Result;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/serverlist" Open Nothing Plain list;
 };
 
@@ -20,7 +20,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
             None => {
                 let advice =
                     "the server list is not available on this node: set RNACOS_CLIENT_ADDR on each node\n";
-                reply::reply(StatusCode::NOT_FOUND, Some(TEXT), advice)
+                reply::reply(StatusCode::NOT_FOUND, Some(TEXT_PLAIN_UTF8), advice)
             }
         },
     ))

@@ -9,17 +9,17 @@ use serde::de::IgnoredAny;
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Caller;
 use crate::service::config::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
 use crate::service::release::Release;
-use domain::config::batch::StepPrecondition;
+use domain::config::batch::BatchStepPrecondition;
 use domain::config::{VersionSelector, label_expression};
 use domain::model::{ConfigKey, Md5};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Post "/v3/admin/cs/config/batch"   Checked Leader  V3 change_atomically;
     Post "/v3/console/cs/config/batch" Checked Leader  V3 change_atomically;
 };
@@ -67,13 +67,13 @@ impl ChangeJson {
         self.name(namespace).key()
     }
 
-    fn md5_precondition(&self) -> Result<StepPrecondition> {
+    fn md5_precondition(&self) -> Result<BatchStepPrecondition> {
         Ok(match self.md5.as_deref().map(str::trim) {
-            None => StepPrecondition::Any,
-            Some("") => StepPrecondition::Absent,
+            None => BatchStepPrecondition::Any,
+            Some("") => BatchStepPrecondition::Absent,
             Some(text) => {
                 let md5 = Md5::from_hex(text);
-                StepPrecondition::Content(
+                BatchStepPrecondition::Content(
                     md5.ok_or_else(|| Error::Invalid(format!("{text:?} is not a valid MD5 hash")))?,
                 )
             }

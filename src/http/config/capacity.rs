@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, CodedJson, JSON_UTF8, Reply, with_result_code};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::namespace::quota::{Quota, QuotaChange, QuotaScope};
 use domain::model::NamespaceId;
 use engine::error::Result;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get  "/v1/cs/capacity"       Open          Log     V1Config get_v1;
     Post "/v1/cs/capacity"       OperatorWrite Leader  V1Config set_v1;
     Get  "/v3/admin/cs/capacity" Operator      Log     V3       get_v3;

@@ -10,13 +10,13 @@ use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply::{self, JSON, Reply};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::clients::ClientMetricsRequest;
 use domain::access::{Action, Resource};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v1/cs/metrics/current"       Checked Log V1Config node_client_metrics;
     Get "/v3/admin/cs/metrics/ip"      Checked Log V3       node_client_metrics;
     Get "/v1/cs/metrics/cluster"       Checked Log V1Config cluster_client_metrics;

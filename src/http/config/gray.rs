@@ -5,13 +5,13 @@ use super::publishing;
 use super::removal::remove_gray_version;
 use super::v3::{self, gray_version_json};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use domain::config::VersionSelector;
 use domain::model::reserved_names;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/admin/cs/config/gray"   ConfigRead  Log     V3 get;
     Post   "/v3/admin/cs/config/gray"   ConfigWrite Nothing V3 publish;
     Delete "/v3/admin/cs/config/gray"   ConfigWrite Leader  V3 remove;

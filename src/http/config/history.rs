@@ -12,7 +12,7 @@ use crate::http::form::{self, DefaultNamespaceId, Params};
 use crate::http::handler_output::{HandlerOutput, ListResponseWriter};
 use crate::http::pagination::{PageJson, parse_page};
 use crate::http::reply::{self, JSON_UTF8, LazyList, Reply};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::config::RawConfigName;
 use domain::access::Kind;
 use domain::config::{ConfigHistoryRow, ConfigId, Entry, HistoryId, Pattern, Query, VersionSelector};
@@ -21,8 +21,8 @@ use domain::model::{NamespaceId, PageRequest};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
-    Get "/v1/cs/history"          ConfigRead Log V1Config list_or_get_row;
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Get "/v1/cs/history"          ConfigRead Log V1Config list_or_get_history_row;
     Get "/v2/cs/history/list"     ConfigRead Log V2       list;
     Get "/v2/cs/history"          ConfigRead Log V2       get_history_row;
     Get "/v1/cs/history/previous" ConfigRead Log V1Config get_previous_row;
@@ -34,12 +34,12 @@ pub(super) static ROWS: &[Route] = rows! {
 /// Default page number and page size.
 const DEFAULT_PAGE: PageRequest = PageRequest { number: 1, size: 100 };
 /// The fixed creation time that the Java server returns for every history row.
-pub(super) const CREATED_MS: i64 = 1_273_017_600_000;
+pub(super) const HISTORY_CREATED_TIME_MS: i64 = 1_273_017_600_000;
 /// Maximum page size, as in Nacos. Larger values are clamped to it.
 pub(super) const PAGE_SIZE_MAX: usize = 500;
 
 /// GET `/v1/cs/history`: with `search=accurate` a page of rows, otherwise one row.
-fn list_or_get_row(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_or_get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
     match call.params.get("search") {
         Some("accurate") => list(call),
         _ => get_history_row(call),
@@ -192,7 +192,7 @@ impl HistoryRowJson {
             publish_type,
             gray_name: row.version.gray_name().to_owned(),
             ext_info: ext_info(row),
-            created_time: format_iso_time(CREATED_MS),
+            created_time: format_iso_time(HISTORY_CREATED_TIME_MS),
             last_modified_time: format_iso_time(row.at_ms),
             encrypted_data_key: whole.then(|| row.attributes.encrypted_data_key.to_string()),
         }

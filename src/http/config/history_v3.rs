@@ -10,12 +10,12 @@ use crate::http::dialect::Dialect;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pagination::{parse_page_v3, to_page_json};
 use crate::http::reply::{LazyList, Reply, empty_to_null, with_result_code};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use domain::config::{ConfigHistoryRow, ConfigId, HistoryId, VersionSelector};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/admin/cs/history"            ConfigRead Log V3 get_history_row;
     Get "/v3/admin/cs/history/list"       ConfigRead Log V3 list;
     Get "/v3/admin/cs/history/previous"   ConfigRead Log V3 get_previous_row;
@@ -149,7 +149,7 @@ fn history_summary_json(row: &ConfigHistoryRow) -> Value {
         "md5": null,
         "type": null,
         "appName": &*row.attributes.app_name,
-        "createTime": history::CREATED_MS,
+        "createTime": history::HISTORY_CREATED_TIME_MS,
         "modifyTime": row.at_ms,
         "srcIp": empty_to_null(&row.ip),
         "srcUser": empty_to_null(&row.user),

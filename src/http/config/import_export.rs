@@ -16,8 +16,8 @@ use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply::{self, CodedJson, Reply};
-use crate::http::response_body::{ChunkWriter, Content};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::response_body::{ChunkWriter, ResponseBody};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::config::transfer::{ImportConflictPolicy, ImportTarget, TransferResult};
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::archive::{Archive, ArchiveError, ManifestFormat, Source};
@@ -27,7 +27,7 @@ use engine::clock;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get  "/v3/admin/cs/config/export"    Checked Log     V3 export;
     Post "/v3/admin/cs/config/import"    Checked Leader  V3 import;
     Post "/v3/admin/cs/config/clone"     Checked Leader  V3 clone_configs;
@@ -82,7 +82,7 @@ pub(super) fn export_archive(call: &Call<'_>, form: ManifestFormat) -> Result<Ha
     let now = format_date_time(clock::wall_ms()).replace(['-', ' ', ':'], "");
     let name = format!("attachment;filename=nacos_config_export_{now}.zip");
     call.reply_export(move || {
-        let mut reply = Response::new(Content::from_writer(write));
+        let mut reply = Response::new(ResponseBody::from_writer(write));
         let headers = reply.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
         if let Ok(name) = HeaderValue::try_from(name) {

@@ -15,7 +15,7 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply::{self, JSON_UTF8, Reply, disable_caching};
 use crate::http::request::Request;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::config::RawConfigName;
 use crate::service::config::listen::{LISTENED_CONFIGS_MAX, ListenRequest, ListenedConfig};
 use domain::access::{Action, Resource};
@@ -24,7 +24,7 @@ use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Post "/v1/cs/configs/listener"             Checked    Log V1Config long_poll;
     Get  "/v1/cs/configs/listener"             ConfigRead Log V1Config listeners_of_config;
     Get  "/v3/admin/cs/config/listener"        ConfigRead Log V3       listeners_of_config;
@@ -37,19 +37,19 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// Separates the fields of an entry in `Listening-Configs`.
-const FIELD_END: char = '\u{2}';
+const FIELD_SEPARATOR: char = '\u{2}';
 /// Ends an entry in `Listening-Configs`.
-const ENTRY_END: char = '\u{1}';
+const ENTRY_TERMINATOR: char = '\u{1}';
 
 /// How long before the client's timeout the response is sent, in milliseconds.
 const RESPONSE_MARGIN_MS: u64 = 500;
 /// Minimum time that a long poll is held, regardless of its timeout, in milliseconds.
-const HOLD_MS_MIN: u64 = 10_000;
+const LONG_POLL_HOLD_MIN_MS: u64 = 10_000;
 /// Maximum time that a long poll is held, in milliseconds. SDKs request 30 s.
-const HOLD_MS_MAX: u64 = 120_000;
+const LONG_POLL_HOLD_MAX_MS: u64 = 120_000;
 
 /// Maximum length of a result that is also sent as headers, for short polls of very old clients.
-const HEADER_RESULT_MAX: usize = 4 << 10;
+const RESULT_HEADER_BYTES_MAX: usize = 4 << 10;
 const PROBE_RESPONSE_HEADER: HeaderName = HeaderName::from_static("probe-modify-response");
 const PROBE_RESPONSE_NEW_HEADER: HeaderName = HeaderName::from_static("probe-modify-response-new");
 
@@ -108,15 +108,15 @@ fn invalid_listen_request_error() -> Error {
     Error::Invalid("invalid probeModify".to_owned())
 }
 
-/// Parses `dataId FIELD_END group FIELD_END md5 [FIELD_END tenant] ENTRY_END …`; `None` if an entry has another format. The last entry need
-/// not end with `ENTRY_END`.
+/// Parses `dataId FIELD_SEPARATOR group FIELD_SEPARATOR md5 [FIELD_SEPARATOR tenant] ENTRY_TERMINATOR …`; `None` if an
+/// entry has another format. The last entry need not end with `ENTRY_TERMINATOR`.
 fn parse_listen_entries(text: &str) -> Result<Option<Vec<ListenedConfig>>> {
     let mut entries = Vec::new();
-    for line in text.split(ENTRY_END).filter(|line| !line.is_empty()) {
+    for line in text.split(ENTRY_TERMINATOR).filter(|line| !line.is_empty()) {
         if entries.len() == LISTENED_CONFIGS_MAX {
             return Err(invalid_listen_request_error());
         }
-        let mut fields = line.split(FIELD_END);
+        let mut fields = line.split(FIELD_SEPARATOR);
         let (Some(data_id), Some(group), Some(md5), namespace, None) = (
             fields.next(),
             fields.next(),
@@ -152,7 +152,7 @@ fn poll_hold_duration(timeout_ms: &str) -> Result<Duration> {
     let timeout_ms = u64::try_from(timeout_ms).unwrap_or(0);
     let hold_ms = timeout_ms
         .saturating_sub(RESPONSE_MARGIN_MS)
-        .clamp(HOLD_MS_MIN, HOLD_MS_MAX);
+        .clamp(LONG_POLL_HOLD_MIN_MS, LONG_POLL_HOLD_MAX_MS);
     Ok(Duration::from_millis(hold_ms))
 }
 
@@ -174,7 +174,8 @@ fn poll_reply(changed: &[ListenedConfig], is_short: bool) -> Reply {
         }
         text.push_str("%01");
     }
-    let headers = (is_short && text.len() <= HEADER_RESULT_MAX).then(|| legacy_poll_headers(changed, &text));
+    let headers =
+        (is_short && text.len() <= RESULT_HEADER_BYTES_MAX).then(|| legacy_poll_headers(changed, &text));
     text.push('\n');
     let mut reply = reply::reply(StatusCode::OK, Some(JSON_UTF8), text);
     disable_caching(reply.headers_mut());
@@ -435,7 +436,9 @@ mod tests {
                 );
                 assert_eq!(
                     read.len(),
-                    text.split(ENTRY_END).filter(|line| !line.is_empty()).count()
+                    text.split(ENTRY_TERMINATOR)
+                        .filter(|line| !line.is_empty())
+                        .count()
                 );
             }
         }

@@ -1,9 +1,11 @@
 //! Descriptions of the API operations for config releases, proposals, approval rules and syntax checks. See
 //! [`crate::http::openapi`].
 
-use super::proposals::{SaveJson, SavedProposalJson};
+use super::proposals::{SaveProposalJson, SavedProposalJson};
 use super::releases::{ReleaseJson, ReleaseOutcomeJson};
-use crate::http::openapi::{JsonEncoded, NAMESPACE, Operation, Parameter, operations, parameters, v3_json};
+use crate::http::openapi::{
+    JsonEncoded, NAMESPACE_PARAMETERS, Operation, Parameter, operations, parameters, v3_json,
+};
 use crate::service::proposals::{ApprovalRulesView, ListedProposal};
 use domain::proposal::{self, review::ProposedContent};
 use domain::syntax;
@@ -32,7 +34,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     } => v3_json::<Vec<ListedProposal>>();
 
     /// Opens a proposal, or replaces the contents of an open one.
-    Post "/v3/console/rnacos/proposals" saveProposal (SaveJson) {
+    Post "/v3/console/rnacos/proposals" saveProposal (SaveProposalJson) {
         Optional "dryRun": bool, "Alternative to `dryRun` in the request body.";
     } => v3_json::<SavedProposalJson>();
 
@@ -53,21 +55,21 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     } => v3_json::<Vec<ProposedContent>>();
 
     /// Returns the approval rules of a namespace. Administrators also get a preview of their effects.
-    Get "/v3/console/rnacos/approvals" getApprovalRules [NAMESPACE] {
+    Get "/v3/console/rnacos/approvals" getApprovalRules [NAMESPACE_PARAMETERS] {
         Optional "rules": JsonEncoded<Vec<proposal::Rule>>,
             "Approval rules to preview instead of the current ones.";
     } => v3_json::<ApprovalRulesView>();
 
     /// Sets the approval rules of a namespace. Relaxing them requires an approved proposal.
-    Put "/v3/console/rnacos/approvals" setApprovalRules [NAMESPACE] {
+    Put "/v3/console/rnacos/approvals" setApprovalRules [NAMESPACE_PARAMETERS] {
         Required "rules": JsonEncoded<Vec<proposal::Rule>>, "A JSON array of approval rules.";
     } => v3_json::<bool>();
 
     /// Returns the syntax check rules of a namespace.
-    Get "/v3/console/rnacos/syntax" getSyntaxRules [NAMESPACE] => v3_json::<syntax::Rules>();
+    Get "/v3/console/rnacos/syntax" getSyntaxRules [NAMESPACE_PARAMETERS] => v3_json::<syntax::Rules>();
 
     /// Sets the syntax check rules of a namespace.
-    Put "/v3/console/rnacos/syntax" setSyntaxRules [NAMESPACE] {
+    Put "/v3/console/rnacos/syntax" setSyntaxRules [NAMESPACE_PARAMETERS] {
         Required "mode": syntax::Mode, "What to do when a config with a syntax error is published.";
         Optional "patterns": JsonEncoded<Vec<syntax::Rule>>,
             "A JSON array of Data ID patterns that override the syntax check mode.";

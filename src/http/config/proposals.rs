@@ -8,14 +8,14 @@ use super::releases::{NamespacedChangeJson, build_release};
 use crate::http::form;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::base::release_options::{ProposalOptions, ProposalRevision};
 use domain::model::NamespaceId;
 use domain::proposal::{Edit, ProposedRules, ScheduledTime};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get  "/v3/console/rnacos/proposals"       Checked        Log V3 list;
     Post "/v3/console/rnacos/proposals"       Checked        Leader V3 save_proposal;
     Put  "/v3/console/rnacos/proposals"       Checked        Leader V3 apply_proposal_action;
@@ -31,7 +31,7 @@ pub(super) static ROWS: &[Route] = rows! {
     schemars(rename = "ProposalRequest")
 )]
 #[serde(rename_all = "camelCase")]
-pub(super) struct SaveJson {
+pub(super) struct SaveProposalJson {
     /// ID of the proposal to update; `None` creates a new one.
     id: Option<u64>,
     #[serde(default)]
@@ -82,9 +82,9 @@ fn scheduled_time(at_ms: i64) -> ScheduledTime {
     }
 }
 
-/// Opens a proposal, or replaces the contents of an open one. The body is JSON ([`SaveJson`]).
+/// Opens a proposal, or replaces the contents of an open one. The body is JSON ([`SaveProposalJson`]).
 fn save_proposal(call: Call<'_>) -> Result<HandlerOutput> {
-    let body: SaveJson = serde_json::from_slice(&call.request.body).map_err(|error| {
+    let body: SaveProposalJson = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
             "the request body must be a JSON object with a `changes` field: {error}"
         ))

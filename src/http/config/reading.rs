@@ -8,12 +8,12 @@ use http::header::{CONTENT_TYPE, HeaderName, HeaderValue, LAST_MODIFIED};
 
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::{Reply, TEXT, disable_caching};
+use crate::http::reply::{Reply, TEXT_PLAIN_UTF8, disable_caching};
 use crate::http::request::Request;
 use crate::http::routes::Call;
 use crate::service::Services;
 use crate::service::config::ServedVersion;
-use domain::config::{Client, EntryWithAuthor, Gray, RuleKind};
+use domain::config::{Client, EntryWithAuthor, GrayVersion, RuleKind};
 use domain::model::{Attributes, ConfigKey, HttpDate, Md5Hex};
 use engine::error::{Error, Result};
 use engine::settings::Consistency;
@@ -161,7 +161,7 @@ pub(super) fn headers_and_content(reading: &ServedVersion) -> (HeaderMap, Bytes)
     }
 }
 
-fn gray_headers(gray: &Gray) -> HeaderMap {
+fn gray_headers(gray: &GrayVersion) -> HeaderMap {
     config_headers(&gray.attributes, gray.md5_hex, gray.last_modified)
 }
 
@@ -169,7 +169,7 @@ fn gray_headers(gray: &Gray) -> HeaderMap {
 fn config_headers(attributes: &Attributes, md5: Md5Hex, modified: HttpDate) -> HeaderMap {
     let encrypted_data_key = &attributes.encrypted_data_key;
     let mut headers = HeaderMap::with_capacity(12);
-    headers.insert(CONTENT_TYPE, TEXT);
+    headers.insert(CONTENT_TYPE, TEXT_PLAIN_UTF8);
     headers.insert(CONFIG_TYPE, HeaderValue::from_static(attributes.kind.as_str()));
     insert_header(&mut headers, CONTENT_MD5, md5.as_bytes());
     insert_header(&mut headers, LAST_MODIFIED, modified.as_bytes());

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::atomic_changes::ChangeJson;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Caller;
 use crate::service::base::release_options::{MultiPartRelease, ProposalOptions, ProposalRevision};
 use crate::service::release::{Release, ReleaseResult};
@@ -16,7 +16,7 @@ use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Post "/v3/admin/rnacos/releases"   Checked Leader V3 release;
     Post "/v3/console/rnacos/releases" Checked Leader V3 release;
 };

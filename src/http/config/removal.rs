@@ -8,13 +8,13 @@ use super::reading::check_tag;
 use super::selection::{parse_config_ids, selected_ids};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::RestResult;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use domain::access::Action;
 use domain::config::VersionSelector;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Delete "/v1/cs/configs"                    Checked     Nothing V1Config remove_v1;
     Delete "/v2/cs/config"                     ConfigWrite Nothing V2       remove;
     Delete "/v3/admin/cs/config"               ConfigWrite Nothing V3       remove;

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use domain::model::NamespaceId;
 use domain::syntax::{Mode, Rules};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/console/rnacos/syntax" NamespaceRead  Log     V3 get;
     Put "/v3/console/rnacos/syntax" NamespaceWrite Leader  V3 set;
 };

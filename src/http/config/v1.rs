@@ -13,17 +13,17 @@ use crate::http::handler_output::{HandlerOutput, ListResponseWriter};
 use crate::http::names;
 use crate::http::pagination::{PageJson, parse_page};
 use crate::http::reply::{self, JSON_UTF8, Reply, RestResult, empty_to_null};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::clients::expensive_reads::LIST_RESERVATION_BYTES;
 use crate::service::config::{RawConfigName, ServedVersion};
 use domain::access::Kind;
-use domain::config::{Entry, EntryWithAuthor, Gray, Pattern, Query};
+use domain::config::{Entry, EntryWithAuthor, GrayVersion, Pattern, Query};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get  "/v1/cs/configs"             ConfigReadOrList Log     V1Config get;
     Post "/v1/cs/configs"             ConfigWrite      Nothing V1Config publish;
     Get  "/v1/cs/configs/catalog"     ConfigRead       Log     V1Config get_config_catalog;
@@ -295,7 +295,7 @@ struct GrayJson<'a> {
 }
 
 impl<'a> GrayJson<'a> {
-    fn new(gray: &'a Gray, spelling: DefaultNamespaceId) -> GrayJson<'a> {
+    fn new(gray: &'a GrayVersion, spelling: DefaultNamespaceId) -> GrayJson<'a> {
         GrayJson {
             id: gray.id.0.to_string(),
             data_id: gray.key.data_id(),

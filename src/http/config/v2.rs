@@ -6,13 +6,13 @@ use crate::http::dialect::Dialect;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply::Reply;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::config::ServedVersion;
 use engine::error::{Error, Result};
 use engine::shared_json::SharedJson;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get  "/v2/cs/config" ConfigRead  Log     V2 get;
     Post "/v2/cs/config" ConfigWrite Nothing V2 publish;
 };

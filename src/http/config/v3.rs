@@ -16,18 +16,18 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::pagination::{PageJson, parse_page_v3};
 use crate::http::reply::Reply;
-use crate::http::reply::{self, TEXT, empty_to_null, with_result_code};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::reply::{self, TEXT_PLAIN_UTF8, empty_to_null, with_result_code};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::config::{RawConfigName, ServedVersion};
 use crate::service::search::SearchPattern;
 use domain::access::Kind;
-use domain::config::{Entry, EntryWithAuthor, Gray, GrayRule, Pattern, Query, RuleKind};
+use domain::config::{Entry, EntryWithAuthor, GrayRule, GrayVersion, Pattern, Query, RuleKind};
 use domain::model::{ConfigType, NamespaceId};
 use engine::error::{Error, Result};
 use engine::shared_json::SharedJson;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get  "/v3/client/cs/config"               ConfigRead  Log     V3 get_for_client;
     Get  "/v3/admin/cs/config"                ConfigRead  Log     V3 get;
     Post "/v3/admin/cs/config"                ConfigWrite Nothing V3 publish;
@@ -178,7 +178,7 @@ pub(super) fn gray_rule_json(rule: &GrayRule) -> String {
 }
 
 /// A gray version as JSON. The author is omitted, as in Nacos.
-pub(super) fn gray_version_json(gray: &Gray, kind: Option<ConfigType>) -> Value {
+pub(super) fn gray_version_json(gray: &GrayVersion, kind: Option<ConfigType>) -> Value {
     let AttributesJson {
         r#type: _,
         app_name,
@@ -312,7 +312,7 @@ fn get_for_client(call: Call<'_>) -> Result<HandlerOutput> {
             let text = format!("caused: {};", api_code::to_v3_error(&error).data);
             return Ok(HandlerOutput::Ready(reply::reply(
                 StatusCode::BAD_REQUEST,
-                Some(TEXT),
+                Some(TEXT_PLAIN_UTF8),
                 text,
             )));
         }
@@ -377,7 +377,7 @@ impl<'a> From<&'a ServedVersion> for ConfigQueryJson<'a> {
             beta: false,
             success: true,
         };
-        let variant = |gray: &'a Gray| {
+        let variant = |gray: &'a GrayVersion| {
             let key = &*gray.attributes.encrypted_data_key;
             read(key, gray.attributes.kind, gray.md5_hex.as_str(), gray.modified_ms)
         };

@@ -8,9 +8,9 @@ use serde::Serialize;
 
 use crate::http::guard;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::{self, Reply, TEXT};
-use crate::http::response_body::Content;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::reply::{self, Reply, TEXT_PLAIN_UTF8};
+use crate::http::response_body::ResponseBody;
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::backup::{BackupResults, BackupScope};
 use domain::model::format_date_time;
@@ -18,10 +18,10 @@ use engine::clock;
 use engine::error::Result;
 
 /// Header with the maximum size of the response, so that the client can check for free space first.
-const BYTES_MAX_HEADER: HeaderName = HeaderName::from_static("x-rnacos-bytes-max");
+const MAX_BACKUP_SIZE_HEADER: HeaderName = HeaderName::from_static("x-rnacos-bytes-max");
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/console/rnacos/backup"  Users Nothing V3    backup;
     Get "/v3/console/rnacos/backups" Users Nothing V3    scheduled_backups;
     Get "/rnacos/backup"             Open  Nothing Plain download_with_token;
@@ -53,14 +53,14 @@ async fn backup_file_reply(services: Arc<Services>, scope: BackupScope) -> Reply
         services.node.short_cluster_id()
     );
     let bytes_max = services.operation.backups.max_backup_bytes();
-    let content = Content::from_writer(move |writer| {
+    let content = ResponseBody::from_writer(move |writer| {
         let created = services.operation.backups.write(is_current, scope, writer);
         created.inspect_err(|error| tracing::warn!(%error, "backup download was aborted"))
     });
     let mut reply = Response::new(content);
     let headers = reply.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
-    headers.insert(BYTES_MAX_HEADER, HeaderValue::from(bytes_max));
+    headers.insert(MAX_BACKUP_SIZE_HEADER, HeaderValue::from(bytes_max));
     if let Ok(name) = HeaderValue::try_from(name) {
         headers.insert(CONTENT_DISPOSITION, name);
     }
@@ -111,7 +111,7 @@ fn download_with_token(call: Call<'_>) -> Result<HandlerOutput> {
         let reason = "invalid backup token, or RNACOS_BACKUP_TOKEN is not set (at least 32 characters)";
         return Ok(HandlerOutput::Ready(reply::reply(
             StatusCode::INTERNAL_SERVER_ERROR,
-            Some(TEXT),
+            Some(TEXT_PLAIN_UTF8),
             reason,
         )));
     }

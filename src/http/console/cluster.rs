@@ -6,12 +6,12 @@ use serde::Serialize;
 
 use crate::http::form::{self, Params};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::clients::ConnectedClient;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/console/rnacos/members" Operator      Nothing V3 list_members;
     Delete "/v3/console/rnacos/members" OperatorWrite Nothing V3 remove_member;
     Post   "/v3/console/rnacos/leader"  OperatorWrite Nothing V3 transfer_leadership;

@@ -9,7 +9,7 @@ use super::cluster::ConnectionJson;
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pagination::parse_page_v3;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::clients::processes::ClientProcess;
 use crate::service::dependencies::{CallerGroup, ServiceDependencies};
 use domain::access::{Kind, VisibilityFilter};
@@ -21,7 +21,7 @@ use engine::error::Result;
 const CONNECTIONS_MAX: usize = 100;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/console/rnacos/services/neighbours" NamingRead Registry V3 service_dependencies;
     Get "/v3/console/rnacos/clients/processes"   Operator   Nothing  V3 list_processes;
 };

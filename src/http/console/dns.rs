@@ -6,14 +6,14 @@ use serde::Serialize;
 
 use super::keys::ServiceKeyJson;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use domain::access::{Kind, Resource};
 use domain::model::ServiceKey;
 use domain::naming::DnsNameError;
 use engine::error::Result;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/console/rnacos/services/dns" NamingRead Registry V3 get_dns_name;
 };
 

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pagination::{PageJson, parse_page_v3};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::config::environments::{
     ContentComparison, ENVIRONMENTS_MAX, EnvironmentFilter, EnvironmentRow,
 };
@@ -17,7 +17,7 @@ use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/console/rnacos/configs/stages" ConfigList Log V3 compare_environments;
 };
 

@@ -13,11 +13,11 @@ use http::{HeaderMap, StatusCode};
 use super::bundle::FILES;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/"                    Open Nothing Plain serve_index;
     Get "/index.html"          Open Nothing Plain serve_index;
     Get "/assets/{key}"        Open Nothing Plain serve_asset;

@@ -8,16 +8,16 @@ use serde::Serialize;
 use tokio::runtime::Handle;
 
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
-use super::service_outages::PageWithLostServices;
+use super::service_outages::PageWithUnavailableServices;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::naming::{HealthJson, InstanceWithHealthJson};
 use crate::http::pagination::{PageJson, page_range, parse_page_v3};
 use crate::http::reply::LazyList;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::config::find::{ConfigSearchHit, ConfigSearchQuery, Line, SortOrder};
-use crate::service::naming::find::{MachineFilter, MachineInstance};
+use crate::service::naming::find::{HostFilter, HostInstance};
 use crate::service::naming::lists::{ListedService, ServiceFilter};
 use crate::service::search::SearchPattern;
 use domain::access::Kind;
@@ -27,7 +27,7 @@ use engine::clock;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/console/rnacos/ai"       Checked    Log      V3 search_ai_resources;
     Get "/v3/console/rnacos/configs"  ConfigList Log      V3 search_configs;
     Get "/v3/console/rnacos/services" NamingList Registry V3 search_services;
@@ -217,7 +217,7 @@ fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
                 .list_visible(&visible, &namespaces, wanted.name_predicate());
         let found = PageJson::with_lazy_items(&found, |listed| service_hit_json(services, listed));
         list.reply(SummaryJson {
-            found: PageWithLostServices::new(found, &lost, lost_count, &configs),
+            found: PageWithUnavailableServices::new(found, &lost, lost_count, &configs),
             troubled,
             instances,
             out,
@@ -289,19 +289,16 @@ fn search_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let is_partial = call.params.flag("warn")?.unwrap_or(false) && !visible.is_unrestricted();
     let listing = call.reply_with_list(move |services, list| {
         let machines = if is_exact {
-            MachineFilter::exact(&address)
+            HostFilter::exact(&address)
         } else {
-            MachineFilter::from_search(&address)
+            HostFilter::from_search(&address)
         };
         let machines = if only_out {
             machines.only_offline()
         } else {
             machines
         };
-        let found = services
-            .naming
-            .registry
-            .find_machine_instances(machines, &visible)?;
+        let found = services.naming.registry.find_host_instances(machines, &visible)?;
         let keys: Vec<_> = found
             .iter()
             .map(|found| (found.service.clone(), found.endpoint.clone()))
@@ -353,7 +350,7 @@ pub(super) struct FoundInstanceJson<'a> {
     taken_out: bool,
 }
 
-fn instance_hit_json<'a>(found: &'a MachineInstance, site: Option<&'a str>) -> FoundInstanceJson<'a> {
+fn instance_hit_json<'a>(found: &'a HostInstance, site: Option<&'a str>) -> FoundInstanceJson<'a> {
     FoundInstanceJson {
         namespace_id: found.service.namespace_id().as_public_str().to_owned(),
         group_name: found.service.group(),

@@ -11,13 +11,13 @@ use migration::notice::Topic;
 use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::imports::{ImportOptions, ImportSource, ItemImportResult};
 use domain::follow::RegistryId;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Post   "/v3/console/rnacos/import"     Users Leader V3 import;
     Get    "/v3/console/rnacos/import/job" Users Log V3 get_import_job;
     Post   "/v3/console/rnacos/import/job" Users Leader V3 start_import;

@@ -7,13 +7,13 @@ use serde::Serialize;
 use crate::http::form;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::add_warning_header;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::clients::limits::Limit;
 use engine::clock;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/console/rnacos/limits" Operator      Log V3 list;
     Post   "/v3/console/rnacos/limits" OperatorWrite Leader V3 add;
     Delete "/v3/console/rnacos/limits" OperatorWrite Leader V3 remove;

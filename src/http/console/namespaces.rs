@@ -6,14 +6,14 @@ use std::sync::Arc;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::namespace::settings::SettingsChange;
 use domain::model::NamespaceId;
 use domain::namespace::Colour;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/console/rnacos/namespaces" Checked Log V3 list;
     Put "/v3/console/rnacos/namespaces" Checked Leader V3 update_namespace_settings;
 };

@@ -18,12 +18,13 @@ use super::preview::{
     ConfigDifferenceJson, ConfigPermissionsJson, DeletedConfigJson, NamespaceDiffJson, NotifiedListenersJson,
 };
 use super::registry_sync::SyncEndJson;
-use super::service_outages::{LossJson, PageWithLostServices};
+use super::service_outages::{LossJson, PageWithUnavailableServices};
 use super::session::SessionJson;
 use super::webhooks::CreatedWebhookJson;
 use crate::http::naming::InstanceWithHealthJson;
 use crate::http::openapi::{
-    JsonEncoded, NAMESPACE, Operation, PAGE, Parameter, Response, operations, parameters, v3_json,
+    JsonEncoded, NAMESPACE_PARAMETERS, Operation, PAGINATION_PARAMETERS, Parameter, Response, operations,
+    parameters, v3_json,
 };
 use crate::http::pagination::PageJson;
 use crate::service::ai::AiSearchHit;
@@ -45,27 +46,27 @@ use domain::kinds::StoredKind;
 type Page<T> = PageJson<Vec<T>>;
 
 #[rustfmt::skip]
-const CONFIG: &[Parameter] = parameters! {
+const CONFIG_KEY_PARAMETERS: &[Parameter] = parameters! {
     Optional "namespaceId": String, "The namespace. The default is `public`.";
     Required "groupName": String, "The group.";
     Required "dataId": String, "The Data ID.";
 };
 
 #[rustfmt::skip]
-const SERVICE: &[Parameter] = parameters! {
+const SERVICE_KEY_PARAMETERS: &[Parameter] = parameters! {
     Optional "namespaceId": String, "The namespace. The default is `public`.";
     Optional "groupName": String, "The group. The default is `DEFAULT_GROUP`.";
     Required "serviceName": String, "The service.";
 };
 
 #[rustfmt::skip]
-const SEARCH: &[Parameter] = parameters! {
+const SEARCH_PARAMETERS: &[Parameter] = parameters! {
     Optional "namespaceId": String, "Filters by namespace. The default is all namespaces.";
     Optional "name": String, "Returns only resources whose name contains this text.";
 };
 
 #[rustfmt::skip]
-const WITHOUT_AI: &[Parameter] = parameters! {
+const EXCLUDE_AI_PARAMETERS: &[Parameter] = parameters! {
     Optional "withoutAi": bool, "Omits the configs that store MCP servers and agents.";
 };
 
@@ -76,7 +77,7 @@ const CLIENT_FILTER: &[Parameter] = parameters! {
 };
 
 #[rustfmt::skip]
-const WEBHOOK: &[Parameter] = parameters! {
+const WEBHOOK_PARAMETERS: &[Parameter] = parameters! {
     Required "number": u32, "The ID of the webhook.";
 };
 
@@ -91,7 +92,7 @@ const WEBHOOK_OPTIONS: &[Parameter] = parameters! {
 };
 
 #[rustfmt::skip]
-const SYNC: &[Parameter] = parameters! {
+const SYNC_PARAMETERS: &[Parameter] = parameters! {
     Required "url": String, "Address of the remote registry.";
     Optional "remoteUser": String, "User name for the remote registry.";
     Optional "remotePassword": String, "Password for the remote registry.";
@@ -144,7 +145,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     Delete "/v3/console/rnacos/session" endSession => v3_json::<bool>();
 
     /// Searches configs.
-    Get "/v3/console/rnacos/configs" searchConfigs [SEARCH, WITHOUT_AI, PAGE] {
+    Get "/v3/console/rnacos/configs" searchConfigs [SEARCH_PARAMETERS, EXCLUDE_AI_PARAMETERS, PAGINATION_PARAMETERS] {
         Optional "content": String, "Returns only configs whose content contains this text.";
         Optional "groupName": String, "Returns only configs in this group.";
         Optional "tag": String, "Returns only configs with this tag.";
@@ -155,13 +156,13 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     } => v3_json::<Page<FoundConfigJson<'_>>>();
 
     /// Lists the configs that differ between two namespaces.
-    Get "/v3/console/rnacos/configs/compared" compareNamespaces [PAGE] {
+    Get "/v3/console/rnacos/configs/compared" compareNamespaces [PAGINATION_PARAMETERS] {
         Required "from": String, "The source namespace.";
         Required "to": String, "The target namespace.";
     } => v3_json::<NamespaceDiffJson<Page<ConfigDifferenceJson<'_>>>>();
 
     /// Lists the configs of several namespaces side by side.
-    Get "/v3/console/rnacos/configs/stages" compareEnvironments [WITHOUT_AI, PAGE] {
+    Get "/v3/console/rnacos/configs/stages" compareEnvironments [EXCLUDE_AI_PARAMETERS, PAGINATION_PARAMETERS] {
         Required "namespaces": String, "Comma-separated namespace IDs.";
         Optional "name": String, "Returns only configs whose name contains this text.";
         Optional "state": String,
@@ -172,31 +173,31 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     } => v3_json::<EnvironmentsJson<'_, Page<EnvironmentRowJson<'_>>>>();
 
     /// Lists deleted configs.
-    Get "/v3/console/rnacos/configs/deleted" listDeletedConfigs [WITHOUT_AI, PAGE] {
+    Get "/v3/console/rnacos/configs/deleted" listDeletedConfigs [EXCLUDE_AI_PARAMETERS, PAGINATION_PARAMETERS] {
         Optional "namespaceId": String, "Filters by namespace. The default is all namespaces.";
     } => v3_json::<Page<DeletedConfigJson<'_>>>();
 
     /// Lists the listeners of a config, and whether they have the newest version.
-    Get "/v3/console/rnacos/configs/listeners" listConfigListeners [CONFIG] {
+    Get "/v3/console/rnacos/configs/listeners" listConfigListeners [CONFIG_KEY_PARAMETERS] {
         Optional "first": u32, "Maximum number of listeners to return. Listeners with an outdated config version come \
             first.";
     } => v3_json::<ClusterDeliveryStatus>();
 
     /// Notifies the listeners that do not have the latest version of a config.
-    Put "/v3/console/rnacos/configs/listeners" notifyConfigListeners [CONFIG] => v3_json::<NotifiedListenersJson>();
+    Put "/v3/console/rnacos/configs/listeners" notifyConfigListeners [CONFIG_KEY_PARAMETERS] => v3_json::<NotifiedListenersJson>();
 
     /// Returns the listeners that a gray rule matches.
-    Get "/v3/console/rnacos/configs/reach" previewGrayRule [CONFIG] {
+    Get "/v3/console/rnacos/configs/reach" previewGrayRule [CONFIG_KEY_PARAMETERS] {
         Required "grayType": String, "The type of the gray release rule.";
         Required "grayMatchRuleExp": String, "The match expression of the gray release rule.";
         Hidden "grayRuleExp": String, "An alias of `grayMatchRuleExp`.";
     } => v3_json::<GrayRuleMatches>();
 
     /// Returns the user's permissions on a config.
-    Get "/v3/console/rnacos/configs/rights" getConfigPermissions [CONFIG] => v3_json::<ConfigPermissionsJson>();
+    Get "/v3/console/rnacos/configs/rights" getConfigPermissions [CONFIG_KEY_PARAMETERS] => v3_json::<ConfigPermissionsJson>();
 
     /// Searches MCP servers, agents, prompts and skills.
-    Get "/v3/console/rnacos/ai" searchAiRegistry [SEARCH, PAGE] {
+    Get "/v3/console/rnacos/ai" searchAiRegistry [SEARCH_PARAMETERS, PAGINATION_PARAMETERS] {
         Optional "kind": String, "Filters by resource type: `mcpServer`, `agent`, `prompt` or `skill`.";
     } => v3_json::<Page<AiSearchHit>>();
 
@@ -204,7 +205,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     Get "/v3/console/rnacos/namespaces" listNamespaceSettings => v3_json::<Vec<NamespaceSettingsView>>();
 
     /// Changes the settings of a namespace. One of `colour`, `allow` and `forbid` is required.
-    Put "/v3/console/rnacos/namespaces" updateNamespaceSettings [NAMESPACE] {
+    Put "/v3/console/rnacos/namespaces" updateNamespaceSettings [NAMESPACE_PARAMETERS] {
         Optional "colour": String,
             "Colour of the namespace in the console (see `Colour`). An empty value removes it.";
         Optional "allow": JsonEncoded<BTreeSet<String>>,
@@ -214,14 +215,14 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     } => v3_json::<bool>();
 
     /// Counts the stored items of each kind in a namespace.
-    Get "/v3/console/rnacos/namespaces/holdings" countNamespaceItems [NAMESPACE] => v3_json::<BTreeMap<StoredKind, usize>>();
+    Get "/v3/console/rnacos/namespaces/holdings" countNamespaceItems [NAMESPACE_PARAMETERS] => v3_json::<BTreeMap<StoredKind, usize>>();
 
     /// Searches services.
-    Get "/v3/console/rnacos/services" searchServices [SEARCH, PAGE] {
+    Get "/v3/console/rnacos/services" searchServices [SEARCH_PARAMETERS, PAGINATION_PARAMETERS] {
         Optional "groupName": String, "Filters by group.";
         Optional "instance": String, "Filters by the address of an instance.";
         Optional "withInstances": String, "`true` omits services without instances.";
-    } => v3_json::<SummaryJson<PageWithLostServices<Page<FoundServiceJson>>>>();
+    } => v3_json::<SummaryJson<PageWithUnavailableServices<Page<FoundServiceJson>>>>();
 
     /// Returns each given service's subscriber count and the time at which it started failing.
     Get "/v3/console/rnacos/services/notes" getServiceStats {
@@ -230,10 +231,10 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     } => v3_json::<Vec<ServiceStats>>();
 
     /// Returns the callers and dependencies of a service.
-    Get "/v3/console/rnacos/services/neighbours" getServiceDependencies [SERVICE] => v3_json::<DependenciesJson>();
+    Get "/v3/console/rnacos/services/neighbours" getServiceDependencies [SERVICE_KEY_PARAMETERS] => v3_json::<DependenciesJson>();
 
     /// Returns the DNS name of a service, or the reason why it has none.
-    Get "/v3/console/rnacos/services/dns" getServiceDnsName [SERVICE] => v3_json::<ServiceDnsJson<'_>>();
+    Get "/v3/console/rnacos/services/dns" getServiceDnsName [SERVICE_KEY_PARAMETERS] => v3_json::<ServiceDnsJson<'_>>();
 
     /// Lists services that have lost their last instance without a deregistration.
     Get "/v3/console/rnacos/services/lost" listLostServices {
@@ -241,7 +242,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     } => v3_json::<Vec<LossJson>>();
 
     /// Dismisses the alert for a service that has lost all its instances.
-    Delete "/v3/console/rnacos/services/lost" dismissLostService [SERVICE] => v3_json::<String>();
+    Delete "/v3/console/rnacos/services/lost" dismissLostService [SERVICE_KEY_PARAMETERS] => v3_json::<String>();
 
     /// Removes the instances that stayed registered after the proxy in front of their clients failed, and
     /// returns their number.
@@ -284,7 +285,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     Get "/v3/console/rnacos/clients" listClients [CLIENT_FILTER] => v3_json::<ClusterClientsJson>();
 
     /// Lists the gRPC connections of all nodes, grouped by process.
-    Get "/v3/console/rnacos/clients/processes" listClientProcesses [CLIENT_FILTER, PAGE] {
+    Get "/v3/console/rnacos/clients/processes" listClientProcesses [CLIENT_FILTER, PAGINATION_PARAMETERS] {
         Optional "id": String, "Returns only the client process that owns the connection with this ID.";
     } => v3_json::<ProcessPageJson>();
 
@@ -335,24 +336,24 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     } => v3_json::<CreatedWebhookJson>();
 
     /// Changes a webhook.
-    Put "/v3/console/rnacos/webhooks" updateWebhook [WEBHOOK, WEBHOOK_OPTIONS] {
+    Put "/v3/console/rnacos/webhooks" updateWebhook [WEBHOOK_PARAMETERS, WEBHOOK_OPTIONS] {
         Optional "url": String, "The URL that receives the webhook requests.";
         Optional "name": String, "The name of the webhook.";
     } => v3_json::<bool>();
 
     /// Removes a webhook.
-    Delete "/v3/console/rnacos/webhooks" deleteWebhook [WEBHOOK] => v3_json::<bool>();
+    Delete "/v3/console/rnacos/webhooks" deleteWebhook [WEBHOOK_PARAMETERS] => v3_json::<bool>();
 
     /// Lists the recent delivery attempts of a webhook.
-    Get "/v3/console/rnacos/webhooks/deliveries" listWebhookDeliveries [WEBHOOK] => v3_json::<Vec<DeliveryAttempt>>();
+    Get "/v3/console/rnacos/webhooks/deliveries" listWebhookDeliveries [WEBHOOK_PARAMETERS] => v3_json::<Vec<DeliveryAttempt>>();
 
     /// Resumes webhook deliveries after the server has stopped retrying.
-    Post "/v3/console/rnacos/webhooks/resume" resumeWebhook [WEBHOOK] {
+    Post "/v3/console/rnacos/webhooks/resume" resumeWebhook [WEBHOOK_PARAMETERS] {
         Optional "skip": bool, "Skips the webhook events that have not been delivered yet.";
     } => v3_json::<bool>();
 
     /// Sends a test message to a webhook, and returns the response of the receiver.
-    Post "/v3/console/rnacos/webhooks/test" testWebhook [WEBHOOK] => v3_json::<ReceiverResponse>();
+    Post "/v3/console/rnacos/webhooks/test" testWebhook [WEBHOOK_PARAMETERS] => v3_json::<ReceiverResponse>();
 
     /// Imports a list of configs, services, users and other items from another registry.
     Post "/v3/console/rnacos/import" importItems (Vec<Item>) [IMPORT_OPTIONS] {
@@ -384,10 +385,10 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     Get "/v3/console/rnacos/follow" getSync => v3_json::<Option<SyncStatus>>();
 
     /// Starts a sync with a remote registry.
-    Post "/v3/console/rnacos/follow" startSync [SYNC] => v3_json::<bool>();
+    Post "/v3/console/rnacos/follow" startSync [SYNC_PARAMETERS] => v3_json::<bool>();
 
     /// Previews what a new sync with a remote registry would write initially.
-    Post "/v3/console/rnacos/follow/plan" planSync [SYNC] => v3_json::<Preview>();
+    Post "/v3/console/rnacos/follow/plan" planSync [SYNC_PARAMETERS] => v3_json::<Preview>();
 
     /// Pauses or resumes the registry sync, confirms pending deletions, or discards the config versions
     /// overwritten in conflicts.

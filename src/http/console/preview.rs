@@ -11,7 +11,7 @@ use super::keys::ConfigKeyJson;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pagination::{PageJson, parse_page_v3};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::config::preview::ConfigDifference;
 use domain::access::{Action, Kind, Resource};
 use domain::ai::owner::is_internal_ai_config;
@@ -20,7 +20,7 @@ use domain::model::{ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get  "/v3/admin/cs/config/listener/clients" ConfigRead Log     V3 list_listeners;
     Post "/v3/admin/cs/config/rights"           Checked    Log     V3 list_unwritable_configs;
     Get  "/v3/console/rnacos/configs/compared"  ConfigList Log     V3 compare_namespaces;

@@ -6,15 +6,15 @@ use migration::last_synced::LastSyncedJson;
 use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::follow::finish::RemainingClient;
-use crate::service::follow::{Side, SyncOptions, SyncPhase, SyncTask};
+use crate::service::follow::{SyncOptions, SyncPhase, SyncSide, SyncTask};
 use domain::follow::RegistryId;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/console/rnacos/follow"           Operator      Log V3 get_sync_status;
     Post   "/v3/console/rnacos/follow"           OperatorWrite Leader V3 start_sync;
     Put    "/v3/console/rnacos/follow"           OperatorWrite Leader V3 apply_sync_action;
@@ -28,7 +28,7 @@ pub(super) static ROWS: &[Route] = rows! {
 };
 
 /// Maximum size of a request that writes the last-synced state of configs and instances.
-const SYNC_BASE_BYTES_MAX: usize = 4 << 20;
+const LAST_SYNCED_STATE_BYTES_MAX: usize = 4 << 20;
 
 /// Returns the registry sync task and its progress; `null` if there is none.
 fn get_sync_status(call: Call<'_>) -> Result<HandlerOutput> {
@@ -48,9 +48,9 @@ fn get_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
 /// Updates the last-synced state of configs and instances. The body is a JSON list of [`LastSyncedJson`]s, which are
 /// stored or removed.
 fn store_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
-    if call.request.body.len() > SYNC_BASE_BYTES_MAX {
+    if call.request.body.len() > LAST_SYNCED_STATE_BYTES_MAX {
         return Err(Error::Invalid(format!(
-            "the request body is larger than {SYNC_BASE_BYTES_MAX} bytes: send the entries in batches"
+            "the request body is larger than {LAST_SYNCED_STATE_BYTES_MAX} bytes: send the entries in batches"
         )));
     }
     let invalid = |reason: &dyn std::fmt::Display| {
@@ -122,8 +122,8 @@ fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
         return Err(Error::missing_parameter("url"));
     }
     let conflict_winner = match given("configs") {
-        "" | "theirs" => Side::Remote,
-        "ours" => Side::Local,
+        "" | "theirs" => SyncSide::Remote,
+        "ours" => SyncSide::Local,
         other => {
             let reason = format!("invalid value {other:?} for configs: expected `theirs` or `ours`");
             return Err(Error::Invalid(reason));

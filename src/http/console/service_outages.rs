@@ -6,14 +6,14 @@ use serde::Serialize;
 
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
-use crate::service::naming::lost_services::{LostService, OutageResolution, ServiceOutage};
+use crate::http::routes::{Call, Route, route_table};
+use crate::service::naming::lost_services::{OutageResolution, ServiceOutage, UnavailableService};
 use domain::access::{Kind, Resource, VisibilityFilter};
 use domain::model::address;
 use engine::error::Result;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/console/rnacos/services/lost" NamingList  Nothing V3 list_service_outages;
     Delete "/v3/console/rnacos/services/lost" NamingWrite Nothing V3 dismiss_outage_alert;
     Delete "/v3/console/rnacos/services/kept" OperatorWrite Nothing V3 drop_retained_instances;
@@ -23,7 +23,7 @@ pub(super) static ROWS: &[Route] = rows! {
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub(super) struct PageWithLostServices<Services> {
+pub(super) struct PageWithUnavailableServices<Services> {
     #[serde(flatten)]
     found: Services,
     lost: Vec<LostServiceJson>,
@@ -31,16 +31,19 @@ pub(super) struct PageWithLostServices<Services> {
     lost_count: usize,
 }
 
-impl<Services> PageWithLostServices<Services> {
+impl<Services> PageWithUnavailableServices<Services> {
     pub(super) fn new(
         found: Services,
-        lost: &[LostService],
+        lost: &[UnavailableService],
         lost_count: usize,
         configs: &VisibilityFilter,
-    ) -> PageWithLostServices<Services> {
-        PageWithLostServices {
+    ) -> PageWithUnavailableServices<Services> {
+        PageWithUnavailableServices {
             found,
-            lost: lost.iter().map(|lost| lost_service_json(lost, configs)).collect(),
+            lost: lost
+                .iter()
+                .map(|lost| unavailable_service_json(lost, configs))
+                .collect(),
             lost_count,
         }
     }
@@ -74,7 +77,7 @@ pub(super) struct LossJson {
     is_dismissed: Option<bool>,
 }
 
-fn lost_service_json(lost: &LostService, configs: &VisibilityFilter) -> LostServiceJson {
+fn unavailable_service_json(lost: &UnavailableService, configs: &VisibilityFilter) -> LostServiceJson {
     let read = lost
         .configs
         .iter()
@@ -108,7 +111,7 @@ fn list_service_outages(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn service_outage_json(loss: &ServiceOutage, configs: &VisibilityFilter) -> LossJson {
     LossJson {
-        lost: lost_service_json(&loss.lost, configs),
+        lost: unavailable_service_json(&loss.lost, configs),
         end_ms: loss.end.map(|(end_ms, _)| end_ms),
         is_dismissed: loss.end.map(|(_, how)| how == OutageResolution::Dismissed),
     }
@@ -118,7 +121,7 @@ fn service_outage_json(loss: &ServiceOutage, configs: &VisibilityFilter) -> Loss
 fn dismiss_outage_alert(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, services) = (call.service_key()?, Arc::clone(call.services));
     let dismissed = async move {
-        services.naming.subscribers.dismiss_lost_service(&service).await;
+        services.naming.subscribers.dismiss_service_outage(&service).await;
         Ok(())
     };
     call.await_and_reply_success(dismissed, "ok")

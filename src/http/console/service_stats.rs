@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::naming::service_stats::SERVICES_MAX;
 use domain::access::{Action, Resource};
 use domain::model::{NamespaceId, ServiceKey};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/console/rnacos/services/notes" Checked Registry V3 service_stats;
 };
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::http::{cookie, guard};
 use crate::service::access::effective_permissions::PermissionRule;
 use crate::service::access::sso::LoginMethods;
@@ -14,7 +14,7 @@ use crate::service::access::{AccessRequirement, ApiArea, Credentials, Identity};
 use engine::error::Result;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/console/rnacos/session" Open Nothing V3 get_session;
     Delete "/v3/console/rnacos/session" Open Nothing V3 logout;
 };

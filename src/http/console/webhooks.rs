@@ -6,12 +6,12 @@ use serde::Serialize;
 
 use crate::http::form::{self, Params};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::webhooks::{Format, Language, WebhookFilter, WebhookUpdate};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/console/rnacos/webhooks"        Operator      Log V3 list;
     Post   "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 add;
     Put    "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 update_webhook;

@@ -3,12 +3,12 @@
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use domain::model::NamespaceId;
 use engine::error::Result;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/console/rnacos/namespaces/holdings" NamespaceRead Log V3 get;
 };
 

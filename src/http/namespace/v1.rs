@@ -7,13 +7,13 @@ use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use domain::model::validate;
 use domain::namespace::Summary;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v1/console/namespaces" NamespaceRead  Log     V1Core get;
     Post   "/v1/console/namespaces" NamespaceWrite Leader  V1Core create;
     Put    "/v1/console/namespaces" NamespaceWrite Leader  V1Core update;

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use super::v1::{NamespaceJson, check_id};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v2/console/namespace"      NamespaceRead  Log     V2 get;
     Post   "/v2/console/namespace"      NamespaceWrite Leader  V2 create;
     Put    "/v2/console/namespace"      NamespaceWrite Leader  V2 update;

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use super::v1::{NamespaceJson, check_id};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use domain::model::validate;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/admin/core/namespace"         NamespaceRead  Log     V3 get;
     Post   "/v3/admin/core/namespace"         NamespaceWrite Leader  V3 create;
     Put    "/v3/admin/core/namespace"         NamespaceWrite Leader  V3 update;

@@ -10,7 +10,7 @@ use engine::error::{Error, Result};
 
 /// User agent of other nodes in Nacos. Nodes of this server do not use HTTP among themselves, but some tools imitate a
 /// Nacos node.
-const PEER_AGENT: &str = "Nacos-Server";
+const NACOS_SERVER_USER_AGENT: &str = "Nacos-Server";
 
 /// The status and message with which a naming request must be rejected, if an operator has restricted it or this node
 /// is still loading and cannot serve reads. Writes are accepted while loading, because the node learns of instances
@@ -63,7 +63,7 @@ pub(in crate::http) fn naming_rejection(
 
 fn has_nacos_server_user_agent(request: &Request) -> bool {
     let agent = request.header("user-agent").or(request.header("client-version"));
-    agent.is_some_and(|agent| agent.starts_with(PEER_AGENT))
+    agent.is_some_and(|agent| agent.starts_with(NACOS_SERVER_USER_AGENT))
 }
 
 /// Rejects a write that another node forwarded here although this node is not responsible for it. Forwarding it again

@@ -10,15 +10,15 @@ use super::metadata;
 use super::params::{parse_number, required_param};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::naming::admin::InstanceSelection;
 use crate::service::naming::{NewInstance, check_metadata};
 use domain::model::Endpoint;
-use domain::naming::{Kind, MetadataPatch};
+use domain::naming::{InstanceKind, MetadataPatch};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Put    "/v1/ns/instance/metadata/batch"       NamingWrite Registry V1Naming update;
     Put    "/v2/ns/instance/metadata/batch"       NamingWrite Registry V2       update;
     Put    "/v3/admin/ns/instance/metadata/batch" NamingWrite Registry V3       update;
@@ -60,10 +60,10 @@ fn patch_metadata(
 
 /// Formats an updated instance for the response. The literal `unknown` takes the place of an ID that earlier Nacos
 /// versions included.
-fn instance_label((place, kind): &(Endpoint, Kind)) -> String {
+fn instance_label((place, kind): &(Endpoint, InstanceKind)) -> String {
     let kind = match kind {
-        Kind::Ephemeral => "ephemeral",
-        Kind::Persistent => "persist",
+        InstanceKind::Ephemeral => "ephemeral",
+        InstanceKind::Persistent => "persist",
     };
     format!("{}:{}:unknown:{}:{kind}", place.ip, place.port, place.cluster)
 }
@@ -98,8 +98,8 @@ impl Port {
 fn selected_instances(params: &Params<'_>) -> Result<InstanceSelection> {
     let kind = match params.get("consistencyType").map(str::trim) {
         None | Some("") => None,
-        Some("ephemeral") => Some(Kind::Ephemeral),
-        Some("persist") => Some(Kind::Persistent),
+        Some("ephemeral") => Some(InstanceKind::Ephemeral),
+        Some("persist") => Some(InstanceKind::Persistent),
         Some(other) => {
             return Err(Error::Invalid(format!("unknown consistencyType: {other}")));
         }
@@ -146,7 +146,7 @@ mod tests {
         }
         let query = r#"consistencyType=persist&instances=[{"ip":"a","port":1,"x":2},{"ip":"b","port":"2","clusterName":"c"}]"#;
         let chosen = parse_selection(query).unwrap();
-        assert_eq!(chosen.kind, Some(Kind::Persistent));
+        assert_eq!(chosen.kind, Some(InstanceKind::Persistent));
         let places = [Endpoint::new("a", 1, ""), Endpoint::new("b", 2, "c")];
         assert_eq!(chosen.endpoints, Some(places.into()));
         for wrong in [

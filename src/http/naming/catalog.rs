@@ -8,14 +8,14 @@ use super::params::flag_with_aliases;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::LazyList;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::naming::lists::{ListRange, ListedService, ServiceFilter};
 use domain::access::Kind;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v1/ns/catalog/service"   NamingRead Registry V1Naming get_service;
     Get "/v1/ns/catalog/services"  NamingList Registry V1Naming list_services;
     Get "/v1/ns/catalog/instances" NamingRead Registry V1Naming list_instances;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::params::parse_number;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::naming::client::NamingClientInfo;
 use crate::service::naming::clients::NamingClientView;
@@ -15,7 +15,7 @@ use domain::model::address;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v2/ns/client"                         Operator Nothing V2 get_client;
     Get "/v2/ns/client/list"                    Operator Nothing V2 list;
     Get "/v3/admin/ns/client/list"              Operator Nothing V3 list;

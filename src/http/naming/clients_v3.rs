@@ -4,14 +4,14 @@ use serde_json::{Value, json};
 
 use super::clients_v2::{query_one_client, subscriber_port_filter};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::naming::clients::NamingClientView;
 use domain::model::ServiceKey;
 use domain::model::address;
 use engine::error::Result;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v3/admin/ns/client"                         Operator Nothing V3 get_client;
     Get "/v3/admin/ns/client/publish/list"            Operator Nothing V3 list_published_instances;
     Get "/v3/admin/ns/client/subscribe/list"          Operator Nothing V3 list_subscribed_services;

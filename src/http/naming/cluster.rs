@@ -6,14 +6,14 @@ use super::metadata;
 use super::params::{flag_with_aliases, port_param, required_param};
 use crate::http::dialect::Dialect;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::naming::admin;
 use crate::service::naming::{check_cluster, check_metadata};
 use domain::naming::{Checker, ClusterMetadata};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Put "/v1/ns/cluster"                 NamingWrite Registry V1Naming update;
     Put "/v3/admin/ns/cluster"           NamingWrite Registry V3       update;
     Put "/v3/console/ns/service/cluster" NamingWrite Registry V3       update;

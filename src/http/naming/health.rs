@@ -6,11 +6,11 @@ use serde_json::json;
 
 use super::params::{flag_with_aliases, instance_address};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Put "/v1/ns/health"                NamingWrite Registry V1Naming update;
     Put "/v1/ns/health/instance"       NamingWrite Registry V1Naming update;
     Put "/v2/ns/health"                NamingWrite Registry V2       update;

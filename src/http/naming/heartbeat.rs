@@ -13,7 +13,7 @@ use super::params::{flag_with_aliases, instance_port, parse_number};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::naming::NewInstance;
 use domain::model::Endpoint;
@@ -21,7 +21,7 @@ use domain::naming::{Instance, Metadata};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Put "/v1/ns/instance/beat" NamingWrite Registry V1Naming handle_heartbeat;
     Put "/v2/ns/instance/beat" NamingWrite Registry V2       handle_heartbeat;
 };

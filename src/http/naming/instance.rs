@@ -12,18 +12,18 @@ use crate::http::dialect::Dialect;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::naming::udp::UdpSubscribeRequest;
 use crate::service::naming::{self, Deregistration, NewInstance, ServiceName};
 use crate::service::naming::{ResponseFormat, instance_id};
 use domain::access::{Action, Resource};
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{InstanceView, Kind, MetadataPatch, OverridePatch};
+use domain::naming::{InstanceKind, InstanceView, MetadataPatch, OverridePatch};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v1/ns/instance/list"           NamingRead  Registry V1Naming list;
     Get    "/v2/ns/instance/list"           NamingRead  Registry V2       list;
     Post   "/v1/ns/instance"                NamingWrite Registry V1Naming register;
@@ -116,7 +116,7 @@ pub(super) fn deregister(call: Call<'_>) -> Result<HandlerOutput> {
     let place = instance_address(&call.params)?;
     let leaving = Deregistration {
         endpoint: place.endpoint()?,
-        kind: flag_with_aliases(&call.params, &["ephemeral"]).map(Kind::from_ephemeral),
+        kind: flag_with_aliases(&call.params, &["ephemeral"]).map(InstanceKind::from_ephemeral),
     };
     check_no_forwarding_loop(call.services, call.request, &service)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
@@ -137,7 +137,7 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key()?;
     let (endpoint, instance) =
         new_instance(&call.params)?.validate(call.services.naming.registry.metadata_length_max())?;
-    let kind = flag_with_aliases(&call.params, &["ephemeral"]).map(Kind::from_ephemeral);
+    let kind = flag_with_aliases(&call.params, &["ephemeral"]).map(InstanceKind::from_ephemeral);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
         services
@@ -263,8 +263,8 @@ impl<'a> InstanceFieldsJson<'a> {
     }
 }
 
-/// GET `/statuses`: `ip:port_healthy` of every instance. In Nacos, nodes and tools use it. The format is the same in all
-/// API versions.
+/// GET `/statuses`: `ip:port_healthy` of every instance. In Nacos, nodes and tools use it. The format is the same in
+/// all API versions.
 fn list_health_statuses(call: Call<'_>) -> Result<HandlerOutput> {
     #[derive(Serialize)]
     struct StatusesJson {

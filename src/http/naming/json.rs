@@ -50,7 +50,7 @@ impl<'a> InstanceJson<'a> {
     pub(super) fn new(service: &'a ServiceKey, (place, seen): &'a ListedInstance) -> InstanceJson<'a> {
         let instance = &seen.instance;
         let metadata = &instance.metadata;
-        let generator = metadata.get(preserved::ID_GENERATOR);
+        let generator = metadata.get(preserved::ID_GENERATOR_KEY);
         InstanceJson {
             instance_id: Some(instance_id(service, place, metadata)),
             ip: &place.ip,

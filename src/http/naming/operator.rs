@@ -7,14 +7,14 @@ use serde_json::{Value, json};
 use super::params::{flag_with_aliases, instance_port};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::cluster::nodes::Node;
 use domain::model::{format_date_time, validate};
 use engine::clock;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/v1/ns/operator/metrics"       Open          Registry V1Naming metrics;
     Get "/v1/ns/ops/metrics"            Open          Registry V1Naming metrics;
     Get "/v2/ns/operator/metrics"       Open          Nothing  V2       metrics;

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON_UTF8};
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::clients::expensive_reads::LIST_RESERVATION_BYTES;
 use crate::service::naming::lists::ListRange;
@@ -18,7 +18,7 @@ use domain::naming::Metadata;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get "/prometheus"                                 Checked Registry Plain all_targets;
     Get "/prometheus/namespaceId/{key}"               Checked Registry Plain namespace_targets;
     Get "/prometheus/namespaceId/{key}/service/{key}" Checked Registry Plain service_targets;
@@ -77,7 +77,7 @@ fn targets_reply(
     services: &Arc<Services>,
     chosen: impl FnOnce(&Services) -> Vec<ServiceKey> + Send + 'static,
 ) -> HandlerOutput {
-    const UNBOUNDED_WINDOW: ListRange = ListRange {
+    const UNBOUNDED_RANGE: ListRange = ListRange {
         skip: 0,
         take: usize::MAX,
     };
@@ -88,7 +88,7 @@ fn targets_reply(
             let Ok((_, found)) = services
                 .naming
                 .registry
-                .find_instances(&service, None, UNBOUNDED_WINDOW)
+                .find_instances(&service, None, UNBOUNDED_RANGE)
             else {
                 continue;
             };

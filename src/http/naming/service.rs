@@ -11,7 +11,7 @@ use super::params::{flag_with_aliases, parse_number, required_param};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::RestResult;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::naming::admin;
 use crate::service::naming::check_metadata;
@@ -24,7 +24,7 @@ use domain::naming::ServiceMetadata;
 use engine::error::Result;
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Post   "/v1/ns/service"                NamingWrite Registry V1Naming create;
     Put    "/v1/ns/service"                NamingWrite Registry V1Naming update;
     Delete "/v1/ns/service"                NamingWrite Registry V1Naming delete;

@@ -12,14 +12,14 @@ use super::params::{flag_with_aliases, parse_number};
 use super::{catalog, service};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::naming::lists::{ListRange, ListedInstance};
 use domain::access::Kind;
 use domain::model::ServiceKey;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get  "/v2/ns/instance"          NamingRead  Registry V2 get_instance;
     Post "/v2/ns/service"           NamingWrite Registry V2 create_service;
     Post "/v3/admin/ns/service"     NamingWrite Registry V3 create_service;

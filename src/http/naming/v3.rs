@@ -14,7 +14,7 @@ use super::params::{flag_with_aliases, instance_address};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pagination::{PageJson, page_range, parse_page_v3, to_page_json};
 use crate::http::reply::with_result_code;
-use crate::http::routes::{Call, Route, rows};
+use crate::http::routes::{Call, Route, route_table};
 use crate::service::Services;
 use crate::service::naming;
 use crate::service::naming::lists::{
@@ -27,7 +27,7 @@ use engine::clock;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
-pub(super) static ROWS: &[Route] = rows! {
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Post   "/v3/client/ns/instance"                NamingWrite Registry V3 register_or_heartbeat;
     Get    "/v3/client/ns/instance/list"           NamingRead  Registry V3 list_serving_instances;
     Get    "/v3/admin/ns/instance"                 NamingRead  Registry V3 get_instance;
@@ -45,7 +45,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/ns/service/selector/types" Checked     Nothing  V3 selector_types;
 };
 
-const UNBOUNDED_WINDOW: ListRange = ListRange {
+const UNBOUNDED_RANGE: ListRange = ListRange {
     skip: 0,
     take: usize::MAX,
 };
@@ -74,8 +74,8 @@ fn register_or_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// DELETE `/v3/console/ns/instance`: deregisters a persistent instance. An ephemeral one would be registered again by its
-/// client.
+/// DELETE `/v3/console/ns/instance`: deregisters a persistent instance. An ephemeral one would be registered again by
+/// its client.
 fn deregister_persistent(call: Call<'_>) -> Result<HandlerOutput> {
     let asks_for_ephemeral = flag_with_aliases(&call.params, &["ephemeral"]).unwrap_or(false);
     let service = call.service_key()?;
@@ -132,7 +132,7 @@ fn matching_instances(call: &Call<'_>) -> Result<(ServiceKey, Result<Vec<ListedI
         .services
         .naming
         .registry
-        .find_instances(&service, cluster, UNBOUNDED_WINDOW);
+        .find_instances(&service, cluster, UNBOUNDED_RANGE);
     let found = found.map(|(_, mut found)| {
         found.retain(|(_, seen)| seen.healthy || !healthy_only);
         found
@@ -310,7 +310,7 @@ fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
     let found = services
         .naming
         .registry
-        .find_instances(service, None, UNBOUNDED_WINDOW);
+        .find_instances(service, None, UNBOUNDED_RANGE);
     let found = found.map(|(_, found)| found).unwrap_or_default();
     let ServiceDescription {
         settings, clusters, ..

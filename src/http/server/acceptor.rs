@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use super::Port;
 use super::listener::ACCEPT_RETRY_DELAY;
 use crate::http::cluster::monitoring::startup_probe_reply;
-use crate::http::reply::{self, Reply, TEXT};
+use crate::http::reply::{self, Reply, TEXT_PLAIN_UTF8};
 use crate::http::router::{self, RouteMatch};
 use engine::error::Error;
 use engine::shutdown::Shutdown;
@@ -197,6 +197,10 @@ fn startup_reply(method: &Method, path: &str, reason: &str) -> Reply {
     match router::find(method, path) {
         RouteMatch::Route(_, route, _) => startup_probe_reply(route, reason)
             .unwrap_or_else(|| route.dialect.render_error(&Error::Unavailable(reason.to_owned()))),
-        _ => reply::reply(StatusCode::SERVICE_UNAVAILABLE, Some(TEXT), reason.to_owned()),
+        _ => reply::reply(
+            StatusCode::SERVICE_UNAVAILABLE,
+            Some(TEXT_PLAIN_UTF8),
+            reason.to_owned(),
+        ),
     }
 }

@@ -8,7 +8,7 @@ use crate::http::dialect::error_reply;
 use crate::http::guard;
 use crate::http::naming::heartbeat;
 use crate::http::reply::Reply;
-use crate::http::routes::{Access, Call, Route, Verb};
+use crate::http::routes::{Call, Route, RouteAccess, Verb};
 use crate::service::access::Identity;
 use crate::service::clients::admission::{Client, ConnectionSlot, ExemptRequest, PendingRequest, Request};
 use crate::service::clients::request_stats::ClientCounterKey;
@@ -73,14 +73,14 @@ pub(super) fn admission_client_key(request: &crate::http::request::Request) -> C
 
 /// True for routes that write.
 pub(super) fn is_write(route: &Route) -> bool {
-    route.method != Verb::Get && route.access != Access::Open && route.path != "/v1/cs/configs/listener"
+    route.method != Verb::Get && route.access != RouteAccess::Open && route.path != "/v1/cs/configs/listener"
 }
 
 /// True for the routes that a user needs in order to log in: the console's files, its session, and the login routes.
 fn is_login(route: &Route) -> bool {
     let is_page = matches!(route.path, "/" | "/index.html" | "/rnacos") || route.path.contains("/assets/");
     let ends = ["/login", "/oidc/callback", "/session", "/server/state"];
-    route.access == Access::Open && (is_page || ends.iter().any(|end| route.path.ends_with(end)))
+    route.access == RouteAccess::Open && (is_page || ends.iter().any(|end| route.path.ends_with(end)))
 }
 
 fn classify_exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {
@@ -90,7 +90,7 @@ fn classify_exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {
     let is_probe = ["health", "liveness", "readiness", "metrics", "prometheus"];
     // The limits route is exempt too: without authentication there is no administrator, and a client rate limit must
     // still be removable.
-    if (access == Access::Open && is_probe.iter().any(|part| path.contains(part)))
+    if (access == RouteAccess::Open && is_probe.iter().any(|part| path.contains(part)))
         || path.ends_with("/rnacos/limits")
     {
         return Some(ExemptRequest::Probe);

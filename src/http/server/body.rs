@@ -10,12 +10,12 @@ use http::{HeaderMap, StatusCode};
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Frame, Incoming};
 
-use super::limits::{BODIES_BYTES_MAX, BODY_BYTES_MAX, BODY_IDLE_TIMEOUT, BODY_SMALL_BYTES_MAX};
-use crate::http::reply::{self, Reply, TEXT};
+use super::limits::{BODY_BYTES_MAX, BODY_IDLE_TIMEOUT, BUDGET_EXEMPT_BODY_BYTES_MAX, TOTAL_BODY_BYTES_MAX};
+use crate::http::reply::{self, Reply, TEXT_PLAIN_UTF8};
 use crate::http::router::RouteMatch;
 
 /// Limits the total size of request bodies that are being read in this process.
-static BODY_MEMORY_BUDGET: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(BODIES_BYTES_MAX);
+static BODY_MEMORY_BUDGET: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(TOTAL_BODY_BYTES_MAX);
 
 /// How much of the body was read from the connection.
 pub(super) struct BodyReadProgress {
@@ -47,7 +47,7 @@ impl BodyRejection {
         match found {
             RouteMatch::Route(_, route, _) => route.dialect.rejection_reply(self.status, self.text),
             RouteMatch::MethodNotAllowed(_) | RouteMatch::NotFound => {
-                reply::reply(self.status, Some(TEXT), self.text)
+                reply::reply(self.status, Some(TEXT_PLAIN_UTF8), self.text)
             }
         }
     }
@@ -74,7 +74,7 @@ pub(super) async fn read_body(
         return Err(too_large());
     }
     let expected = announced.unwrap_or(BODY_BYTES_MAX);
-    let _room = if expected > BODY_SMALL_BYTES_MAX {
+    let _room = if expected > BUDGET_EXEMPT_BODY_BYTES_MAX {
         // Each permit stands for one byte. 32 MiB fits into u32.
         match BODY_MEMORY_BUDGET.try_acquire_many(u32::try_from(expected).unwrap_or(u32::MAX)) {
             Ok(room) => Some(room),

@@ -34,7 +34,7 @@ use crate::http::form::Params;
 use crate::http::guard::{self, CallerPermissions};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::naming::admission::naming_rejection;
-use crate::http::reply::{self, JSON, Reply, TEXT, with_result_code};
+use crate::http::reply::{self, JSON, Reply, TEXT_PLAIN_UTF8, with_result_code};
 use crate::http::request::{Request, strip_context_path};
 use crate::http::router::{self, RouteMatch};
 use crate::http::routes::{Call, RequiredData, Route, Verb};
@@ -373,7 +373,7 @@ fn finish_request(
         tracing::info!(target: "rnacos::audit", user, %from, method, path = route.path, status, "administration");
     }
     let admission = &services.clients.admission;
-    admission.charge(client, tally, expensive_reads::response_cost(&reply));
+    admission.charge_request_cost(client, tally, expensive_reads::response_cost(&reply));
     if head_only {
         reply::without_body(reply)
     } else {
@@ -447,7 +447,7 @@ fn not_found_reply(request: &Request) -> Reply {
     if strip_context_path(path).starts_with("/v1/ns/") {
         let (method, path) = (request.method.as_str(), truncate_input(path));
         let text = format!("no such api:{}:{path}", truncate_input(method));
-        return reply::reply(StatusCode::NOT_IMPLEMENTED, Some(TEXT), text);
+        return reply::reply(StatusCode::NOT_IMPLEMENTED, Some(TEXT_PLAIN_UTF8), text);
     }
     if is_ai_path(strip_context_path(path)) {
         return with_result_code(

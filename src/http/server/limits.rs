@@ -16,10 +16,10 @@ pub(in crate::http) const UPLOADS_MAX: usize = 4;
 pub(in crate::http) const LONG_LINE_BYTES_MAX: usize = 1 << 20;
 /// Length in bytes above which a POST or PUT request line has its query removed before hyper parses it
 /// ([`super::wire`]). Other methods get 414 above 64 KiB, the limit of `http::Uri`.
-pub(in crate::http) const SHORT_LINE_BYTES_MAX: usize = 48 << 10;
+pub(in crate::http) const LONG_LINE_THRESHOLD_BYTES: usize = 48 << 10;
 /// Maximum number of long request lines that the process reads concurrently; they use up to 64 MiB. Additional ones get
 /// 503.
-pub(in crate::http) const LONG_LINES_MAX: usize = 64;
+pub(in crate::http) const CONCURRENT_LONG_LINES_MAX: usize = 64;
 /// Maximum total size of header names and values, in bytes. Requests that exceed it get 431.
 pub(in crate::http) const HEADER_BYTES_MAX: usize = 16 << 10;
 /// Maximum number of headers. Requests with more get 431.
@@ -33,8 +33,8 @@ pub(in crate::http) const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 /// Idle timeout while receiving a body. When it expires, the client gets 408 and the connection is closed.
 pub(in crate::http) const BODY_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time after which an idle connection is closed.
-pub(in crate::http) const KEEP_ALIVE: Duration = Duration::from_secs(75);
+pub(in crate::http) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(75);
 /// Maximum total size of the request bodies that the process reads concurrently, in bytes. Additional requests get 503.
-pub(in crate::http) const BODIES_BYTES_MAX: usize = 512 << 20;
+pub(in crate::http) const TOTAL_BODY_BYTES_MAX: usize = 512 << 20;
 /// Bodies up to this size, in bytes, do not count toward the process-wide limit.
-pub(in crate::http) const BODY_SMALL_BYTES_MAX: usize = 64 << 10;
+pub(in crate::http) const BUDGET_EXEMPT_BODY_BYTES_MAX: usize = 64 << 10;

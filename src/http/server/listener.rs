@@ -41,8 +41,8 @@ const DRAIN_BYTES_MAX: u64 = 1 << 20;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Serves HTTP on a listener, and also HTTPS if `tls` is given, until `shutdown` is triggered. After that, no
-/// connections are accepted, and each open one closes after its current request ([`Shutdown::wait_for_tasks`] waits for them).
-/// All ports share `files`.
+/// connections are accepted, and each open one closes after its current request ([`Shutdown::wait_for_tasks`] waits for
+/// them). All ports share `files`.
 ///
 /// # Cancel safety
 /// If the future is dropped, no more connections are accepted; open ones continue.

@@ -7,7 +7,8 @@
 //!    stored for the handler ([`HttpConnectionState::take_long_query`]), and hyper receives the line without it.
 //! 2. **Two timeouts.** A head must be complete soon after its first byte, while an idle connection may stay open for
 //!    much longer. hyper has a single timer for both.
-//! 3. **Error messages.** hyper rejects requests that it cannot parse with a status but without a body ([`hyper_errors`]).
+//! 3. **Error messages.** hyper rejects requests that it cannot parse with a status but without a body
+//!    ([`hyper_errors`]).
 //!
 //! # When a line is rewritten
 //! A line may only be rewritten at the start of a request, and that start must be certain. If a part of a body were
@@ -30,8 +31,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 
 use super::limits::{
-    HEAD_TIMEOUT, KEEP_ALIVE, LONG_LINE_BYTES_MAX, LONG_LINES_MAX, READ_BUFFER_BYTES_MAX,
-    SHORT_LINE_BYTES_MAX,
+    CONCURRENT_LONG_LINES_MAX, HEAD_TIMEOUT, KEEP_ALIVE_TIMEOUT, LONG_LINE_BYTES_MAX,
+    LONG_LINE_THRESHOLD_BYTES, READ_BUFFER_BYTES_MAX,
 };
 use engine::clock;
 
@@ -53,7 +54,7 @@ pub(in crate::http) enum LongQuery {
     Query(Bytes),
     /// The request line is longer than [`LONG_LINE_BYTES_MAX`].
     TooLong,
-    /// [`LONG_LINES_MAX`] other long request lines are already being read.
+    /// [`CONCURRENT_LONG_LINES_MAX`] other long request lines are already being read.
     TooMany,
 }
 
@@ -148,7 +149,7 @@ impl HttpConnectionState {
     /// served.
     fn deadline(&self) -> Option<Instant> {
         let wait = match self.phase.load(Relaxed) {
-            PHASE_IDLE => KEEP_ALIVE,
+            PHASE_IDLE => KEEP_ALIVE_TIMEOUT,
             PHASE_READING_HEAD => HEAD_TIMEOUT,
             _ => return None,
         };
@@ -259,7 +260,7 @@ impl<S> HttpSocketAdapter<S> {
             // If the line will be rewritten, the complete head must be read, so that its length is known.
             let headers = line.bytes.get(end.saturating_sub(2)..).unwrap_or_default();
             let complete = head_length(headers) > 0 || headers.len() > READ_BUFFER_BYTES_MAX;
-            if end <= SHORT_LINE_BYTES_MAX || complete {
+            if end <= LONG_LINE_THRESHOLD_BYTES || complete {
                 return self.on_line_complete(line, end);
             }
             return ReadMode::BufferLine(line);
@@ -268,7 +269,7 @@ impl<S> HttpSocketAdapter<S> {
         if line.searched > LONG_LINE_BYTES_MAX {
             return self.reject_long_line(LongQuery::TooLong);
         }
-        if line.searched > SHORT_LINE_BYTES_MAX && line.permit.is_none() {
+        if line.searched > LONG_LINE_THRESHOLD_BYTES && line.permit.is_none() {
             line.permit = LongLinePermit::try_acquire();
             if line.permit.is_none() {
                 return self.reject_long_line(LongQuery::TooMany);
@@ -279,7 +280,7 @@ impl<S> HttpSocketAdapter<S> {
 
     fn on_line_complete(&mut self, line: PartialRequestLine, end: usize) -> ReadMode {
         let bytes = match split_query(&line.bytes, end) {
-            Some((without, query)) if end > SHORT_LINE_BYTES_MAX => {
+            Some((without, query)) if end > LONG_LINE_THRESHOLD_BYTES => {
                 self.state.put_long_query(LongQuery::Query(query));
                 without
             }
@@ -463,8 +464,9 @@ struct LongLinePermit;
 
 impl LongLinePermit {
     fn try_acquire() -> Option<LongLinePermit> {
-        let taken =
-            LONG_LINES_IN_PROGRESS.fetch_update(Relaxed, Relaxed, |n| (n < LONG_LINES_MAX).then_some(n + 1));
+        let taken = LONG_LINES_IN_PROGRESS.fetch_update(Relaxed, Relaxed, |n| {
+            (n < CONCURRENT_LONG_LINES_MAX).then_some(n + 1)
+        });
         taken.is_ok().then_some(LongLinePermit)
     }
 }

@@ -32,7 +32,7 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Delay between rounds of probing the configured nodes.
-const ROUND_DELAY: Duration = Duration::from_millis(300);
+const PROBE_ROUND_DELAY: Duration = Duration::from_millis(300);
 
 /// Interval between log lines about configured nodes that have not responded.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
@@ -147,7 +147,7 @@ pub(crate) async fn decide_bootstrap(
             ),
         });
         log_bootstrap_progress(&mut next_log, &waits_for, is_first);
-        tokio::time::sleep(ROUND_DELAY).await;
+        tokio::time::sleep(PROBE_ROUND_DELAY).await;
     }
 }
 
@@ -233,7 +233,7 @@ pub(crate) async fn replace_previous_incarnation(
             tracing::warn!("{problem}");
         }
         through.clone_into(&mut address);
-        tokio::time::sleep(ROUND_DELAY).await;
+        tokio::time::sleep(PROBE_ROUND_DELAY).await;
     }
 }
 

@@ -31,7 +31,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const STARTUP_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Duration of the startup phase, after which the node checks the feature level less often.
-const STARTUP_PHASE: Duration = Duration::from_secs(10);
+const STARTUP_PHASE_DURATION: Duration = Duration::from_secs(10);
 
 /// Timeout for applying the command that raises the feature level. When it expires, the next check retries.
 const RAISE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -62,7 +62,7 @@ pub(crate) async fn raise_feature_level(
     let started = clock::now();
     let failures = FailureLog::new("raising the feature level");
     loop {
-        let is_new = clock::now().saturating_duration_since(started) < STARTUP_PHASE;
+        let is_new = clock::now().saturating_duration_since(started) < STARTUP_PHASE_DURATION;
         tokio::time::sleep(if is_new {
             STARTUP_CHECK_INTERVAL
         } else {

@@ -33,7 +33,7 @@ const TRACKED_FEATURE_LEVELS_MAX: usize = 1_024;
 
 /// Maximum boot number (the count of process starts). Larger ones are ignored, because it must always be possible to
 /// increment them.
-const BOOT_MAX: u64 = u64::MAX / 2;
+const BOOT_NUMBER_MAX: u64 = u64::MAX / 2;
 
 /// An existing cluster lists this node as a member although its data directory is empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,7 +94,13 @@ impl PeerHandler {
     }
 
     /// Attaches the Raft core. Peer messages that arrive before this call are dropped.
-    pub(crate) fn attach(&self, handle: Handle, inbox: Inbox, reader: Arc<Reader>, has_token: bool) {
+    pub(crate) fn attach_raft_node(
+        &self,
+        handle: Handle,
+        inbox: Inbox,
+        reader: Arc<Reader>,
+        has_token: bool,
+    ) {
         let running = AttachedRaftCore {
             handle,
             inbox,
@@ -325,7 +331,7 @@ impl PeerService for PeerHandler {
     }
 
     fn on_stale_data_directory(&self, reported_by: NodeId, seen: Boot) {
-        if seen.0 > BOOT_MAX || self.stale_data_dir.borrow().is_some() {
+        if seen.0 > BOOT_NUMBER_MAX || self.stale_data_dir.borrow().is_some() {
             return;
         }
         let boot = self.local.get().boot;

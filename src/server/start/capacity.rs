@@ -1,8 +1,10 @@
 //! Logs the limits derived from memory at startup, and warns about limits that exceed the available
 //! resources.
 
-use engine::capacity::{self, CONNECTIONS_MIN, Capacity, INSTANCE_BYTES, OWN_RECORDS_MIN, WatchKind};
-use engine::push::WATCH_BYTES;
+use engine::capacity::{
+    self, CONNECTIONS_MIN, Capacity, LOCAL_RECORD_CAPACITY_MIN, MEMORY_BYTES_PER_INSTANCE, WatchKind,
+};
+use engine::push::MEMORY_BYTES_PER_WATCH;
 
 /// Logs the capacity limits and any warnings about them.
 pub(crate) fn log_limits(capacity: &Capacity) {
@@ -11,8 +13,9 @@ pub(crate) fn log_limits(capacity: &Capacity) {
     tracing::info!(
         memory_mib = capacity.memory_bytes() >> 20,
         connections = capacity.effective_connections_max(),
-        instances = (capacity.registry_bytes_max() / INSTANCE_BYTES).max(OWN_RECORDS_MIN),
-        listeners = watch_bytes / WATCH_BYTES,
+        instances =
+            (capacity.registry_bytes_max() / MEMORY_BYTES_PER_INSTANCE).max(LOCAL_RECORD_CAPACITY_MIN),
+        listeners = watch_bytes / MEMORY_BYTES_PER_WATCH,
         answers_mib = capacity.response_cache_bytes_max() >> 20,
         "capacity"
     );

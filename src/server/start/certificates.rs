@@ -85,7 +85,7 @@ impl Certificates {
         });
         for tls in self.distinct_tls_configs() {
             let (kept, dir) = (tls.clone(), self.data_dir.clone());
-            let keep = move || kept.save_copies(&dir);
+            let keep = move || kept.save_fallback_copies(&dir);
             shutdown.spawn_until_shutdown(
                 tls.key_pair()
                     .clone()
@@ -102,10 +102,10 @@ impl Certificates {
         for protocol in [Protocol::Http2, Protocol::Http1] {
             match self
                 .distinct_tls_configs()
-                .find(|tls| tls.port() == protocol.name())
+                .find(|tls| tls.protocol_name() == protocol.name())
             {
-                Some(tls) => tls.save_copies(&self.data_dir),
-                None => Tls::delete_copies(&self.data_dir, protocol),
+                Some(tls) => tls.save_fallback_copies(&self.data_dir),
+                None => Tls::delete_fallback_copies(&self.data_dir, protocol),
             }
         }
     }

@@ -162,7 +162,7 @@ pub(crate) async fn open(
         node_id: Some(NodeId(settings.cluster.node_id)),
         reserve_bytes: settings.storage.disk_reserve_bytes,
         repairs_state,
-        layout: domain::state::LAYOUT,
+        layout: domain::state::STATE_REPAIR_LAYOUT,
         ..storage::Options::default()
     };
     let opened = run_blocking(move || directory.start(options)).await??;

@@ -9,7 +9,7 @@ use raft::NodeId;
 
 use crate::server::run_blocking;
 use crate::service::follow::pending_changes::LocalChanges;
-use crate::service::naming::lost_services::LostServices;
+use crate::service::naming::lost_services::UnavailableServices;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
 use domain::state::{Event, Reader};
@@ -20,7 +20,7 @@ use engine::error::Error;
 use engine::push::{NamingPush, UdpPush};
 
 /// Opens the service registry of this node.
-pub(crate) async fn open(
+pub(crate) async fn open_registry(
     node: NodeId,
     data_dir: PathBuf,
     state: Arc<Reader>,
@@ -49,7 +49,7 @@ pub(crate) async fn open(
 pub(crate) fn notify_observers(
     udp: Arc<UdpPush>,
     grpc: Arc<NamingPush>,
-    lost: Arc<LostServices>,
+    lost: Arc<UnavailableServices>,
     followed: Arc<LocalChanges>,
 ) -> RegistryEventCallback {
     Box::new(move |events| {

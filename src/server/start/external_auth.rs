@@ -10,7 +10,10 @@ use engine::settings::{Company, Proxy};
 ///
 /// # Errors
 /// One of the files is unusable. The server then does not start, because it would reject all external accounts.
-pub(crate) async fn open(settings: &Company, proxy: Option<Proxy>) -> anyhow::Result<ExternalAuthenticator> {
+pub(crate) async fn create_authenticator(
+    settings: &Company,
+    proxy: Option<Proxy>,
+) -> anyhow::Result<ExternalAuthenticator> {
     let settings = settings.clone();
     let opened = run_blocking(move || ExternalAuthenticator::new(&settings, proxy)).await?;
     opened.context("failed to initialize SSO and LDAP login")

@@ -14,7 +14,7 @@ use crate::service::ai::index::McpIndex;
 use crate::service::ai::resources::AiResourceIndex;
 use crate::service::follow::pending_changes::LocalChanges;
 use crate::service::locks::AppliedLocks;
-use crate::service::naming::lost_services::LostServices;
+use crate::service::naming::lost_services::UnavailableServices;
 use crate::service::naming::switches::SwitchStore;
 use crate::service::proposals::ScheduleWaker;
 use crate::service::webhooks::WebhookWaker;
@@ -36,7 +36,7 @@ pub(crate) struct Observers {
     /// Clients that are notified of changes of services over UDP.
     pub(crate) udp_push: Arc<UdpPush>,
     /// Services that have lost their last instance.
-    pub(crate) lost_services: Arc<LostServices>,
+    pub(crate) lost_services: Arc<UnavailableServices>,
     /// Wakes the task that syncs with a remote registry.
     pub(crate) sync_changes: Arc<LocalChanges>,
     /// The Nacos runtime switches of the naming module.
@@ -72,7 +72,7 @@ impl Observers {
             NamingPush::new(Arc::clone(capacity)),
             Arc::new(UdpPush::default()),
         );
-        let lost_services = Arc::new(LostServices::default());
+        let lost_services = Arc::new(UnavailableServices::default());
         let sync_changes = Arc::new(LocalChanges::default());
         let on_events = discovery::notify_observers(
             Arc::clone(&udp_push),
@@ -81,7 +81,7 @@ impl Observers {
             Arc::clone(&sync_changes),
         );
         let (dir, state) = (settings.storage.dir.clone(), Arc::clone(reader));
-        let discovery = discovery::open(node, dir, state, on_events, Arc::clone(capacity)).await?;
+        let discovery = discovery::open_registry(node, dir, state, on_events, Arc::clone(capacity)).await?;
         let (state, switched) = (Arc::clone(reader), Arc::clone(&discovery));
         let switches = run_blocking(move || SwitchStore::open(state, switched)).await??;
         let state = Arc::clone(reader);
@@ -132,7 +132,7 @@ impl Observers {
     /// Disconnects all clients when the registry must be rebuilt, so that they register again.
     pub(crate) fn disconnect_on_reload(&self, connections: Arc<Connections>) {
         let subscribed = Arc::clone(&self.naming_push);
-        self.discovery.set_disconnect_clients(Box::new(move || {
+        self.discovery.set_disconnect_callback(Box::new(move || {
             subscribed.on_reload();
             connections.close_all();
         }));

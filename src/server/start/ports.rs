@@ -9,7 +9,7 @@ use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
 use super::certificates::Certificates;
-use crate::dns::DnsPort;
+use crate::dns::DnsServer;
 use crate::http::{HttpAcceptor, Port, StartupState};
 use crate::service::Services;
 use engine::capacity::Capacity;
@@ -24,7 +24,7 @@ pub(crate) struct Ports {
     http: HttpAcceptor,
     /// The separate port of the console.
     console: Option<HttpAcceptor>,
-    pub(crate) dns: Option<DnsPort>,
+    pub(crate) dns: Option<DnsServer>,
     /// The status reported to probes until the server has started.
     pub(crate) startup: StartupState,
     pub(crate) http_address: SocketAddr,
@@ -55,7 +55,7 @@ impl Ports {
         };
         let listener = Listener::bind(settings.network.grpc_address(), limits)?
             .with_tls(certificates.grpc.clone())
-            .with_open_files(Arc::clone(&files))
+            .with_file_descriptor_budget(Arc::clone(&files))
             .with_capacity(Arc::clone(&capacity));
         let grpc_address = listener.local_address();
         if let Some(host) = settings.cluster.node_address.strip_suffix(":0") {
@@ -121,11 +121,11 @@ async fn bind_http(address: SocketAddr) -> anyhow::Result<TcpListener> {
     })
 }
 
-async fn open_dns(settings: &Settings) -> anyhow::Result<Option<DnsPort>> {
+async fn open_dns(settings: &Settings) -> anyhow::Result<Option<DnsServer>> {
     let Some(dns) = &settings.dns else {
         return Ok(None);
     };
-    let port = DnsPort::check_bindable(dns, &settings.cluster.node_address).await;
+    let port = DnsServer::check_bindable(dns, &settings.cluster.node_address).await;
     port.map(Some).with_context(|| {
         format!(
             "cannot listen on {} (DNS, over UDP and TCP): change RNACOS_DNS_PORT or RNACOS_DNS_HOST",

@@ -404,7 +404,7 @@ fn start_webhooks(services: &Services, from: &ServiceBuildContext<'_>) {
         access: Arc::clone(&services.access),
         backups: Arc::clone(&services.operation.backups),
         proxied: Arc::clone(&services.naming.proxied),
-        lost_services: Box::new(move || lost.names()),
+        lost_services: Box::new(move || lost.unrecovered_service_keys()),
         discovery: Arc::clone(discovery),
         peers: services.cluster.peers.clone(),
     };

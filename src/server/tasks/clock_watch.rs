@@ -1,5 +1,5 @@
-//! Logs when the clock of this node disagrees with the cluster, and transfers the leadership if it stays wrong. A leader
-//! with a wrong clock would otherwise delay scheduled releases for as long as the error lasts.
+//! Logs when the clock of this node disagrees with the cluster, and transfers the leadership if it stays wrong. A
+//! leader with a wrong clock would otherwise delay scheduled releases for as long as the error lasts.
 
 use std::sync::Arc;
 use std::time::Duration;

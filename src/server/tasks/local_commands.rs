@@ -24,7 +24,7 @@ pub(crate) async fn serve(access: Arc<Access>, dir: PathBuf) {
     };
     let mut logged = String::new();
     loop {
-        match run_next_request(&access, &dir).await {
+        match run_next_command(&access, &dir).await {
             Ok(()) => {
                 logged.clear();
                 arrivals.wait_for_new_file().await;
@@ -41,7 +41,7 @@ pub(crate) async fn serve(access: Arc<Access>, dir: PathBuf) {
     }
 }
 
-async fn run_next_request(access: &Access, dir: &Path) -> Result<(), String> {
+async fn run_next_command(access: &Access, dir: &Path) -> Result<(), String> {
     let from = dir.to_path_buf();
     let found = run_blocking(move || LocalCommand::read_pending(&from)).await;
     let found = found.map_err(|error| error.to_string())?;
@@ -61,7 +61,7 @@ async fn run_next_request(access: &Access, dir: &Path) -> Result<(), String> {
 
 /// Records the ports of this node for commands that select it by its data directory. A full disk must not prevent
 /// startup.
-pub(crate) async fn store_address(settings: &Settings, ports: &Ports) {
+pub(crate) async fn store_listen_addresses(settings: &Settings, ports: &Ports) {
     let (directory, http, grpc) = (
         settings.storage.dir.clone(),
         ports.http_address,

@@ -18,7 +18,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Timeout for applying the command that brings instances online. When it expires, the next check retries.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 /// The user that the audit log shows when instances are brought online automatically.
-const AUTHOR: &str = "rnacos";
+const AUDIT_LOG_USER: &str = "rnacos";
 
 /// Re-enables instances whose offline period has expired. Runs until its task is stopped.
 pub(crate) async fn reenable_due_instances(handle: Handle, reader: Arc<Reader>, wall_clock: Arc<WallClock>) {
@@ -51,7 +51,7 @@ pub(crate) async fn reenable_due_instances(handle: Handle, reader: Arc<Reader>, 
                 });
                 let author = Author {
                     now_ms,
-                    user: AUTHOR.to_owned(),
+                    user: AUDIT_LOG_USER.to_owned(),
                     address: String::new(),
                     ..Author::default()
                 };

@@ -51,7 +51,7 @@ impl ListedApiToken {
 impl Access {
     /// The identity of a client that has sent an API token with this hash.
     pub(super) fn api_token_identity(&self, hash: &TokenHash) -> std::result::Result<Identity, AccessDenied> {
-        let directory = self.directory();
+        let directory = self.user_directory();
         let (name, token) = directory.token_by_hash(hash).ok_or(AccessDenied::NoUser)?;
         if token.expires_ms <= clock::wall_ms() {
             return Err(TokenError::Expired.into());

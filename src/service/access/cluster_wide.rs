@@ -70,7 +70,7 @@ impl ClusterAccess<'_> {
             }
         }
         sort_newest_and_truncate(&mut requests);
-        let directory = self.access.directory();
+        let directory = self.access.user_directory();
         for request in &mut requests {
             if let Some(source) = directory.login_source(&request.user) {
                 request.source = source.to_string();

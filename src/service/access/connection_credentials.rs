@@ -151,7 +151,7 @@ impl Access {
             Ok(who) => who,
             Err(AccessDenied::Token(TokenError::Expired)) => {
                 let login = credentials.token.and_then(|token| shown.find_by_token(token));
-                let directory = self.directory();
+                let directory = self.user_directory();
                 let login = login.filter(|login| login.is_password_unchanged(&directory));
                 return match login {
                     Some(login) => Ok((login.identity, false)),
@@ -178,7 +178,7 @@ impl Access {
         Some(match who {
             Identity::Anonymous | Identity::RegistrySync => return None,
             Identity::User(name) => {
-                let user = Arc::clone(self.directory().user(name)?);
+                let user = Arc::clone(self.user_directory().user(name)?);
                 // IMPORTANT: the token must be checked after the user is read. Otherwise a token that a password change
                 // has revoked could be stored with the new password.
                 if let Some(token) = credentials.token {
@@ -194,7 +194,7 @@ impl Access {
 
     /// The identities that a client has authenticated as on its connection, newest first.
     pub fn connection_identities(&self, shown: &ConnectionCredentials) -> Vec<Identity> {
-        let directory = self.directory();
+        let directory = self.user_directory();
         let shown = shown.lock();
         let valid = shown.iter().rev().filter(|login| login.is_valid(&directory));
         valid.map(|login| login.identity.clone()).collect()
@@ -226,7 +226,7 @@ impl Access {
         kind: Kind,
         namespace: &str,
     ) -> VisibilityFilter {
-        let directory = self.directory();
+        let directory = self.user_directory();
         let roles = identities.iter().flat_map(|who| who.roles(&directory));
         directory
             .visibility_filter(roles, kind, Some(namespace))

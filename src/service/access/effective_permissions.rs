@@ -56,7 +56,7 @@ pub struct AccessDecision {
 impl Access {
     /// The permissions of a client's roles.
     pub fn permission_rules(&self, who: &Identity) -> Vec<PermissionRule> {
-        let directory = self.directory();
+        let directory = self.user_directory();
         let roles: Vec<&str> = who.roles(&directory).collect();
         let of_roles = directory.permissions().filter(|(role, ..)| roles.contains(role));
         let rules = of_roles.map(|(role, resource, actions)| PermissionRule {
@@ -69,7 +69,7 @@ impl Access {
 
     /// Permissions of a user, and whether they allow access to `resource`.
     pub fn effective_permissions(&self, user: &str, resource: Option<&Resource<'_>>) -> EffectivePermissions {
-        let directory = self.directory();
+        let directory = self.user_directory();
         let identity = Identity::User(user.into());
         let roles: Vec<String> = directory.user_roles(user).map(str::to_owned).collect();
         let by = |resource: &Resource<'_>, action, name: &str| {

@@ -19,7 +19,7 @@ use super::logins::LoginResult;
 use super::users::local_password_hash;
 use super::{Access, AccessDenied, Identity};
 use crate::service::base::caller::Caller;
-use domain::access::{Account, DirectoryEdit, DirectoryError, ExternalLogin, LDAP};
+use domain::access::{Account, DirectoryEdit, DirectoryError, ExternalLogin, LDAP_LOGIN_SOURCE};
 use domain::state::Outcome;
 use engine::clock;
 use engine::error::{Error, Result};
@@ -109,9 +109,13 @@ impl Access {
 
     /// Accounts that could not log in on this node, because another user has their name.
     pub(in crate::service) fn unlinked_accounts(&self) -> Vec<UnlinkedAccount> {
-        let directory = self.directory();
+        let directory = self.user_directory();
         let strangers = self.external_auth.unlinked_accounts();
-        let linked = |one: &&UnlinkedAccount| directory.user_of_account(&one.source, &one.id).is_none();
+        let linked = |one: &&UnlinkedAccount| {
+            directory
+                .user_for_external_account(&one.source, &one.id)
+                .is_none()
+        };
         strangers.iter().filter(linked).cloned().collect()
     }
 
@@ -125,7 +129,7 @@ impl Access {
     ) -> Option<std::result::Result<Arc<str>, AccessDenied>> {
         let ldap = self.external_auth.ldap.as_ref()?;
         let is_local = || {
-            let directory = self.directory();
+            let directory = self.user_directory();
             !directory.is_initialized() || local_password_hash(&directory, user).is_some()
         };
         if is_local() {
@@ -160,10 +164,11 @@ impl Access {
     ) -> Option<std::result::Result<Arc<str>, AccessDenied>> {
         let is_new = !ldap.is_cached(user, password);
         let known = self
-            .directory()
+            .user_directory()
             .user(&user.to_lowercase())
             .and_then(|user| user.external.clone());
-        let known = known.filter(|known| &*known.account.source == LDAP && !known.is_deactivated);
+        let known =
+            known.filter(|known| &*known.account.source == LDAP_LOGIN_SOURCE && !known.is_deactivated);
         let id = known.as_ref().map(|known| &*known.account.id);
         // Try twice: the first attempt may find a cached account whose user was deleted locally.
         for _ in 0..2 {
@@ -183,8 +188,8 @@ impl Access {
                     return None;
                 }
                 Ok(LdapOutcome::Authenticated(id)) => {
-                    let directory = self.directory();
-                    let Some(name) = directory.user_of_account(LDAP, &id) else {
+                    let directory = self.user_directory();
+                    let Some(name) = directory.user_for_external_account(LDAP_LOGIN_SOURCE, &id) else {
                         ldap.evict_credentials(user, password);
                         continue;
                     };
@@ -209,10 +214,10 @@ impl Access {
         login: ExternalLogin,
         from: IpAddr,
     ) -> std::result::Result<Arc<str>, AccessDenied> {
-        let directory = self.directory();
+        let directory = self.user_directory();
         let account = &login.external.account;
         let (source, id) = (Arc::clone(&account.source), Arc::clone(&account.id));
-        if let Some(name) = directory.user_of_account(&source, &id) {
+        if let Some(name) = directory.user_for_external_account(&source, &id) {
             let user = directory.user(name);
             if user.is_some_and(|user| user.locked) {
                 return Err(AccessDenied::Locked);
@@ -231,7 +236,7 @@ impl Access {
             return Err(self.reject_name_conflict(&login));
         }
         // Look up the user by account ID, because the external account may have been renamed.
-        let known = directory.user_of_account(&source, &id).cloned();
+        let known = directory.user_for_external_account(&source, &id).cloned();
         let who = Identity::User(known.unwrap_or_else(|| login.user.as_ref().into()));
         if self.accounts.require_external_accounts_feature().is_err() {
             return Err(AccessDenied::NotStored);
@@ -245,7 +250,10 @@ impl Access {
             .await;
         match stored {
             Ok(Outcome::AccessDone) => {
-                let name = self.directory().user_of_account(&source, &id).cloned();
+                let name = self
+                    .user_directory()
+                    .user_for_external_account(&source, &id)
+                    .cloned();
                 name.ok_or(AccessDenied::NotStored)
             }
             Ok(Outcome::AccessRefused(DirectoryError::NameTaken)) => Err(self.reject_name_conflict(&login)),
@@ -276,8 +284,8 @@ impl Access {
     pub async fn link_external_account(&self, user: &str, account: Account, caller: &Caller) -> Result<()> {
         check_name("source", &account.source)?;
         check_name("id", &account.id)?;
-        let directory = self.directory();
-        if let Some(other) = directory.user_of_account(&account.source, &account.id) {
+        let directory = self.user_directory();
+        if let Some(other) = directory.user_for_external_account(&account.source, &account.id) {
             return Err(Error::Invalid(format!(
                 "the account is already linked to user {other}"
             )));

@@ -214,7 +214,7 @@ impl Access {
     /// Checks that a user exists. Over HTTP, deleting an unknown user is not an error; on the command line it is
     /// reported as a probable typing mistake.
     fn require_user(&self, user: &str) -> Result<()> {
-        let directory = self.directory();
+        let directory = self.user_directory();
         if directory.user(user).is_some() {
             return Ok(());
         }

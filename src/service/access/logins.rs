@@ -11,7 +11,7 @@ use super::Access;
 use engine::clock;
 
 /// Maximum number of successful and of failed login records per node; the oldest are dropped.
-const ROWS_MAX: usize = 10_000;
+const LOGIN_RECORDS_MAX: usize = 10_000;
 
 /// Number of newest login records that are searched for a duplicate to merge with.
 const SCANNED_ROWS_MAX: usize = 200;
@@ -20,7 +20,7 @@ const SCANNED_ROWS_MAX: usize = 200;
 const MERGE_WINDOW_MS: i64 = 60_000;
 
 /// Maximum number of login records that a node returns, latest first.
-pub(crate) const LISTED_MAX: usize = 1_000;
+pub(crate) const LISTED_LOGINS_MAX: usize = 1_000;
 
 /// Result of a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,7 +63,7 @@ pub(super) struct LoginHistory {
 }
 
 impl LoginHistory {
-    pub(super) fn lock_rows(&self, event: LoginResult) -> MutexGuard<'_, VecDeque<LoginRecord>> {
+    pub(super) fn lock_records(&self, event: LoginResult) -> MutexGuard<'_, VecDeque<LoginRecord>> {
         let rows = match event {
             LoginResult::LoggedIn => &self.successes,
             LoginResult::Refused | LoginResult::LockedOut => &self.failures,
@@ -74,7 +74,7 @@ impl LoginHistory {
     pub(super) fn record(&self, event: LoginResult, user: &str, from: IpAddr) {
         let (now_ms, address) = (clock::wall_ms(), from.to_string());
         let user = user.get(..user.floor_char_boundary(128)).unwrap_or_default();
-        let mut rows = self.lock_rows(event);
+        let mut rows = self.lock_records(event);
         let equal = rows.iter_mut().rev().take(SCANNED_ROWS_MAX).find(|row| {
             row.event == event
                 && row.user == user
@@ -86,7 +86,7 @@ impl LoginHistory {
             row.at_ms = now_ms;
             return;
         }
-        if rows.len() == ROWS_MAX {
+        if rows.len() == LOGIN_RECORDS_MAX {
             rows.pop_front();
         }
         rows.push_back(LoginRecord {
@@ -103,7 +103,7 @@ impl LoginHistory {
 impl LoginHistory {
     /// Addresses that were locked out since `since_ms` because of too many failed attempts.
     fn locked_out_since(&self, since_ms: i64) -> BTreeSet<String> {
-        let rows = self.lock_rows(LoginResult::LockedOut);
+        let rows = self.lock_records(LoginResult::LockedOut);
         let recent = rows
             .iter()
             .rev()
@@ -118,7 +118,7 @@ impl LoginHistory {
 /// Sorts login records, newest first, and keeps the first [`LISTED_MAX`].
 pub(crate) fn sort_newest_and_truncate(rows: &mut Vec<LoginRecord>) {
     rows.sort_by_key(|row| std::cmp::Reverse((row.at_ms, row.node)));
-    rows.truncate(LISTED_MAX);
+    rows.truncate(LISTED_LOGINS_MAX);
 }
 
 impl Access {
@@ -131,11 +131,11 @@ impl Access {
     pub(crate) fn logins(&self) -> Vec<LoginRecord> {
         let mut rows: Vec<_> = self
             .logins
-            .lock_rows(LoginResult::LoggedIn)
+            .lock_records(LoginResult::LoggedIn)
             .iter()
             .cloned()
             .collect();
-        rows.extend(self.logins.lock_rows(LoginResult::Refused).iter().cloned());
+        rows.extend(self.logins.lock_records(LoginResult::Refused).iter().cloned());
         sort_newest_and_truncate(&mut rows);
         rows
     }
@@ -152,16 +152,16 @@ mod tests {
         logins.record(LoginResult::LoggedIn, "ann", from(1));
         logins.record(LoginResult::LoggedIn, "ann", from(1));
         logins.record(LoginResult::LoggedIn, "ann", from(2));
-        for user in 0..=ROWS_MAX {
+        for user in 0..=LOGIN_RECORDS_MAX {
             logins.record(LoginResult::Refused, &user.to_string(), from(3));
         }
         let right: Vec<_> = logins
-            .lock_rows(LoginResult::LoggedIn)
+            .lock_records(LoginResult::LoggedIn)
             .iter()
             .map(|row| row.count)
             .collect();
         assert_eq!(right, [2, 1]);
-        let wrong = logins.lock_rows(LoginResult::Refused);
-        assert_eq!((wrong.len(), wrong[0].user.as_str()), (ROWS_MAX, "1"));
+        let wrong = logins.lock_records(LoginResult::Refused);
+        assert_eq!((wrong.len(), wrong[0].user.as_str()), (LOGIN_RECORDS_MAX, "1"));
     }
 }

@@ -76,7 +76,7 @@ impl Access {
     /// The provider does not respond, or this node has not loaded any users yet.
     pub async fn start_sso_login(&self, page: &str) -> Result<LoginRedirect, SsoLoginError> {
         // Wait for the token signing secret, which the leader stores soon after the first start.
-        self.wait_for_bootstrap_condition(|access| access.directory().generated_secret().is_some())
+        self.wait_for_bootstrap_condition(|access| access.user_directory().generated_secret().is_some())
             .await;
         let (oidc, key) = self.provider_and_flow_key()?;
         oidc.begin_login(&key, page)
@@ -106,7 +106,7 @@ impl Access {
         let token = self.issue_token(&user, true);
         let (token, ttl_s) = token.ok_or(SsoLoginError::Denied(AccessDenied::Starting))?;
         let welcome = LoginGrant {
-            is_administrator: self.directory().is_administrator(&user),
+            is_administrator: self.user_directory().is_administrator(&user),
             user: user.to_string(),
             token,
             ttl_s,
@@ -118,7 +118,7 @@ impl Access {
     fn provider_and_flow_key(&self) -> Result<(&OidcAuthenticator, identity::oidc::FlowKey), SsoLoginError> {
         let unknown = SsoLoginError::Denied(AccessDenied::Starting);
         let oidc = self.external_auth.oidc.as_ref().ok_or(unknown)?;
-        let directory = self.directory();
+        let directory = self.user_directory();
         let secret = directory.generated_secret().ok_or(unknown)?;
         Ok((oidc, derive_flow_key(secret)))
     }
@@ -157,7 +157,7 @@ impl Access {
                     roles: found.roles,
                     expires_s: found.expires_s,
                 };
-                match program.is_locked(&self.directory()) {
+                match program.is_locked(&self.user_directory()) {
                     true => Err(AccessDenied::Locked),
                     false => Ok(Identity::OidcClient(program)),
                 }
@@ -175,7 +175,7 @@ impl Access {
         if self.settings.company.with_passwords {
             return false;
         }
-        let directory = self.directory();
+        let directory = self.user_directory();
         directory.login_source(name).is_none() && !directory.has_binding(name, ADMINISTRATOR_ROLE)
     }
 }

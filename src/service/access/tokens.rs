@@ -61,7 +61,7 @@ impl Access {
     /// The user to whom a token was issued.
     pub(super) fn token_user(&self, token: &str) -> Result<Arc<str>, AccessDenied> {
         if token == PLACEHOLDER_TOKEN {
-            let has_begun = self.directory().is_initialized();
+            let has_begun = self.user_directory().is_initialized();
             return Err(if has_begun {
                 AccessDenied::NotLoggedIn
             } else {
@@ -70,7 +70,7 @@ impl Access {
         }
         let now_s = now_s();
         // This call also clears the token cache if the signing keys have changed.
-        let keys = self.keys();
+        let keys = self.current_token_keys();
         let known = self
             .tokens
             .verified
@@ -85,7 +85,7 @@ impl Access {
         if checked.expires_s <= now_s {
             return Err(TokenError::Expired.into());
         }
-        let directory = self.directory();
+        let directory = self.user_directory();
         let user = directory.user(&checked.user).ok_or(AccessDenied::NoUser)?;
         if user.created != checked.created || user.tokens_since > checked.issued || user.locked {
             return Err(TokenError::Expired.into());
@@ -100,7 +100,7 @@ impl Access {
         now_s: u64,
     ) -> Result<VerifiedToken, AccessDenied> {
         let claims = keys.verify_token(token, now_s)?;
-        let directory = self.directory();
+        let directory = self.user_directory();
         let secrets = directory.secrets();
         // A cluster restored from a backup reuses the log indexes after the backup. A token issued before the restore
         // is therefore treated as issued at the restore, so that a later password change revokes it.
@@ -136,7 +136,7 @@ impl Access {
     /// Issues a token for a user, and returns it with its lifetime in seconds. `None` while the cluster has no secret.
     /// Tokens of the console can be renewed.
     pub(super) fn issue_token(&self, user: &str, is_console: bool) -> Option<(String, u32)> {
-        let directory = self.directory();
+        let directory = self.user_directory();
         let known = directory.user(user)?;
         let lifetime_s = match is_console {
             true => self.settings.console_ttl_s,
@@ -163,7 +163,7 @@ impl Access {
                 password: known.password.fingerprint(),
             }),
         };
-        Some((self.keys()?.sign(&claims), lifetime_s))
+        Some((self.current_token_keys()?.sign(&claims), lifetime_s))
     }
 
     /// Returns a new token for a console session, and its lifetime in seconds. `None` while the current token has more
@@ -171,7 +171,7 @@ impl Access {
     pub fn renew_token(&self, token: &str) -> Option<(String, u32)> {
         // Validate the token fully, not just its signature: a restore from backup may have revoked it.
         self.token_user(token).ok()?;
-        let (keys, now_s) = (self.keys()?, now_s());
+        let (keys, now_s) = (self.current_token_keys()?, now_s());
         let claims = keys.verify_token(token, now_s).ok()?;
         if claims
             .console
@@ -179,7 +179,7 @@ impl Access {
         {
             return None;
         }
-        let directory = self.directory();
+        let directory = self.user_directory();
         let lifetime_s = self.settings.console_ttl_s;
         let renewed = claims.renewed_claims(directory.user(&claims.user)?, now_s, lifetime_s.into())?;
         Some((keys.sign(&renewed), lifetime_s))
@@ -188,7 +188,7 @@ impl Access {
     /// The console session that a token belongs to, and the expiry of its last token as Unix time in seconds.
     pub(super) fn console_session(&self, token: &str) -> Option<(u64, u64)> {
         let now_s = now_s();
-        let claims = self.keys()?.verify_token(token, now_s).ok()?;
+        let claims = self.current_token_keys()?.verify_token(token, now_s).ok()?;
         // Assume the latest possible expiry, because another request may have just renewed the token.
         let until_s = claims
             .expires_s
@@ -218,8 +218,8 @@ impl Access {
 
     /// The token keys; `None` while there is no secret. When the secrets in the state change, new keys are derived and
     /// the token cache is cleared.
-    pub(super) fn keys(&self) -> Option<Arc<TokenKeys>> {
-        let directory = self.directory();
+    pub(super) fn current_token_keys(&self) -> Option<Arc<TokenKeys>> {
+        let directory = self.user_directory();
         let kept = self
             .tokens
             .cached_keys

@@ -16,13 +16,13 @@ use engine::cluster::FailureLogLimiter;
 use engine::settings::Guarded;
 
 /// Maximum number of entries in the unauthorized request log. Additional requests are only counted.
-const ROWS_MAX: usize = 10_000;
+const UNAUTHORIZED_ENTRIES_MAX: usize = 10_000;
 
 /// Maximum number of unauthorized request entries that a node returns, latest first.
-pub(crate) const LISTED_MAX: usize = 1_000;
+pub(crate) const LISTED_REQUESTS_MAX: usize = 1_000;
 
 /// Maximum length of each string that a client reports about itself, in bytes.
-const TEXT_BYTES_MAX: usize = 128;
+const CLIENT_FIELD_BYTES_MAX: usize = 128;
 
 /// Time after which an idle entry of the unauthorized request log is removed, in milliseconds.
 const RETENTION_MS: i64 = 24 * 3_600 * 1_000;
@@ -196,9 +196,9 @@ impl UnauthorizedRequestLog {
             }
             return;
         }
-        if rows.len() >= ROWS_MAX {
+        if rows.len() >= UNAUTHORIZED_ENTRIES_MAX {
             rows.retain(|_, seen| now_ms - seen.last_ms < RETENTION_MS);
-            if rows.len() >= ROWS_MAX {
+            if rows.len() >= UNAUTHORIZED_ENTRIES_MAX {
                 return;
             }
         }
@@ -237,11 +237,11 @@ pub(crate) fn sort_newest_and_truncate(rows: &mut Vec<UnauthorizedRequestSummary
             .cmp(&one.last_ms)
             .then_with(|| place(one).cmp(&place(other)))
     });
-    rows.truncate(LISTED_MAX);
+    rows.truncate(LISTED_REQUESTS_MAX);
 }
 
 fn truncate(text: &str) -> String {
-    text.get(..text.floor_char_boundary(TEXT_BYTES_MAX))
+    text.get(..text.floor_char_boundary(CLIENT_FIELD_BYTES_MAX))
         .unwrap_or_default()
         .to_owned()
 }
@@ -270,10 +270,10 @@ impl Access {
         let claims = credentials
             .token
             .filter(|_| has_ended)
-            .and_then(|token| self.keys()?.verify_token(token, 0).ok());
+            .and_then(|token| self.current_token_keys()?.verify_token(token, 0).ok());
         match (who, claims, credentials.login) {
             (Identity::Anonymous, Some(claims), _) => {
-                let directory = self.directory();
+                let directory = self.user_directory();
                 let is_locked = directory
                     .user(&claims.user)
                     .is_some_and(|user| user.locked && user.created == claims.created);
@@ -334,7 +334,7 @@ mod tests {
     #[test]
     fn memory_is_bounded() {
         let observed = UnauthorizedRequestLog::default();
-        for number in 0..ROWS_MAX + 10 {
+        for number in 0..UNAUTHORIZED_ENTRIES_MAX + 10 {
             observed.record(
                 &unauthorized_request(&number.to_string(), 1),
                 RequestDisposition::Served,
@@ -351,10 +351,13 @@ mod tests {
         );
         let list = observed.list(RETENTION_MS + 1);
         assert_eq!(list.len(), 1, "a new row takes the place of old ones");
-        assert!(list.iter().all(|seen| seen.client.len() <= TEXT_BYTES_MAX));
+        assert!(
+            list.iter()
+                .all(|seen| seen.client.len() <= CLIENT_FIELD_BYTES_MAX)
+        );
         assert_eq!(
             observed.would_reject.load(Ordering::Relaxed),
-            ROWS_MAX as u64 + 11
+            UNAUTHORIZED_ENTRIES_MAX as u64 + 11
         );
     }
 }

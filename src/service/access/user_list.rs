@@ -63,7 +63,7 @@ impl Access {
     /// For a user without any role, returns the administrators to contact.
     pub fn no_role_notice(&self, who: &Identity) -> Option<NoRoleNotice> {
         let Identity::User(name) = who else { return None };
-        let directory = self.directory();
+        let directory = self.user_directory();
         if directory.user_roles(name).next().is_some() {
             return None;
         }
@@ -91,7 +91,7 @@ impl Access {
     pub(in crate::service) fn last_logins(&self, users: &[String]) -> LastLogins {
         let users: HashSet<&String> = users.iter().collect();
         let mut last = LastLogins::new();
-        for row in self.logins.lock_rows(LoginResult::LoggedIn).iter() {
+        for row in self.logins.lock_records(LoginResult::LoggedIn).iter() {
             if users.contains(&row.user) {
                 let at_ms = last.entry(row.user.clone()).or_insert(row.at_ms);
                 *at_ms = row.at_ms.max(*at_ms);
@@ -101,7 +101,7 @@ impl Access {
     }
 
     fn listed_user(&self, username: &str) -> ListedUser {
-        let directory = self.directory();
+        let directory = self.user_directory();
         let user = directory.user(username);
         let company = user.and_then(|user| user.external.as_ref());
         let owned = |roles: &mut dyn Iterator<Item = &str>| roles.map(str::to_owned).collect();

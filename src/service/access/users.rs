@@ -60,7 +60,7 @@ impl Access {
             }
             Ok(user) => {
                 self.logins.record(LoginResult::LoggedIn, &user, from);
-                self.wait_for_bootstrap_condition(|access| access.keys().is_some())
+                self.wait_for_bootstrap_condition(|access| access.current_token_keys().is_some())
                     .await;
                 self.issue_token(&user, strict).map(|token| (user, token))
             }
@@ -79,7 +79,7 @@ impl Access {
             });
         };
         Ok(LoginGrant {
-            is_administrator: self.directory().is_administrator(&user),
+            is_administrator: self.user_directory().is_administrator(&user),
             user: user.to_string(),
             token,
             ttl_s,
@@ -114,7 +114,7 @@ impl Access {
         password: &str,
         from: IpAddr,
     ) -> std::result::Result<Arc<str>, AccessDenied> {
-        let directory = self.directory();
+        let directory = self.user_directory();
         let hash = local_password_hash(&directory, user);
         if hash.is_none() && !directory.is_initialized() {
             // There is no password to guess yet, so the failure is not counted. Otherwise a script that waits for the
@@ -137,7 +137,7 @@ impl Access {
         }
         // Catch up first: the user may have just been created, or the password set, through another node.
         self.catch_up().await;
-        let newer = local_password_hash(&self.directory(), user);
+        let newer = local_password_hash(&self.user_directory(), user);
         if newer != hash && self.passwords.verify(newer, password).await {
             return self.require_unlocked(user);
         }
@@ -160,7 +160,7 @@ impl Access {
     /// Checks that a user who has just authenticated is not locked. The lock is not revealed to callers without the
     /// correct password.
     fn require_unlocked(&self, user: &str) -> std::result::Result<Arc<str>, AccessDenied> {
-        let is_locked = self.directory().user(user).is_some_and(|user| user.locked);
+        let is_locked = self.user_directory().user(user).is_some_and(|user| user.locked);
         if is_locked {
             Err(AccessDenied::Locked)
         } else {
@@ -172,7 +172,7 @@ impl Access {
     /// proves access to a log. `None` while the cluster has no secret to derive it from, and once an administrator
     /// exists.
     pub fn setup_code(&self) -> Option<String> {
-        let directory = self.directory();
+        let directory = self.user_directory();
         let secret = directory
             .generated_secret()
             .filter(|_| !directory.is_initialized())?;
@@ -188,7 +188,7 @@ impl Access {
 
     /// True once the cluster has had an administrator.
     pub fn is_initialized(&self) -> bool {
-        self.directory().is_initialized()
+        self.user_directory().is_initialized()
     }
 
     /// Verifies the current password of a user before a new one is set.

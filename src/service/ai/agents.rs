@@ -10,8 +10,8 @@ use crate::service::naming::ServiceName;
 use crate::service::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::agent::{self, AgentSummary, InvalidAgentCard};
-use domain::ai::{Object, name_from_service_name, string_field};
-use domain::config::batch::StepPrecondition;
+use domain::ai::{JsonObject, resource_name_from_service_name, string_field};
+use domain::config::batch::BatchStepPrecondition;
 use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
 use domain::naming::Filter;
@@ -24,7 +24,7 @@ pub struct AgentRelease {
     /// Namespace of the agent.
     pub namespace: NamespaceId,
     /// The agent card.
-    pub card: Object,
+    pub card: JsonObject,
     /// Source of the agent's addresses: `URL` for those in the card, or `SERVICE` for the registered instances. Blank
     /// keeps the previous value.
     pub registration_type: String,
@@ -103,7 +103,7 @@ impl Agents {
     }
 
     /// Validates an agent card and returns it with the fields of both A2A card formats.
-    fn validated_card(&self, new: &AgentRelease, caller: &Caller) -> Result<Object> {
+    fn validated_card(&self, new: &AgentRelease, caller: &Caller) -> Result<JsonObject> {
         self.store.check_write_permission(
             caller,
             &new.namespace,
@@ -117,14 +117,16 @@ impl Agents {
     fn plan_release(
         &self,
         release: &AgentRelease,
-        card: &Object,
+        card: &JsonObject,
         known: Option<(Arc<Entry>, AgentSummary)>,
         caller: &Caller,
     ) -> Result<Release> {
         let namespace = &release.namespace;
-        let expected = known.as_ref().map_or(StepPrecondition::Absent, |(entry, _)| {
-            StepPrecondition::Content(entry.md5)
-        });
+        let expected = known
+            .as_ref()
+            .map_or(BatchStepPrecondition::Absent, |(entry, _)| {
+                BatchStepPrecondition::Content(entry.md5)
+            });
         let mut summary = known.map(|(_, summary)| summary).unwrap_or_default();
         let before = summary.registration_type().unwrap_or("SERVICE").to_owned();
         let registration_type = match release.registration_type.trim() {
@@ -149,7 +151,7 @@ impl Agents {
         summary.release_version(card, &registration_type, release.as_latest, clock::wall_ms());
         let mut stored = card.clone();
         stored.insert("registrationType".to_owned(), registration_type.into());
-        let mut changes = Release::for_ai_entry(namespace, name);
+        let mut changes = Release::for_mcp_server_or_agent(namespace, name);
         let card = AiConfigDocument {
             key: ConfigKey::new(
                 namespace,
@@ -159,7 +161,7 @@ impl Agents {
             content: Value::Object(stored).to_string(),
             name,
             tags: agent::CARD_TAG.to_owned(),
-            expected: StepPrecondition::Any,
+            expected: BatchStepPrecondition::Any,
         };
         self.store.add_publish_step(&mut changes, card, caller)?;
         self.store.add_publish_step(
@@ -190,7 +192,7 @@ impl Agents {
             &agent::card_data_id(name, version),
         );
         let entry = self.store.configs.state.get(&key);
-        let card = entry.and_then(|entry| serde_json::from_slice::<Object>(&entry.content).ok());
+        let card = entry.and_then(|entry| serde_json::from_slice::<JsonObject>(&entry.content).ok());
         card.is_some_and(|card| {
             let owner = string_field(&card, "name").zip(string_field(&card, "version"));
             owner.is_some_and(|(owner, version)| {
@@ -199,7 +201,7 @@ impl Agents {
         })
     }
 
-    fn stored_card(&self, namespace: &NamespaceId, name: &str, version: &str) -> Result<Object> {
+    fn stored_card(&self, namespace: &NamespaceId, name: &str, version: &str) -> Result<JsonObject> {
         let key = ConfigKey::new(
             namespace,
             agent::AGENT_CARD_GROUP,
@@ -229,7 +231,7 @@ impl Agents {
         version: Option<&str>,
         registration_type: Option<&str>,
         caller: &Caller,
-    ) -> Result<Object> {
+    ) -> Result<JsonObject> {
         self.store.check_read_permission(caller, namespace, name)?;
         let (_, summary) = self
             .agent_summary(namespace, name)
@@ -283,7 +285,7 @@ impl Agents {
         pattern: &Pattern,
         visible: &VisibilityFilter,
         page: PageRequest,
-    ) -> Page<Object> {
+    ) -> Page<JsonObject> {
         let query = Query {
             group: Pattern::Exact(agent::AGENT_SUMMARY_GROUP.into()),
             ..Query::all(namespace.clone())
@@ -330,7 +332,7 @@ impl Agents {
     ) -> Result<ReleaseResult> {
         self.store.check_write_permission(caller, namespace, name)?;
         retry_on_conflict(|| async move {
-            let mut release = Release::for_ai_entry(namespace, name);
+            let mut release = Release::for_mcp_server_or_agent(namespace, name);
             if let Some((entry, mut summary)) = self.agent_summary(namespace, name) {
                 let all = || summary.versions().map(str::to_owned).collect();
                 for version in version.map_or_else(all, |version| vec![version.to_owned()]) {
@@ -342,10 +344,10 @@ impl Agents {
                             &agent::card_data_id(name, &version),
                         );
                         self.store
-                            .add_removal_step(&mut release, key, StepPrecondition::Any, caller);
+                            .add_removal_step(&mut release, key, BatchStepPrecondition::Any, caller);
                     }
                 }
-                let expected = StepPrecondition::Content(entry.md5);
+                let expected = BatchStepPrecondition::Content(entry.md5);
                 if summary.versions().next().is_none() {
                     self.store
                         .add_removal_step(&mut release, entry.key.clone(), expected, caller);
@@ -384,7 +386,7 @@ impl Agents {
             service: Some(&agent::service_name(name, version)),
         }
         .key()?;
-        if name_from_service_name(service.name()) != Some(&agent::encode_agent_name(name)) {
+        if resource_name_from_service_name(service.name()) != Some(&agent::encode_agent_name(name)) {
             self.store
                 .releases
                 .check_permission(caller, Resource::service(&service), action)?;
@@ -397,7 +399,7 @@ fn agent_summary_config<'a>(
     namespace: &NamespaceId,
     name: &'a str,
     summary: &AgentSummary,
-    expected: StepPrecondition,
+    expected: BatchStepPrecondition,
 ) -> AiConfigDocument<'a> {
     AiConfigDocument {
         key: ConfigKey::new(

@@ -7,7 +7,7 @@ use super::AiRegistry;
 use crate::service::search::SearchPattern;
 use domain::access::{Resource, VisibilityFilter};
 use domain::ai::resource::Kind;
-use domain::ai::{Object, mcp, string_field};
+use domain::ai::{JsonObject, mcp, string_field};
 use domain::config::Pattern;
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, PageRequest};
@@ -53,7 +53,7 @@ impl AiRegistry {
                 description: String::new(),
                 is_off: false,
             };
-            let summary = |kind, summary: &Object| {
+            let summary = |kind, summary: &JsonObject| {
                 let field = |name| string_field(summary, name).map(str::to_owned);
                 AiSearchHit {
                     id: field("id").filter(|_| kind == StoredKind::McpServer),
@@ -102,7 +102,7 @@ impl AiRegistry {
     }
 
     /// Returns all agents of a namespace that the client may see.
-    fn visible_agents(&self, namespace: &NamespaceId, visible: &VisibilityFilter) -> Vec<Object> {
+    fn visible_agents(&self, namespace: &NamespaceId, visible: &VisibilityFilter) -> Vec<JsonObject> {
         let page = PageRequest {
             number: 1,
             size: usize::MAX,

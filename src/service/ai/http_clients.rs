@@ -14,7 +14,7 @@ use domain::access::{Action, Resource};
 use domain::ai::mcp::INSTANCE_VERSION_KEY;
 use domain::model::NamespaceId;
 use domain::model::address;
-use domain::naming::{Kind, preserved};
+use domain::naming::{InstanceKind, preserved};
 use engine::error::{AiRejection, Error, Result};
 
 /// Interval at which clients are asked to send heartbeats, in milliseconds.
@@ -74,8 +74,8 @@ impl McpServers {
         let (server, client) = (&*registration.server, &*registration.client_id);
         let service = self.registration_service(&registration.namespace, server, version, caller)?;
         let times = [
-            (preserved::HEARTBEAT_TIMEOUT, UNHEALTHY_TIMEOUT_MS.to_string()),
-            (preserved::DELETE_TIMEOUT, EXPIRY_TIMEOUT_MS.to_string()),
+            (preserved::HEARTBEAT_TIMEOUT_KEY, UNHEALTHY_TIMEOUT_MS.to_string()),
+            (preserved::DELETE_TIMEOUT_KEY, EXPIRY_TIMEOUT_MS.to_string()),
         ];
         let times = times.iter().map(|(name, ms)| (*name, ms.as_str()));
         let version = version.map(|version| (INSTANCE_VERSION_KEY, version));
@@ -130,7 +130,7 @@ impl McpServers {
                     .check_service_permission(caller, &place.service, Action::Write)?;
                 let leaving = Deregistration {
                     endpoint: place.endpoint.clone(),
-                    kind: Some(Kind::Ephemeral),
+                    kind: Some(InstanceKind::Ephemeral),
                 };
                 self.store
                     .registry

@@ -6,7 +6,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use domain::access::VisibilityFilter;
 use domain::ai::mcp::{self, McpServerSummary};
-use domain::config::batch::StepPrecondition;
+use domain::config::batch::BatchStepPrecondition;
 use domain::config::{Entry, Pattern, Query};
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::{Event, Reader};
@@ -30,8 +30,8 @@ impl IndexedMcpServer {
         mcp::parse_summary_data_id(self.entry.key.data_id()).unwrap_or_default()
     }
 
-    pub(super) fn write_precondition(&self) -> StepPrecondition {
-        StepPrecondition::Content(self.entry.md5)
+    pub(super) fn write_precondition(&self) -> BatchStepPrecondition {
+        BatchStepPrecondition::Content(self.entry.md5)
     }
 }
 

@@ -12,7 +12,7 @@ use super::store::{AiStore, ai_rejection_error, referenced_service_key};
 use crate::service::base::caller::Caller;
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::mcp::{self, McpServerSummary, ServiceRef};
-use domain::ai::{Object, string_field};
+use domain::ai::{JsonObject, string_field};
 use domain::config::Pattern;
 use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
 use domain::naming::Filter;
@@ -22,7 +22,7 @@ use engine::error::{AiRejection, Error, Result};
 /// size.
 #[derive(Debug)]
 pub struct ServerJson {
-    server: Object,
+    server: JsonObject,
     /// Configs to embed in the JSON, each with its field name.
     parts: Vec<(&'static str, Arc<domain::config::Entry>)>,
 }
@@ -31,7 +31,7 @@ impl ServerJson {
     /// Total size of the embedded configs above which rendering takes too long for a runtime worker thread, in bytes.
     const LARGE_THRESHOLD_BYTES: usize = 256 << 10;
 
-    fn new(server: Object) -> ServerJson {
+    fn new(server: JsonObject) -> ServerJson {
         let parts = Vec::new();
         ServerJson { server, parts }
     }
@@ -108,7 +108,7 @@ impl McpServers {
     pub fn is_listed_in_mcp_registry(
         &self,
         namespace: &NamespaceId,
-        summary: &Object,
+        summary: &JsonObject,
         caller: &Caller,
     ) -> bool {
         let (name, is_public) = (
@@ -224,7 +224,7 @@ impl McpServers {
         name: &str,
         id: &str,
         version: &str,
-    ) -> Result<Object> {
+    ) -> Result<JsonObject> {
         let key = ConfigKey::new(
             namespace,
             mcp::MCP_SERVER_GROUP,
@@ -236,7 +236,7 @@ impl McpServers {
             .state
             .get(&key)
             .ok_or_else(|| version_not_found(name, version))?;
-        let mut server: Object =
+        let mut server: JsonObject =
             serde_json::from_slice(&stored.content).map_err(|_| unreadable_config_error(&key))?;
         // An MCP server stored before rnacos 0.4 keeps its fixed endpoint address only in the service of the original
         // namespace. Rewriting the references of such a copy would lose that address.
@@ -314,7 +314,7 @@ impl McpServers {
         pattern: &Pattern,
         visible: &VisibilityFilter,
         page: PageRequest,
-    ) -> Page<Object> {
+    ) -> Page<JsonObject> {
         let mut names = self.index.find_matching(namespace, pattern);
         names.retain(|(name, _)| visible.is_visible(&Resource::for_ai_resource(namespace, Some(name))));
         let total = names.len();

@@ -13,8 +13,8 @@ use crate::service::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource};
 use domain::ai::mcp::{self, McpServerSummary, VersionTransition};
 use domain::ai::resource::State;
-use domain::ai::{Object, string_field, version};
-use domain::config::batch::StepPrecondition;
+use domain::ai::{JsonObject, string_field, version};
+use domain::config::batch::BatchStepPrecondition;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::clock;
 use engine::error::{AiRejection, Error, Result};
@@ -28,13 +28,13 @@ pub struct McpRelease {
     /// Namespace of the server.
     pub namespace: NamespaceId,
     /// The server definition (`serverSpecification` in the request).
-    pub server: Object,
+    pub server: JsonObject,
     /// `toolSpecification`. Stored verbatim, because clients compare what they read with what they released.
     pub tools: Option<Box<RawValue>>,
     /// The resource definitions (`resourceSpecification` in the request).
     pub resources: Option<Box<RawValue>>,
     /// The endpoint definition (`endpointSpecification` in the request).
-    pub endpoint: Option<Object>,
+    pub endpoint: Option<JsonObject>,
 }
 
 /// The kind of change that an MCP server release may make.
@@ -67,7 +67,7 @@ impl McpServers {
         new: &McpRelease,
         how: McpReleaseMode,
         caller: &Caller,
-    ) -> Result<(Object, ReleaseResult)> {
+    ) -> Result<(JsonObject, ReleaseResult)> {
         let name =
             string_field(&new.server, "name").ok_or(Error::missing_parameter("serverSpecification.name"))?;
         self.store.check_write_permission(caller, &new.namespace, name)?;
@@ -94,7 +94,7 @@ impl McpServers {
         name: &str,
         how: McpReleaseMode,
         caller: &Caller,
-    ) -> Result<(Object, Release)> {
+    ) -> Result<(JsonObject, Release)> {
         let (namespace, now_ms, given_id) =
             (&new.namespace, clock::wall_ms(), string_field(&new.server, "id"));
         let known = self.find_release_target(namespace, name, given_id, how, caller)?;
@@ -102,9 +102,10 @@ impl McpServers {
             Some(known) => known.id().to_owned(),
             None => self.new_id(namespace, name, given_id)?,
         };
-        let expected = known
-            .as_ref()
-            .map_or(StepPrecondition::Absent, IndexedMcpServer::write_precondition);
+        let expected = known.as_ref().map_or(
+            BatchStepPrecondition::Absent,
+            IndexedMcpServer::write_precondition,
+        );
         let (known, mut given) = (known.map(|known| known.summary), new.server.clone());
         if matches!(how, McpReleaseMode::Draft { .. }) && mcp::specification_version(&given).is_none() {
             given.insert(
@@ -185,16 +186,19 @@ impl McpServers {
     }
 
     /// Builds a release that publishes the configs of a fully specified MCP server version.
-    fn plan_version(&self, new: &McpRelease, server: &Object, caller: &Caller) -> Result<Release> {
+    fn plan_version(&self, new: &McpRelease, server: &JsonObject, caller: &Caller) -> Result<Release> {
         let namespace = &new.namespace;
         let [id, name, version] =
             ["id", "name", "version"].map(|field| string_field(server, field).unwrap_or_default());
-        let mut release = Release::for_ai_entry(namespace, name);
+        let mut release = Release::for_mcp_server_or_agent(namespace, name);
         let [tools, resources] =
             [&new.tools, &new.resources].map(|part| part.as_ref().map(|it| it.get().to_owned()));
         let contents = [tools, resources, Some(Value::Object(server.clone()).to_string())];
         for ((group, data_id), content) in mcp::version_config_keys(id, version).into_iter().zip(contents) {
-            let (key, expected) = (ConfigKey::new(namespace, group, &data_id), StepPrecondition::Any);
+            let (key, expected) = (
+                ConfigKey::new(namespace, group, &data_id),
+                BatchStepPrecondition::Any,
+            );
             let Some(content) = content else {
                 // Remove the config in case an earlier release of the same version created it.
                 self.store.add_removal_step(&mut release, key, expected, caller);
@@ -219,7 +223,7 @@ impl McpServers {
     fn check_reference_permissions(
         &self,
         namespace: &NamespaceId,
-        server: &Object,
+        server: &JsonObject,
         caller: &Caller,
     ) -> Result<()> {
         let allow = |service: &_, action| self.store.check_service_permission(caller, service, action);
@@ -273,7 +277,10 @@ impl McpServers {
         let chosen = &chosen;
         let (versions, released) = retry_on_conflict(|| async move {
             let known = self.require_server(namespace, name)?;
-            let (mut release, mut summary) = (Release::for_ai_entry(namespace, name), known.summary.clone());
+            let (mut release, mut summary) = (
+                Release::for_mcp_server_or_agent(namespace, name),
+                known.summary.clone(),
+            );
             let versions = chosen(&summary)?;
             for version in &versions {
                 summary
@@ -284,7 +291,7 @@ impl McpServers {
                 for (group, data_id) in mcp::version_config_keys(known.id(), version).into_iter().rev() {
                     let key = ConfigKey::new(namespace, group, &data_id);
                     self.store
-                        .add_removal_step(&mut release, key, StepPrecondition::Any, caller);
+                        .add_removal_step(&mut release, key, BatchStepPrecondition::Any, caller);
                 }
             }
             let (key, expected) = (known.entry.key.clone(), known.write_precondition());
@@ -322,7 +329,10 @@ impl McpServers {
         let change = &change;
         retry_on_conflict(|| async move {
             let known = self.require_server(namespace, name)?;
-            let (mut release, mut summary) = (Release::for_ai_entry(namespace, name), known.summary.clone());
+            let (mut release, mut summary) = (
+                Release::for_mcp_server_or_agent(namespace, name),
+                known.summary.clone(),
+            );
             let value = change(&mut summary, known.id())?;
             if summary != known.summary {
                 let document =
@@ -387,7 +397,7 @@ impl McpServers {
 fn server_summary_config(
     key: ConfigKey,
     summary: &McpServerSummary,
-    expected: StepPrecondition,
+    expected: BatchStepPrecondition,
 ) -> AiConfigDocument<'_> {
     AiConfigDocument {
         key,

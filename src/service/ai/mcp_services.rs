@@ -13,9 +13,9 @@ use super::store::referenced_service_key;
 use crate::service::base::caller::Caller;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::naming::NewInstance;
-use domain::ai::{Object, mcp, string_field};
+use domain::ai::{JsonObject, mcp, string_field};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use domain::naming::{ClusterMetadata, Filter, Instance, Kind, ServiceMetadata};
+use domain::naming::{ClusterMetadata, Filter, Instance, InstanceKind, ServiceMetadata};
 use engine::error::{Error, NamingRejection, Result};
 
 /// Interval at which the leader looks for changed MCP server versions.
@@ -69,7 +69,7 @@ impl McpServers {
     pub(super) async fn register_direct_endpoint(
         &self,
         namespace: &NamespaceId,
-        server: &Object,
+        server: &JsonObject,
         caller: &Caller,
     ) {
         if let Ok(Some(direct)) = self.direct_endpoint(namespace, server)
@@ -103,7 +103,7 @@ impl McpServers {
     pub(super) fn direct_endpoint(
         &self,
         namespace: &NamespaceId,
-        server: &Object,
+        server: &JsonObject,
     ) -> Result<Option<DirectEndpoint>> {
         let Some((ip, port)) = mcp::direct_address(server) else {
             return Ok(None);
@@ -111,7 +111,7 @@ impl McpServers {
         let (name, version) = (string_field(server, "name"), mcp::specification_version(server));
         let service =
             auto_created_service_key(namespace, name.unwrap_or_default(), version.unwrap_or_default())?;
-        if self.store.registry.service_kind(&service) == Some(Kind::Ephemeral) {
+        if self.store.registry.service_kind(&service) == Some(InstanceKind::Ephemeral) {
             return Err(Error::Invalid(format!(
                 "service {service} has ephemeral instances; to use a direct endpoint, release a new version"
             )));

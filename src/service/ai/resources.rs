@@ -120,7 +120,7 @@ impl AiResourceIndex {
         mut after: Resource,
     ) -> Resource {
         let [old, new] = [before, &after].map(|it| {
-            it.version_providing_description()
+            it.description_source_version()
                 .map(|stored| stored.version.clone())
         });
         if let Some(version) = new.filter(|new| key.kind == Kind::Skill && Some(new) != old.as_ref()) {

@@ -16,7 +16,7 @@ use domain::ai::resource::{
     AiResourceError, Content, Key, Kind, NAME_BYTES_MAX, Resource, StoredVersion, VersionContentChanges,
 };
 use domain::ai::skill::{self, InvalidSkill, Skill};
-use domain::ai::version::{LENGTH_MAX, Version};
+use domain::ai::version::{VERSION_LENGTH_MAX, Version};
 use domain::model::{Md5, NamespaceId};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -111,7 +111,7 @@ impl VersionContent {
     fn update_description(&self, resource: &mut Resource, version: &str) {
         if let VersionContent::Skill(skill) = self
             && resource
-                .version_providing_description()
+                .description_source_version()
                 .is_some_and(|stored| *stored.version == *version)
         {
             resource.description = skill.description.as_str().into();
@@ -122,9 +122,12 @@ impl VersionContent {
 /// The version specified in the skill's files, or else in the request. An invalid version in the files is ignored.
 fn specified_version(skill: &Skill, requested: Option<&str>) -> Result<Option<Version>> {
     let requested = requested.map(|text| {
-        let version = Version::parse_short(text);
-        version
-            .ok_or_else(|| rejection_error(AiResourceError::Version(text.chars().take(LENGTH_MAX).collect())))
+        let version = Version::parse_lenient(text);
+        version.ok_or_else(|| {
+            rejection_error(AiResourceError::Version(
+                text.chars().take(VERSION_LENGTH_MAX).collect(),
+            ))
+        })
     });
     match (skill.version.clone(), requested.transpose()?) {
         (Ok(Some(version)), _) | (_, Some(version)) => Ok(Some(version)),

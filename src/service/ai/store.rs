@@ -14,7 +14,7 @@ use crate::service::release::{Release, ReleaseResult, Releases};
 use domain::access::{Action, Resource};
 use domain::ai::mcp::{self, ServiceRef};
 use domain::config::VersionSelector;
-use domain::config::batch::StepPrecondition;
+use domain::config::batch::BatchStepPrecondition;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey, validate};
 use engine::error::{AiRejection, Error, Result};
 
@@ -43,7 +43,7 @@ pub(super) struct AiConfigDocument<'a> {
     /// Name of the server or agent.
     pub(super) name: &'a str,
     pub(super) tags: String,
-    pub(super) expected: StepPrecondition,
+    pub(super) expected: BatchStepPrecondition,
 }
 
 impl AiStore {
@@ -125,7 +125,7 @@ impl AiStore {
         &self,
         release: &mut Release,
         key: ConfigKey,
-        expected: StepPrecondition,
+        expected: BatchStepPrecondition,
         caller: &Caller,
     ) {
         if self.configs.state.get(&key).is_some() {
@@ -177,7 +177,7 @@ pub(super) fn ai_rejection_error(refusal: AiRejection, text: String) -> Error {
 
 /// Validates an MCP server or agent version, which becomes part of Data IDs.
 pub(super) fn check_version(version: &str) -> Result<()> {
-    let max = domain::ai::version::LENGTH_MAX;
+    let max = domain::ai::version::VERSION_LENGTH_MAX;
     if version.len() <= max && validate::data_id(version).is_ok() {
         return Ok(());
     }

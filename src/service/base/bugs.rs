@@ -118,7 +118,7 @@ pub(in crate::service) fn inject_persistent_instance_bug(
     instance: &StoredInstance,
 ) -> bool {
     if is_enabled(Bug::PersistentForgotten) {
-        discovery.update(|registry, now_ms| {
+        discovery.update_registry(|registry, now_ms| {
             registry.set_persistent_instance(now_ms, service, endpoint, Some(instance.clone()));
         });
     }

@@ -13,7 +13,7 @@ use domain::state::{Author, AuthorType};
 use engine::clock;
 
 /// Maximum length of the reason for an emergency change, in bytes. Longer reasons are truncated.
-const EMERGENCY_BYTES_MAX: usize = 1_024;
+const EMERGENCY_REASON_BYTES_MAX: usize = 1_024;
 
 /// The client that makes a request. Every write operation takes a `Caller` as an argument, so work that
 /// continues in another task keeps its author. The default is the server itself, acting without a request.
@@ -65,7 +65,7 @@ impl Caller {
     /// Returns the author information that is stored in the Raft log for this caller.
     pub(in crate::service) fn author(&self) -> Author {
         let emergency = self.release_options.emergency.trim();
-        let emergency = emergency.get(..emergency.floor_char_boundary(EMERGENCY_BYTES_MAX));
+        let emergency = emergency.get(..emergency.floor_char_boundary(EMERGENCY_REASON_BYTES_MAX));
         Author {
             now_ms: clock::wall_ms(),
             user: self.user().to_owned(),
@@ -182,7 +182,8 @@ impl OidcClient {
     /// Whether the program acts on behalf of a locked user.
     pub(in crate::service) fn is_locked(&self, directory: &Directory) -> bool {
         let account = self.account.as_deref();
-        let user = account.and_then(|account| directory.user_of_account(&account.source, &account.id));
+        let user =
+            account.and_then(|account| directory.user_for_external_account(&account.source, &account.id));
         user.and_then(|name| directory.user(name))
             .is_some_and(|user| user.locked)
     }

@@ -19,14 +19,14 @@ pub(in crate::service) const ATTEMPTS_MAX: usize = 100;
 
 /// Reads and writes small replicated settings documents, such as webhooks and quotas.
 #[derive(Clone, Debug)]
-pub(in crate::service) struct Documents {
+pub(in crate::service) struct SettingsDocumentStore {
     log: ReplicatedLog,
     state: Arc<Reader>,
 }
 
-impl Documents {
-    pub(in crate::service) fn new(log: &ReplicatedLog, state: &Arc<Reader>) -> Documents {
-        Documents {
+impl SettingsDocumentStore {
+    pub(in crate::service) fn new(log: &ReplicatedLog, state: &Arc<Reader>) -> SettingsDocumentStore {
+        SettingsDocumentStore {
             log: log.clone(),
             state: Arc::clone(state),
         }

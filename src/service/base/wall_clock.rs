@@ -19,7 +19,7 @@ use engine::consensus::Handle;
 /// as a clock jump.
 const TOLERANCE_MS: u64 = 60_000;
 /// Age at which a member's clock reading is no longer used.
-const READING_AGE_MAX: Duration = Duration::from_secs(10);
+const CLOCK_READING_AGE_MAX: Duration = Duration::from_secs(10);
 /// Time for which a node waits for a majority to confirm its clock before it trusts the clock anyway.
 const MAJORITY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Period after a clock jump during which time-based expiry is suspended.
@@ -184,7 +184,7 @@ impl ClockHistory {
             (self.jumped, self.undecided) = (Some(now.at), None);
         }
         self.members
-            .retain(|_, reading| now.at < reading.at + READING_AGE_MAX);
+            .retain(|_, reading| now.at < reading.at + CLOCK_READING_AGE_MAX);
         let status = self.compare_with_voters(now, voters);
         let is_undecided = matches!(status, ClockStatus::Unconfirmed | ClockStatus::Disputed);
         self.undecided = is_undecided.then(|| self.undecided.unwrap_or(now.at));

@@ -15,7 +15,9 @@ use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::request_stats::{ClientCounterKey, ClientRequestStats};
-use domain::overload::{AdmissionController, AdmissionDecision, Limit, LoadLevel, ThrottleReason, WAIT_MAX};
+use domain::overload::{
+    AdmissionController, AdmissionDecision, Limit, LoadLevel, THROTTLE_DELAY_MAX, ThrottleReason,
+};
 pub use domain::overload::{Client, RESPONSE_BYTES_PER_COST_UNIT, Request};
 use engine::addresses::{ConnectionsByAddress, CountedConnection};
 use engine::clock;
@@ -30,7 +32,7 @@ const QUEUED_BYTES_MAX: usize = 128 << 20;
 /// Memory overhead of a queued request, excluding its body, in bytes.
 const REQUEST_OVERHEAD_BYTES: usize = 4 << 10;
 /// A request that is admitted this long after [`WAIT_MAX`] is rejected, because its client may already be retrying it.
-const ADMISSION_LATENESS_MAX: Duration = Duration::from_millis(250);
+const ADMISSION_GRACE_PERIOD: Duration = Duration::from_millis(250);
 /// Maximum number of health checks, and of other exempt requests, per connection per second. Additional ones are
 /// treated as ordinary requests.
 const PROBES_MAX: u32 = 10;
@@ -93,7 +95,7 @@ pub(super) struct ThrottleCounts {
 }
 
 const THROTTLE_REASONS: [&str; 4] = ["pressure", "limit", "expensive", "observed"];
-pub(super) const EXPENSIVE_REASON_INDEX: usize = 2;
+pub(super) const EXPENSIVE_READ_REASON_INDEX: usize = 2;
 const OBSERVE_ONLY_REASON_INDEX: usize = 3;
 
 /// Admission control for this node.
@@ -135,7 +137,8 @@ impl Admission {
         }
     }
 
-    /// False if every request may start immediately, unless its connection [is busy](ConnectionSlot::has_queued_requests).
+    /// False if every request may start immediately, unless its connection [is
+    /// busy](ConnectionSlot::has_queued_requests).
     pub fn is_throttling_active(&self) -> bool {
         self.is_needed.load(Relaxed)
     }
@@ -234,28 +237,28 @@ impl Admission {
         let queued = has_room.then(|| QueuedRequestGuard::new(self, slot, arrival))?;
         let Some(wait) = wait else {
             // Delay the rejection; otherwise the client would retry in a tight loop.
-            sleep_until(arrived + WAIT_MAX).await;
+            sleep_until(arrived + THROTTLE_DELAY_MAX).await;
             return None;
         };
         // IMPORTANT: `unconstrained` keeps tokio from making a busy task yield before it joins the lock's queue, which
         // would let a later request overtake it.
-        let kept = timeout_at(arrived + WAIT_MAX, unconstrained(slot.fifo_lock.lock()));
+        let kept = timeout_at(arrived + THROTTLE_DELAY_MAX, unconstrained(slot.fifo_lock.lock()));
         let kept = kept.await.ok()?;
         if !wait.is_zero() {
             sleep_until(arrived + wait).await;
         }
         let lasts = arrival.request.is_write && !wait.is_zero();
         Some(AdmissionPermit::after_wait(arrived, lasts, kept, queued))
-            .filter(|turn| turn.queue_time <= WAIT_MAX + ADMISSION_LATENESS_MAX)
+            .filter(|turn| turn.queue_time <= THROTTLE_DELAY_MAX + ADMISSION_GRACE_PERIOD)
     }
 
     /// Charges a client's rate limit for a request cost that is known only once the response is built.
-    pub fn charge(&self, client: Client, tally: ClientCounterKey, cost: usize) {
+    pub fn charge_request_cost(&self, client: Client, tally: ClientCounterKey, cost: usize) {
         if cost == 0 {
             return;
         }
         let (cost, now) = (u32::try_from(cost).unwrap_or(u32::MAX), clock::now());
-        self.request_stats.charge(tally, cost, now);
+        self.request_stats.add_request_cost(tally, cost, now);
         if self.is_overloaded() {
             self.lock_controller()
                 .charge_extra_cost(client, cost, self.elapsed(now));

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::admission::{EXPENSIVE_REASON_INDEX, ThrottleCounts};
+use super::admission::{EXPENSIVE_READ_REASON_INDEX, ThrottleCounts};
 use engine::error::{Error, Result};
 
 /// Memory that is reserved for a search, a list or an export, in bytes.
@@ -25,9 +25,9 @@ pub const SKILL_RESERVATION_BYTES: usize = 64 << 20;
 const MEMORY_BUDGET_BYTES: usize = 256 << 20;
 /// Maximum number of queued expensive reads. One address may account for a quarter of them. Additional ones
 /// are rejected.
-const QUEUED_MAX: usize = 4_096;
+const QUEUED_READS_MAX: usize = 4_096;
 /// Timeout for a queued read. These reads come from users and tools, which have longer timeouts than SDKs.
-const WAIT_MAX: Duration = Duration::from_secs(60);
+const READ_QUEUE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Limiter for the expensive reads of this node.
 #[derive(Debug)]
@@ -78,7 +78,7 @@ impl ExpensiveReadLimiter {
         let (grant, mut granted) = oneshot::channel();
         self.update_state(|state| {
             let of_address = state.waiting.iter().filter(|(other, ..)| *other == address);
-            if state.waiting.len() < QUEUED_MAX && of_address.count() < QUEUED_MAX / 4 {
+            if state.waiting.len() < QUEUED_READS_MAX && of_address.count() < QUEUED_READS_MAX / 4 {
                 state.waiting.push_back((address, bytes, grant));
             }
         });
@@ -86,13 +86,13 @@ impl ExpensiveReadLimiter {
             Ok(room) => return Ok(room),
             Err(oneshot::error::TryRecvError::Closed) => {}
             Err(oneshot::error::TryRecvError::Empty) => {
-                self.counts.delayed[EXPENSIVE_REASON_INDEX].fetch_add(1, Relaxed);
-                if let Ok(Ok(room)) = timeout(WAIT_MAX, granted).await {
+                self.counts.delayed[EXPENSIVE_READ_REASON_INDEX].fetch_add(1, Relaxed);
+                if let Ok(Ok(room)) = timeout(READ_QUEUE_TIMEOUT, granted).await {
                     return Ok(room);
                 }
             }
         }
-        self.counts.shed[EXPENSIVE_REASON_INDEX].fetch_add(1, Relaxed);
+        self.counts.shed[EXPENSIVE_READ_REASON_INDEX].fetch_add(1, Relaxed);
         Err(Error::Overloaded(
             "too many concurrent searches, exports and downloads: try again later".to_owned(),
         ))

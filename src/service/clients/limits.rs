@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use super::admission::Admission;
 use crate::service::base::caller::Caller;
 use crate::service::base::dependencies::SharedDependencies;
-use crate::service::base::documents::{self, ATTEMPTS_MAX, Documents};
+use crate::service::base::documents::{self, ATTEMPTS_MAX, SettingsDocumentStore};
 use crate::service::base::log::ReplicatedLog;
 use domain::kinds::document;
 use domain::overload::LIMITS_MAX;
@@ -21,7 +21,7 @@ use engine::error::{Error, Result};
 pub struct ClientRateLimits {
     log: ReplicatedLog,
     state: Arc<Reader>,
-    documents: Documents,
+    documents: SettingsDocumentStore,
     admission: Arc<Admission>,
     /// The settings documents from which the enforced rate limits were read, and the Unix time range, in
     /// milliseconds, within which no limit expires. Limits are reloaded when the clock leaves this range in
@@ -34,7 +34,7 @@ impl ClientRateLimits {
         ClientRateLimits {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
-            documents: Documents::new(&shared.log, &shared.state),
+            documents: SettingsDocumentStore::new(&shared.log, &shared.state),
             admission,
             enforced: Mutex::default(),
         }

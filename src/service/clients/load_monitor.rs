@@ -18,7 +18,7 @@ use engine::clock;
 
 /// Maximum number of concurrent unary gRPC requests across all clients, not counting queued ones. Above this limit,
 /// non-exempt requests are rejected with 503 and not executed.
-pub const REQUESTS_MAX: u64 = 32_768;
+pub const CONCURRENT_GRPC_REQUESTS_MAX: u64 = 32_768;
 
 /// Sampling intervals under normal load and under overload.
 const NORMAL_SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
@@ -66,7 +66,7 @@ impl Clients {
 
     /// True if three quarters of any node-wide capacity limit are in use.
     fn is_near_capacity(&self) -> bool {
-        self.metrics.grpc.in_flight.load(Relaxed) >= REQUESTS_MAX / 4 * 3
+        self.metrics.grpc.in_flight.load(Relaxed) >= CONCURRENT_GRPC_REQUESTS_MAX / 4 * 3
             || self.log.consensus().is_nearly_full()
     }
 }

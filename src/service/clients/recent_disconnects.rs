@@ -17,7 +17,7 @@ const DISCONNECTS_MAX: usize = 1_000;
 /// Maximum number of services or configs that are stored per connection.
 const NAMES_PER_CONNECTION_MAX: usize = 100;
 /// Maximum number of connections in a response.
-const REPORTED_MAX: usize = 50;
+const REPORTED_DISCONNECTS_MAX: usize = 50;
 /// Maximum time between the exit of a process and the removal of its service's last instance, in
 /// milliseconds. Missed heartbeats are only detected after 30 s.
 const LOSS_DETECTION_WINDOW_MS: u64 = 60_000;
@@ -69,7 +69,7 @@ impl RecentDisconnects {
     }
 
     /// Returns the connections that closed around the given time. Handles [`PeerQuery::Departed`].
-    pub(in crate::service) fn find_closed_around(
+    pub(in crate::service) fn find_disconnects_near_time(
         &self,
         at_ms: i64,
         service: Option<&ServiceKey>,
@@ -89,7 +89,7 @@ impl RecentDisconnects {
                 .map(str::to_owned)
                 .into()
         };
-        let reported = wanted.take(REPORTED_MAX).map(|one| DisconnectReport {
+        let reported = wanted.take(REPORTED_DISCONNECTS_MAX).map(|one| DisconnectReport {
             at_ms: one.at_ms,
             ip: one.ip.to_string(),
             configs: one.configs.iter().map(name).collect(),
@@ -139,7 +139,9 @@ impl Clients {
             service: service.map(QueriedService::from_key),
             ip: ip.to_owned(),
         };
-        let mut all = self.recent_disconnects.find_closed_around(at_ms, service, ip);
+        let mut all = self
+            .recent_disconnects
+            .find_disconnects_near_time(at_ms, service, ip);
         all.extend(
             self.peers
                 .query_connected::<Vec<DisconnectReport>>(&question)

@@ -31,13 +31,13 @@ type Shard = HashMap<u64, ClientCounters, RandomSeedHashBuilder>;
 const CLIENTS_PER_SHARD_MAX: usize = 640;
 
 /// Maximum length of each string that a client reports about itself, in bytes.
-const TEXT_BYTES_MAX: usize = 128;
+const CLIENT_FIELD_BYTES_MAX: usize = 128;
 
 /// Number of kinds of requests that are counted separately for a client.
 const TRACKED_REQUEST_KINDS: usize = 4;
 
 /// Number of clients that are returned, busiest first.
-const LISTED_MAX: usize = 100;
+const BUSIEST_CLIENTS_MAX: usize = 100;
 
 /// Request rate per second, over a complete minute, at which a client is logged. SDKs normally send a few requests per
 /// minute.
@@ -291,7 +291,7 @@ impl ClientRequestStats {
     }
 
     /// Adds to a client's request cost after the request was counted.
-    pub(super) fn charge(&self, ClientCounterKey(key): ClientCounterKey, cost: u32, now: Instant) {
+    pub(super) fn add_request_cost(&self, ClientCounterKey(key): ClientCounterKey, cost: u32, now: Instant) {
         if let Some(row) = self.lock_shard_for_key(key).get_mut(&key) {
             let count = row.bucket_mut(self.minute_index(now));
             count.cost = count.cost.saturating_add(cost);
@@ -406,11 +406,11 @@ fn sort_busiest_first(clients: &mut Vec<BusyClient>) {
             .total_cmp(&one.cost_per_second)
             .then_with(|| names(one).cmp(&names(other)))
     });
-    clients.truncate(LISTED_MAX);
+    clients.truncate(BUSIEST_CLIENTS_MAX);
 }
 
 fn truncate(text: &str) -> &str {
-    text.get(..text.floor_char_boundary(TEXT_BYTES_MAX))
+    text.get(..text.floor_char_boundary(CLIENT_FIELD_BYTES_MAX))
         .unwrap_or_default()
 }
 
@@ -507,15 +507,15 @@ mod tests {
 
     use super::*;
 
-    const READ: (&str, &str) = ("GET", "/v1/cs/configs");
-    const HEARTBEAT: (&str, &str) = ("PUT", "/v1/ns/instance/beat");
+    const CONFIG_READ_ROUTE: (&str, &str) = ("GET", "/v1/cs/configs");
+    const HEARTBEAT_ROUTE: (&str, &str) = ("PUT", "/v1/ns/instance/beat");
 
     fn request(last: u8, client: &str) -> CountedRequest<'_> {
         CountedRequest {
             from: IpAddr::V4(Ipv4Addr::new(10, 0, 0, last)),
             client,
             application: "shop",
-            operation: READ,
+            operation: CONFIG_READ_ROUTE,
             is_write: false,
         }
     }
@@ -534,7 +534,7 @@ mod tests {
         for second in 0..100 {
             busiest.record_request(&request(2, "Go"), seconds_later(start, 200 + second));
             let beat = CountedRequest {
-                operation: HEARTBEAT,
+                operation: HEARTBEAT_ROUTE,
                 ..request(2, "Go")
             };
             busiest.record_request(&beat, seconds_later(start, 200 + second));
@@ -571,7 +571,7 @@ mod tests {
             true,
             start,
         );
-        busiest.charge(busiest.record_request(&request(3, "exports"), start), 99, start);
+        busiest.add_request_cost(busiest.record_request(&request(3, "exports"), start), 99, start);
         let list = busiest.list(start);
         let shown = list
             .iter()
@@ -601,7 +601,7 @@ mod tests {
             .sum();
         assert!(kept <= SHARDS * CLIENTS_PER_SHARD_MAX, "{kept}");
         let list = busiest.list(start);
-        assert_eq!((list.len(), list[0].requests), (LISTED_MAX, 50));
+        assert_eq!((list.len(), list[0].requests), (BUSIEST_CLIENTS_MAX, 50));
     }
 
     #[test]

@@ -23,7 +23,7 @@ impl CapacityGauges {
     /// The current usage of each capacity limit.
     pub fn usage(&self) -> Vec<LimitUsage> {
         let (capacity, figures) = (&self.capacity, self.discovery.stats());
-        let usage = process::usage().filter(|_| capacity.memory_bytes() > 0);
+        let usage = process::process_resource_usage().filter(|_| capacity.memory_bytes() > 0);
         let memory = usage.map(|usage| {
             LimitUsage::new(
                 LimitUsage::MEMORY,

@@ -154,7 +154,7 @@ impl Cluster {
                 changes: rate(now.changes, before.changes),
                 cpu: (now.cpu_s - before.cpu_s).max(0.0) / seconds,
                 clients: self.clients.count() as f64,
-                memory: process::usage().map_or(0.0, |usage| usage.memory_bytes as f64),
+                memory: process::process_resource_usage().map_or(0.0, |usage| usage.memory_bytes as f64),
             });
             before = now;
         }
@@ -167,7 +167,7 @@ impl Cluster {
             pushes: self.metrics.grpc.pushes.sent.load(Relaxed),
             errors: self.metrics.http.total_server_errors(),
             changes: self.log.consensus().applied().0,
-            cpu_s: process::usage().map_or(0.0, |usage| usage.cpu_s),
+            cpu_s: process::process_resource_usage().map_or(0.0, |usage| usage.cpu_s),
         }
     }
 

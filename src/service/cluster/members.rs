@@ -177,7 +177,7 @@ impl Cluster {
             free_bytes: self.node.writer.free_bytes.load(Relaxed),
             space: to_disk_status(status.space),
             stored_bytes: self.state.stored_bytes(),
-            memory_bytes: process::usage().map_or(0, |usage| usage.memory_bytes),
+            memory_bytes: process::process_resource_usage().map_or(0, |usage| usage.memory_bytes),
             clients: self.clients.count(),
             load: process::machine_load().load_ratio,
             uptime_s: self.node.started.elapsed().as_secs(),

@@ -103,9 +103,9 @@ impl Cluster {
     pub async fn balance_clients(&self, factor: f64) -> bool {
         let nodes = self.nodes().await;
         let mut done = nodes.iter().all(|node| node.load.is_some());
-        let moves = plan_client_moves(&nodes, factor);
+        let moves = plan_client_redirects(&nodes, factor);
         let here = self.log.consensus().status().identity.id.0;
-        for ClientMove { from, to, keep } in moves {
+        for RedirectInstruction { from, to, keep } in moves {
             // Clients accept an IP address as the redirect target, but not a host name.
             let to = is_redirect_address(&to).then_some(to);
             if from == here {
@@ -158,7 +158,7 @@ impl Cluster {
 
 /// An instruction to send clients from one node to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct ClientMove {
+struct RedirectInstruction {
     /// ID of the node with too many clients.
     from: u64,
     /// Address of a node with few clients.
@@ -169,7 +169,7 @@ struct ClientMove {
 
 /// Calculates which clients to move, by the method of the Java server: the node with the most clients sends its excess
 /// to the one with the fewest, the second to the second fewest, and so on.
-fn plan_client_moves(nodes: &[Node], factor: f64) -> Vec<ClientMove> {
+fn plan_client_redirects(nodes: &[Node], factor: f64) -> Vec<RedirectInstruction> {
     let mut loads: Vec<_> = nodes
         .iter()
         .filter_map(|node| Some((node.load.as_ref()?.clients, node)))
@@ -184,7 +184,7 @@ fn plan_client_moves(nodes: &[Node], factor: f64) -> Vec<ClientMove> {
     let full = loads.iter().rev().filter(|(clients, _)| *clients > max);
     let empty = loads.iter().filter(|(clients, _)| *clients < least);
     full.zip(empty)
-        .map(|((_, full), (_, empty))| ClientMove {
+        .map(|((_, full), (_, empty))| RedirectInstruction {
             from: full.id,
             to: empty.address.clone(),
             keep: max,
@@ -213,10 +213,10 @@ mod tests {
                 .zip(counts)
                 .map(|(id, clients)| Node::with_clients(id, *clients))
                 .collect();
-            let moves = plan_client_moves(&nodes, factor);
+            let moves = plan_client_redirects(&nodes, factor);
             moves
                 .into_iter()
-                .map(|ClientMove { from, to, keep }| (from, to, keep))
+                .map(|RedirectInstruction { from, to, keep }| (from, to, keep))
                 .collect::<Vec<_>>()
         };
         let to = |id| format!("10.0.0.{id}:8848");

@@ -126,7 +126,7 @@ impl Notices {
 
     fn certificate_notices(&self, now_ms: i64) -> Vec<Notice> {
         let mut notices = Vec::new();
-        for (files, failure) in self.tls.iter().flat_map(|tls| tls.failures()) {
+        for (files, failure) in self.tls.iter().flat_map(|tls| tls.reload_failures()) {
             notices.push(Notice {
                 message: format!(
                     "failed to reload {files}, so the previously loaded version stays in use: {failure}. Corrected \
@@ -254,10 +254,10 @@ impl Notices {
         }
         page.add_header(&names::CERTIFICATE_UNUSABLE);
         for tls in &self.tls {
-            let unusable = !tls.failures().is_empty();
+            let unusable = !tls.reload_failures().is_empty();
             page.add_integer(
                 &names::CERTIFICATE_UNUSABLE,
-                &[("port", tls.port())],
+                &[("port", tls.protocol_name())],
                 u64::from(unusable),
             );
         }

@@ -10,7 +10,7 @@ use crate::service::peer_queries::PeerQuery;
 use domain::model::{ConfigKey, Md5};
 
 /// Maximum number of clients that a node lists. Clients with an outdated version come first.
-const LISTED_MAX: usize = 1_000;
+const LISTED_LISTENERS_MAX: usize = 1_000;
 
 /// MD5s of all versions of a config, by gray name. The stable version has an empty name.
 type LatestMd5s = BTreeMap<String, String>;
@@ -185,7 +185,7 @@ impl ConfigListenerReports {
             listening: clients.len(),
             current: clients.iter().filter(|client| client.is_current).count(),
             on_variant: clients.iter().filter(|client| !client.variant.is_empty()).count(),
-            clients: clients.into_iter().take(LISTED_MAX).collect(),
+            clients: clients.into_iter().take(LISTED_LISTENERS_MAX).collect(),
         }
     }
 }

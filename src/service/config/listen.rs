@@ -156,10 +156,10 @@ pub(in crate::service) trait ConfigStateSource: Sync {
     fn md5(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Md5>;
 
     /// Returns the current point in time, for a later ReadIndex wait.
-    fn moment(&self) -> ReadPoint;
+    fn current_read_point(&self) -> ReadPoint;
 
     /// Waits until this node has applied everything that any node could have served at that moment.
-    fn caught_up(
+    fn wait_until_caught_up(
         &self,
         since: ReadPoint,
         deadline: Instant,
@@ -176,11 +176,15 @@ impl ConfigStateSource for Configs {
             })
     }
 
-    fn moment(&self) -> ReadPoint {
+    fn current_read_point(&self) -> ReadPoint {
         self.read_index.read_point()
     }
 
-    async fn caught_up(&self, since: ReadPoint, deadline: Instant) -> std::result::Result<(), ReadError> {
+    async fn wait_until_caught_up(
+        &self,
+        since: ReadPoint,
+        deadline: Instant,
+    ) -> std::result::Result<(), ReadError> {
         let round = |ends| self.log.consensus().read_index(ends);
         self.read_index.wait_for_read_index(since, deadline, round).await
     }
@@ -193,10 +197,10 @@ async fn compare_once(
     deadline: Instant,
     may_read: ReadPermissionCheck<'_>,
 ) -> Result<Vec<ListenedConfig>> {
-    let asked = truth.moment();
+    let asked = truth.current_read_point();
     let mut differing = changed_entries(truth, &listen, &ItemSelection::All, may_read)?;
     if !differing.readable.is_empty() {
-        truth.caught_up(asked, deadline).await?;
+        truth.wait_until_caught_up(asked, deadline).await?;
         differing = self::changed_entries(truth, &listen, &ItemSelection::All, may_read)?;
     }
     Ok(take_entries(&mut listen, &differing.readable))
@@ -212,7 +216,7 @@ async fn wait_for_changes(
     deadline: Instant,
     may_read: ReadPermissionCheck<'_>,
 ) -> Result<Vec<ListenedConfig>> {
-    let asked = truth.moment();
+    let asked = truth.current_read_point();
     let keys = listen
         .entries
         .iter_mut()
@@ -233,7 +237,7 @@ async fn wait_for_changes(
             tokio::select! {
                 biased;
                 () = &mut stop => return Ok(Vec::new()),
-                caught_up = truth.caught_up(asked, deadline) => caught_up?,
+                caught_up = truth.wait_until_caught_up(asked, deadline) => caught_up?,
             }
             is_fresh = true;
             // Compare again to include changes that were applied during the ReadIndex wait. Their pending

@@ -12,8 +12,8 @@ use domain::model::{ConfigKey, NamespaceId};
 use domain::state::Reader;
 use engine::push::ConfigPush;
 
-/// Maximum size of a response to a peer, in bytes as counted by [`json_size_bound`]. Additional configs are omitted. This is
-/// enough for 30,000 configs with names of typical length, more than an operator will read.
+/// Maximum size of a response to a peer, in bytes as counted by [`json_size_bound`]. Additional configs are omitted.
+/// This is enough for 30,000 configs with names of typical length, more than an operator will read.
 const RESPONSE_BYTES_MAX: usize = 6 << 20;
 
 /// The listeners of a config: for each address the MD5 of its version, or an empty string if it has none.

@@ -16,7 +16,7 @@ use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Result;
 
 /// Maximum number of addresses returned for the clients that would see a gray version.
-const ADDRESSES_MAX: usize = 20;
+const GRAY_MATCH_ADDRESSES_MAX: usize = 20;
 
 /// A config that differs between two namespaces.
 #[derive(Clone, Debug)]
@@ -126,7 +126,7 @@ impl ConfigListenerReports {
             all.reached += there.reached;
             all.addresses.extend(there.addresses);
         }
-        while all.addresses.len() > ADDRESSES_MAX {
+        while all.addresses.len() > GRAY_MATCH_ADDRESSES_MAX {
             all.addresses.pop_last();
         }
         Ok(all)
@@ -156,7 +156,7 @@ impl ConfigListenerReports {
         Ok(GrayRuleMatches {
             listening,
             reached: addresses.len(),
-            addresses: addresses.into_iter().take(ADDRESSES_MAX).collect(),
+            addresses: addresses.into_iter().take(GRAY_MATCH_ADDRESSES_MAX).collect(),
         })
     }
 }

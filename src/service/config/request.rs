@@ -142,9 +142,9 @@ impl<'a> PublishRequest<'a> {
             encrypted_data_key: self.encrypted_data_key.unwrap_or_default(),
         };
         let limits = if self.is_copy {
-            &validate::COPY_LIMITS
+            &validate::IMPORT_ATTRIBUTE_LIMITS
         } else {
-            &validate::PUBLISH_LIMITS
+            &validate::PUBLISH_ATTRIBUTE_LIMITS
         };
         validate::attributes(&attributes, limits).map_err(to_request_error)
     }

@@ -1,8 +1,9 @@
 //! Bulk export, import and cloning of configs.
 //!
 //! Each imported config is a single-step release, and all of them share one release ID. As a proposal, they form one
-//! release. A config that must not be overwritten is published on the condition that none exists (`PublishPrecondition::Md5`
-//! with an MD5 that no content has), so a config that a client publishes concurrently is never lost.
+//! release. A config that must not be overwritten is published on the condition that none exists
+//! (`PublishPrecondition::Md5` with an MD5 that no content has), so a config that a client publishes concurrently is
+//! never lost.
 
 use std::collections::{BTreeSet, HashSet};
 use std::io::{self, Write};
@@ -13,11 +14,11 @@ use serde::Serialize;
 use super::Configs;
 use super::{PublishRequest, RawConfigName};
 use crate::service::base::caller::Caller;
-use crate::service::release::{Publication, Release, ReleaseResult};
+use crate::service::release::{Release, ReleaseResult, ValidatedPublish};
 use domain::access::{Action, Resource, VisibilityFilter};
 use domain::ai::mcp;
 use domain::archive::{Archive, ConfigDescriptor, ManifestFormat, Writer};
-use domain::config::batch::StepPrecondition;
+use domain::config::batch::BatchStepPrecondition;
 use domain::config::{ConfigId, Entry, Query};
 use domain::kinds::CopyOperation;
 use domain::model::{ConfigKey, NamespaceId, reserved_names};
@@ -114,7 +115,7 @@ enum ItemOutcome {
     Written(Option<String>),
     Planned(&'static str, Option<String>),
     /// The config will be added to the proposal instead of being written.
-    Proposed(Publication, StepPrecondition),
+    Proposed(ValidatedPublish, BatchStepPrecondition),
     Exists,
     Refused(String),
 }
@@ -179,7 +180,7 @@ impl Configs {
             unrecognized: archive.unrecognized_entries().to_vec(),
             ..TransferResult::default()
         };
-        let end = self.count_to_write(&names, target, &mut result);
+        let end = self.count_configs_to_write(&names, target, &mut result);
         let mut archive = Some(archive);
         let bytes_max = self.settings.content_bytes_max;
         for begin in (0..end).step_by(WRITE_CONCURRENCY) {
@@ -236,7 +237,7 @@ impl Configs {
             not_copied: self.describe_uncloned_resources(sources).await?,
             ..TransferResult::default()
         };
-        let end = self.count_to_write(&names, target, &mut result);
+        let end = self.count_configs_to_write(&names, target, &mut result);
         let mut items = items.into_iter();
         for part in names.get(..end).unwrap_or_default().chunks(WRITE_CONCURRENCY) {
             let next = part.iter().zip(items.by_ref());
@@ -276,7 +277,7 @@ impl Configs {
     }
 
     /// Number of configs to write: all, unless the policy is to stop at the first existing config.
-    fn count_to_write(
+    fn count_configs_to_write(
         &self,
         names: &[&ConfigDescriptor],
         target: &ImportTarget,
@@ -378,7 +379,9 @@ impl Configs {
         if routing.proposal.is_some() {
             return ItemOutcome::Proposed(
                 publication,
-                old.map_or(StepPrecondition::Absent, |old| StepPrecondition::Content(old.md5)),
+                old.map_or(BatchStepPrecondition::Absent, |old| {
+                    BatchStepPrecondition::Content(old.md5)
+                }),
             );
         }
         match self.publish(publication, &target.caller).await {

@@ -12,9 +12,9 @@ use crate::service::base::caller::Caller;
 use crate::service::base::error_mapping::table_read_error;
 use crate::service::release::Release;
 use domain::access::{Action, Resource};
-use domain::ai::owner::owner;
-use domain::ai::{Object, mcp};
-use domain::config::batch::{BatchStepError, StepPrecondition};
+use domain::ai::owner::ai_config_owner;
+use domain::ai::{JsonObject, mcp};
+use domain::config::batch::{BatchStepError, BatchStepPrecondition};
 use domain::config::{
     ConfigHistoryRow, Entry, HistoryId, Operation, VersionSelector, message_contains_reason,
 };
@@ -87,11 +87,11 @@ impl Configs {
             first.is_some_and(|first| changed.is_superseded || !self.matches_state_before_change(first))
         });
         let firsts = all.values().flat_map(|changed| &changed.first);
-        let subject = self.owning_ai_entry(caller, firsts);
+        let subject = self.owning_mcp_server_or_agent(caller, firsts);
         let mut release = subject
             .as_ref()
             .map_or_else(Release::default, |(namespace, name)| {
-                Release::for_ai_entry(namespace, name)
+                Release::for_mcp_server_or_agent(namespace, name)
             });
         let mut changes = Vec::new();
         // The configs of an MCP server or an agent refer to each other, so they are only reverted together.
@@ -123,15 +123,18 @@ impl Configs {
     }
 
     /// The MCP server or agent that all these changes belong to, if the caller has permission to revert changes to it.
-    fn owning_ai_entry<'a>(
+    fn owning_mcp_server_or_agent<'a>(
         &self,
         caller: &Caller,
         changes: impl Iterator<Item = &'a ConfigHistoryRow>,
     ) -> Option<(NamespaceId, String)> {
         let mut subjects = BTreeSet::new();
         for change in changes {
-            let (key, name) = (&change.key, owner(change.key.group(), &change.attributes)?);
-            let is_other = |now: Arc<Entry>| owner(key.group(), &now.attributes) != Some(name);
+            let (key, name) = (
+                &change.key,
+                ai_config_owner(change.key.group(), &change.attributes)?,
+            );
+            let is_other = |now: Arc<Entry>| ai_config_owner(key.group(), &now.attributes) != Some(name);
             if self.state.get(key).is_some_and(is_other)
                 || !self.has_reference_permissions(caller, change, name)
             {
@@ -154,7 +157,7 @@ impl Configs {
     fn has_reference_permissions(&self, caller: &Caller, change: &ConfigHistoryRow, name: &str) -> bool {
         let is_restored =
             change.key.group() == mcp::MCP_SERVER_GROUP && change.operation != Operation::Insert;
-        let server = is_restored.then(|| serde_json::from_slice::<Object>(&change.content).ok());
+        let server = is_restored.then(|| serde_json::from_slice::<JsonObject>(&change.content).ok());
         server
             .flatten()
             .iter()
@@ -182,7 +185,7 @@ impl Configs {
         mut times: ReleasesByLogIndex,
     ) -> Result<BTreeSet<u64>> {
         let (mut of_others, mut newer) = (ReleasesByLogIndex::new(), Vec::<ConfigHistoryRow>::new());
-        let read = self.state.for_each_change(namespace, |row| {
+        let read = self.state.for_each_history_row(namespace, |row| {
             newer.retain(|next| next.key == row.key);
             let next = newer
                 .extract_if(.., |next| next.version.gray_name() == row.version.gray_name())
@@ -231,7 +234,7 @@ impl Configs {
         ids: &BTreeSet<u64>,
     ) -> Result<BTreeMap<(ConfigKey, String), VersionChanges>> {
         let (mut found, mut newest) = (BTreeMap::new(), BTreeMap::new());
-        let read = self.state.for_each_change(namespace, |row| {
+        let read = self.state.for_each_history_row(namespace, |row| {
             if ids.first().is_none_or(|oldest| row.id.log_index() < *oldest) {
                 return ControlFlow::Break(());
             }
@@ -314,7 +317,7 @@ impl Configs {
             VersionSelector::Formal => self.state.get(key).map(|entry| entry.md5),
             VersionSelector::Gray { name, .. } => self.state.gray_version(key, name).map(|gray| gray.md5),
         };
-        let expected = now.map_or(StepPrecondition::Absent, StepPrecondition::Content);
+        let expected = now.map_or(BatchStepPrecondition::Absent, BatchStepPrecondition::Content);
         if change.operation == Operation::Insert {
             let removal = self.removal_step(key.clone(), &change.version, caller);
             release.remove(removal, expected);

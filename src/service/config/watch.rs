@@ -20,9 +20,9 @@
 //! 5. *No notification is sent during a listen request or shortly after its response.* SDKs would lose it. When the
 //!    response arrives, the Go SDK (2.3.5) marks all configs of the request as up to date, and does not compare them
 //!    for minutes. The Python SDK (2.0, 3.2) does the same for a config that it reads because of the response.
-//! 6. *A client that was notified but has not refreshed is reminded* a few times ([`RenotifySchedule`]), because the Go SDK
-//!    may take longer to process a large response than notifications are held back. A client refreshes by listening to
-//!    the config again, as nearly all SDKs do, or by reading it over this connection, as the Rust SDK does.
+//! 6. *A client that was notified but has not refreshed is reminded* a few times ([`RenotifySchedule`]), because the Go
+//!    SDK may take longer to process a large response than notifications are held back. A client refreshes by listening
+//!    to the config again, as nearly all SDKs do, or by reading it over this connection, as the Rust SDK does.
 //! 7. *After a reconnect, the Rust SDK does not report its configs for up to a minute.* Until then it is notified of
 //!    every change in its namespace (`rust_sdk`).
 
@@ -470,7 +470,7 @@ async fn listen(
     deadline: Instant,
 ) -> Result<Vec<ListenedConfig>> {
     let _listening = watch.begin_listen();
-    let asked = truth.moment();
+    let asked = truth.current_read_point();
     let mut anything_differs = false;
     for step in entries.chunks_mut(KEYS_PER_YIELD) {
         register_watch_batch(truth, watch, step, asked)
@@ -485,7 +485,7 @@ async fn listen(
         watch.notify_if_response_ignored(&only.key);
     }
     let asked = watch.lock_state().read_point.unwrap_or(asked);
-    truth.caught_up(asked, deadline).await?;
+    truth.wait_until_caught_up(asked, deadline).await?;
     // Compare again to include changes that were applied during the ReadIndex wait. Their notifications are
     // redundant but harmless.
     let mut changed = Vec::new();
@@ -619,7 +619,7 @@ async fn wait_for_read_index(truth: &impl ConfigStateSource, watch: &ConfigWatch
             return;
         };
         let deadline = clock::now() + READ_INDEX_TIMEOUT;
-        match truth.caught_up(asked, deadline).await {
+        match truth.wait_until_caught_up(asked, deadline).await {
             // If another listen request has set a newer read point in the meantime, wait again.
             Ok(()) if watch.lock_state().read_point == Some(asked) => return,
             Ok(()) => {}

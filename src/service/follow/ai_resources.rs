@@ -4,7 +4,7 @@
 //! nothing is removed, and nothing is written to the remote registry.
 
 use super::error::{Result, SyncError, isolate_item_failure};
-use super::report::NAMES_MAX;
+use super::report::REPORTED_NAMES_MAX;
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
 use crate::service::base::caller::Caller;
@@ -16,7 +16,7 @@ use domain::model::NamespaceId;
 use migration::skipped_data;
 
 /// Message that lists the resources that are never copied from a Nacos or r-nacos namespace.
-const NOT_COPIED_FROM_NACOS: &str =
+const NOT_COPIED_FROM_NACOS_MESSAGE: &str =
     "gray versions, config history, service settings: use `rnacos import` to copy them";
 
 impl SyncWorker {
@@ -35,7 +35,7 @@ impl SyncWorker {
                 if let Err(error) = isolate_item_failure(compared)? {
                     failures.push(format!("{}s of {namespace}: {error}", kind.as_str()));
                 }
-                failures.truncate(NAMES_MAX);
+                failures.truncate(REPORTED_NAMES_MAX);
             }
             if product != Product::Own {
                 continue;
@@ -48,11 +48,11 @@ impl SyncWorker {
             )
             .await;
             left.extend(named?);
-            left.truncate(NAMES_MAX);
+            left.truncate(REPORTED_NAMES_MAX);
         }
         self.lock_sync_state()
             .set_failures(FailureCategory::Resources, failures);
-        let of_others = (product != Product::Own).then(|| NOT_COPIED_FROM_NACOS.to_owned());
+        let of_others = (product != Product::Own).then(|| NOT_COPIED_FROM_NACOS_MESSAGE.to_owned());
         self.lock_report().left_out = left.iter().map(ToString::to_string).chain(of_others).collect();
         Ok(())
     }

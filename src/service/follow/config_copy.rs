@@ -13,10 +13,10 @@ use crate::service::base::caller::Caller;
 use crate::service::config::{NewGrayVersion, PublishRequest, RawConfigName};
 use client::{Attributes, Client, ClientError, Condition, Config, NewConfig as TheirNewConfig};
 use domain::config::VersionSelector;
-use domain::follow::Side;
+use domain::follow::SyncSide;
 use domain::follow::{
-    CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, LastSyncedMd5Pair, MAPPING_GROUP, SyncStep, is_conflict,
-    merge_application_lists,
+    CONFLICT_MESSAGE_PREFIX, LastSyncedMd5Pair, MAPPING_GROUP, SYNCED_CONFIG_MESSAGE_PREFIX, SyncStep,
+    is_conflict, merge_application_lists,
 };
 use domain::model::{ConfigKey, Md5};
 use engine::error::Error;
@@ -100,15 +100,17 @@ impl SyncWorker {
             .filter(|_| is_conflict(step, pair.0, pair.1, base))
             .map(|base| base.local);
         match step {
-            SyncStep::CopyTo(Side::Local) => self.copy_to_local(client, key, pair, deleted).await,
-            SyncStep::CopyTo(Side::Remote) => self.copy_to_remote(client, key, pair, deleted).await,
+            SyncStep::CopyTo(SyncSide::Local) => self.copy_to_local(client, key, pair, deleted).await,
+            SyncStep::CopyTo(SyncSide::Remote) => self.copy_to_remote(client, key, pair, deleted).await,
             // The remote content replaces the local one, which remains in the history.
-            SyncStep::ResolveConflict(Side::Remote) => self.copy_to_local(client, key, pair, pair.1).await,
-            SyncStep::ResolveConflict(Side::Local) => {
+            SyncStep::ResolveConflict(SyncSide::Remote) => {
+                self.copy_to_local(client, key, pair, pair.1).await
+            }
+            SyncStep::ResolveConflict(SyncSide::Local) => {
                 self.save_overwritten_content(client, key).await?;
                 self.copy_to_remote(client, key, pair, pair.0).await
             }
-            SyncStep::RemoveFrom(Side::Local) => {
+            SyncStep::RemoveFrom(SyncSide::Local) => {
                 let now = self.services.configs.state.get(key).map(|entry| entry.md5);
                 if now != pair.1 {
                     return Ok(CopyOutcome::Deferred);
@@ -127,7 +129,7 @@ impl SyncWorker {
                 removed.await?;
                 Ok(CopyOutcome::Deleted)
             }
-            SyncStep::RemoveFrom(Side::Remote) => {
+            SyncStep::RemoveFrom(SyncSide::Remote) => {
                 let there = client.get_config(config_name_parts(key)).await?;
                 if there.is_some_and(|there| Md5::from_hex(&there.md5) != pair.0) {
                     return Ok(CopyOutcome::Deferred);
@@ -178,7 +180,9 @@ impl SyncWorker {
             return Ok(Some(there));
         }
         Ok(Some(
-            client.fetch_stored_form(config_name_parts(key), there).await?,
+            client
+                .fetch_encrypted_config(config_name_parts(key), there)
+                .await?,
         ))
     }
 
@@ -194,7 +198,7 @@ impl SyncWorker {
         let attributes = attributes.to_stored_attributes(key.data_id());
         // No content has the MD5 `0`, so the config must not exist.
         let expected = before.map_or_else(|| "0".to_owned(), |md5| md5.to_string());
-        let message = format!("{COPIED_REASON_PREFIX}{}", self.task.redacted_url());
+        let message = format!("{SYNCED_CONFIG_MESSAGE_PREFIX}{}", self.task.redacted_url());
         let new = PublishRequest {
             cas_md5: Some(&expected),
             message: Some(&message),
@@ -284,7 +288,7 @@ impl SyncWorker {
             return Ok(());
         };
         let attributes = there.attributes.to_stored_attributes(key.data_id());
-        let message = format!("{CONFLICT_REASON_PREFIX}{}", self.task.redacted_url());
+        let message = format!("{CONFLICT_MESSAGE_PREFIX}{}", self.task.redacted_url());
         let new = PublishRequest {
             message: Some(&message),
             gray: Some(NewGrayVersion {

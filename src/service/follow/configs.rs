@@ -17,7 +17,7 @@ use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};
 use super::sync_state::Md5Pair;
 use super::watch::RemoteChangeWatcher;
 use super::worker::SyncWorker;
-use super::{Side, SyncKey, SyncRecord};
+use super::{SyncKey, SyncRecord, SyncSide};
 use client::{Client, is_cipher_data_id};
 use domain::follow::{LOCAL_ONLY_REASON, LastSyncedMd5Pair, NewNameSearch, RemovalEffect, SyncStep};
 use domain::model::{ConfigKey, Md5, NamespaceId};
@@ -34,14 +34,14 @@ pub(super) type ConfigSyncRecordChanges = Vec<(ConfigKey, Option<(LastSyncedMd5P
 
 impl SyncedKind for RemoteConfigs {
     type Key = ConfigKey;
-    const PART: SyncLoopKind = SyncLoopKind::Configs;
-    const PAUSES: RelistDelays = RelistDelays {
+    const LOOP_KIND: SyncLoopKind = SyncLoopKind::Configs;
+    const RELIST_DELAYS: RelistDelays = RelistDelays {
         factor: 9,
         max: Duration::from_secs(60),
     };
     /// No limit on changed configs: a full listing would not help, because each changed config must be read anyway to
     /// copy it.
-    const CHANGED_MAX: usize = usize::MAX;
+    const FULL_LISTING_THRESHOLD: usize = usize::MAX;
 
     fn local_changes(changes: &LocalChanges) -> &ChangedKeySet<ConfigKey> {
         &changes.configs
@@ -225,8 +225,8 @@ impl SyncWorker {
                     pair,
                     &SyncError::NeedsOperator(LOCAL_ONLY_REASON.to_owned()),
                 ),
-                SyncStep::RemoveFrom(Side::Remote) => gone_here.push((key, RemovalEffect::LeavesOthers)),
-                SyncStep::RemoveFrom(Side::Local) => gone_there.push((key, RemovalEffect::LeavesOthers)),
+                SyncStep::RemoveFrom(SyncSide::Remote) => gone_here.push((key, RemovalEffect::LeavesOthers)),
+                SyncStep::RemoveFrom(SyncSide::Local) => gone_there.push((key, RemovalEffect::LeavesOthers)),
                 SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_)
                     if memory.is_in_retry_backoff(&key, pair) => {}
                 step @ (SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_)) => work.push((key, step, pair)),
@@ -242,7 +242,7 @@ impl SyncWorker {
         let kept = (memory.configs.len() + agreed).saturating_sub(gone_here.len() + gone_there.len());
         let now_ms = self.now_ms();
         let mut removing = PendingRemovals::default();
-        for (side, gone) in [(Side::Remote, gone_here), (Side::Local, gone_there)] {
+        for (side, gone) in [(SyncSide::Remote, gone_here), (SyncSide::Local, gone_there)] {
             let judged = memory
                 .config_removals
                 .side_mut(side)

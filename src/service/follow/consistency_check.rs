@@ -12,7 +12,7 @@ use super::error::{Result, isolate_item_failure};
 use super::keys::{config_name_parts, config_path, service_path};
 use super::pool::RemoteClientPool;
 use super::remote_configs::is_synced;
-use super::report::NAMES_MAX;
+use super::report::REPORTED_NAMES_MAX;
 use super::services::instance_endpoint;
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
@@ -32,7 +32,7 @@ const RECHECKS_UNTIL_STABLE: usize = 3;
 /// Maximum number of configs per consistency check. The next check continues with the following configs.
 const CONFIGS_PER_CHECK_MAX: usize = 2_000;
 /// Number of concurrent requests to the remote registry during a consistency check.
-const WORKERS: usize = 4;
+const REMOTE_CHECK_CONCURRENCY: usize = 4;
 
 /// A service or config that the consistency check compares between the two registries.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,7 +89,7 @@ impl SyncWorker {
     }
 
     fn report_differences(&self, differences: &DifferenceTracker<CheckTarget>) {
-        let lasting = differences.persistent_differences().take(NAMES_MAX);
+        let lasting = differences.persistent_differences().take(REPORTED_NAMES_MAX);
         let lines: Vec<String> = lasting
             .map(|(about, reason)| format!("{about}: {reason}"))
             .collect();
@@ -120,7 +120,7 @@ impl SyncWorker {
             );
         }
         let (all, product, mut asked) = (Vec::from_iter(all), check.pool.product, Vec::new());
-        for (client, part) in check.pool.distribute_work(&all, WORKERS) {
+        for (client, part) in check.pool.distribute_work(&all, REMOTE_CHECK_CONCURRENCY) {
             asked.push(self.check_batch(client, product, part));
         }
         let found = try_join_all(asked).await?.into_iter().flatten();

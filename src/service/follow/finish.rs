@@ -193,7 +193,7 @@ async fn add_registered_clients(
             Some(is_ephemeral) => is_ephemeral,
             // The listings of Nacos 1 and 2 do not report whether an instance is ephemeral.
             None => client
-                .probe_service_ephemeral(id.as_public_str(), one)
+                .fetch_ephemeral_flag(id.as_public_str(), one)
                 .await?
                 .unwrap_or(true),
         };
@@ -378,6 +378,6 @@ impl SyncWorker {
             plans.push((service, plan));
         }
         self.apply_remote_changes(&mut pool, plans).await?;
-        sync_ownership::release_claim(pool.primary_client()?, self.cluster_id()).await
+        sync_ownership::release_sync_ownership(pool.primary_client()?, self.cluster_id()).await
     }
 }

@@ -39,12 +39,12 @@ pub(super) struct RemoteServices {
 
 impl SyncedKind for RemoteServices {
     type Key = ServiceKey;
-    const PART: SyncLoopKind = SyncLoopKind::Instances;
-    const PAUSES: RelistDelays = RelistDelays {
+    const LOOP_KIND: SyncLoopKind = SyncLoopKind::Instances;
+    const RELIST_DELAYS: RelistDelays = RelistDelays {
         factor: 1,
         max: Duration::from_secs(10),
     };
-    const CHANGED_MAX: usize = 1_000;
+    const FULL_LISTING_THRESHOLD: usize = 1_000;
 
     fn local_changes(changes: &LocalChanges) -> &ChangedKeySet<ServiceKey> {
         &changes.services
@@ -115,7 +115,7 @@ impl SyncedKind for RemoteServices {
         // Poll only the services for which a remote confirmation is pending; change notifications cover the
         // others.
         let expected = self.unfinished.iter().filter(expects_news);
-        changed.extend(expected.take(Self::CHANGED_MAX / 2).cloned());
+        changed.extend(expected.take(Self::FULL_LISTING_THRESHOLD / 2).cloned());
         Ok(PollResult {
             changed,
             due: self.unfinished.iter().cloned().collect(),

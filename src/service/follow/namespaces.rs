@@ -124,7 +124,7 @@ impl SyncWorker {
     pub(super) fn local_namespaces_in_use(&self) -> Vec<NamespaceId> {
         let mut used = self.services.configs.state.config_namespaces();
         let discovery = &self.services.registry.discovery;
-        discovery.with_registry(|registry, _| used.extend(registry.listed_namespaces()));
+        discovery.with_registry(|registry, _| used.extend(registry.namespaces_with_services()));
         used
     }
 

@@ -13,7 +13,7 @@ use domain::state::Event;
 
 /// Maximum number of changed config or service names that are queued per registry. Above this limit,
 /// everything is compared.
-const PENDING_MAX: usize = 20_000;
+const QUEUED_CHANGED_KEYS_MAX: usize = 20_000;
 
 /// Local config and service changes that are waiting to be synced. They are only recorded while this node
 /// runs the registry sync.
@@ -98,7 +98,7 @@ impl<K: Eq + Hash> ChangedKeySet<K> {
     pub(super) fn add(&self, names: impl IntoIterator<Item = K>) {
         let mut all = self.lock_names();
         for name in names {
-            if all.len() < PENDING_MAX {
+            if all.len() < QUEUED_CHANGED_KEYS_MAX {
                 all.insert(name);
             } else {
                 self.is_incomplete.store(true, Ordering::Release);

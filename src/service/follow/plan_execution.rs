@@ -11,7 +11,7 @@ use super::progress::SyncLoopKind;
 use super::report::PendingRemovals;
 use super::services::{SYNC_MARKER_METADATA_KEY, mark_mirror_as_removed, to_full_instance};
 use super::worker::SyncWorker;
-use super::{Side, SyncEdit, SyncKey, SyncRecord};
+use super::{SyncEdit, SyncKey, SyncRecord, SyncSide};
 use crate::service::base::caller::Caller;
 use client::{Client, Product};
 use domain::follow::{
@@ -73,7 +73,7 @@ impl SyncWorker {
         total: InstanceCounts,
         confirmed: Option<u64>,
     ) -> PendingRemovals {
-        let (mut gone, mut removed) = (Vec::new(), BTreeMap::<Side, Vec<_>>::new());
+        let (mut gone, mut removed) = (Vec::new(), BTreeMap::<SyncSide, Vec<_>>::new());
         for (service, plan) in &mut *plans {
             gone.extend(
                 plan.stale_copies
@@ -92,9 +92,10 @@ impl SyncWorker {
             .copy_removals
             .decide_removals(now_ms, gone, kept, confirmed);
         removing.add(&judged);
-        let kept = (total.persistent as usize).saturating_sub(removed.get(&Side::Local).map_or(0, Vec::len));
+        let kept =
+            (total.persistent as usize).saturating_sub(removed.get(&SyncSide::Local).map_or(0, Vec::len));
         let mut allowed = BTreeSet::new();
-        for side in [Side::Remote, Side::Local] {
+        for side in [SyncSide::Remote, SyncSide::Local] {
             let missing = removed.remove(&side).unwrap_or_default();
             let judged = memory
                 .persistent_removals
@@ -159,7 +160,7 @@ impl SyncWorker {
             done.await?;
         }
         for (side, at, _) in &plan.removed {
-            if *side == Side::Local && !is_outdated(at) {
+            if *side == SyncSide::Local && !is_outdated(at) {
                 let done = registry.deregister_persistent(service.clone(), at.clone(), &caller);
                 done.await?;
             }
@@ -214,7 +215,7 @@ impl SyncWorker {
                 }
             }
             for (side, at, _) in &plan.removed {
-                if *side == Side::Remote {
+                if *side == SyncSide::Remote {
                     failure = isolate_item_failure(self.deregister_remote(client, service, at).await)?
                         .map_or_else(|error| Some(format!("{at}: {error}")), |()| failure);
                 }

@@ -12,7 +12,7 @@ use super::pool::RemoteClientPool;
 use super::remote_configs::{RemoteConfigs, is_synced};
 use super::sync_loop::{SyncContext, SyncedKind};
 use super::worker::{SyncDependencies, SyncWorker};
-use super::{Side, SyncReport, SyncTask};
+use super::{SyncReport, SyncSide, SyncTask};
 use domain::follow::{
     MAPPING_GROUP, RegistryId, RemoteService, ServiceSyncSnapshot, SyncPlan, SyncStep, WriteOperation,
     WriteTarget, is_conflict, matching_registries,
@@ -56,10 +56,10 @@ pub struct PlannedWrite {
 }
 
 impl Preview {
-    fn add(&mut self, side: Side, item: String, action: &'static str, is_conflict: bool) {
+    fn add(&mut self, side: SyncSide, item: String, action: &'static str, is_conflict: bool) {
         let writes = match side {
-            Side::Remote => &mut self.there,
-            Side::Local => &mut self.here,
+            SyncSide::Remote => &mut self.there,
+            SyncSide::Local => &mut self.here,
         };
         writes.push(PlannedWrite {
             item,
@@ -90,13 +90,13 @@ impl Preview {
         };
         for write in registered(WriteTarget::Persistent) {
             add(
-                Side::Remote,
+                SyncSide::Remote,
                 &write.endpoint,
                 write_action_name(there.persistent.contains_key(&write.endpoint)),
             );
         }
         for (at, _) in &plan.stored {
-            add(Side::Local, at, write_action_name(here.contains(at)));
+            add(SyncSide::Local, at, write_action_name(here.contains(at)));
         }
         for (side, at, _) in &plan.removed {
             add(*side, at, "delete");
@@ -208,12 +208,12 @@ impl SyncWorker {
         let shared = self.lock_report().kept.namespaces.clone();
         for id in theirs.symmetric_difference(&ours) {
             let side = if theirs.contains(id) {
-                Side::Local
+                SyncSide::Local
             } else {
-                Side::Remote
+                SyncSide::Remote
             };
             let is_created = match self.task.is_read_only {
-                true => side == Side::Local,
+                true => side == SyncSide::Local,
                 false => !shared.contains(id.as_str()),
             };
             if is_created && self.task.includes_namespace(id) && !id.is_default() {
@@ -239,14 +239,14 @@ impl SyncWorker {
             };
             match step {
                 SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_) if is_merged => {
-                    add(Side::Remote, "update");
-                    add(Side::Local, "update");
+                    add(SyncSide::Remote, "update");
+                    add(SyncSide::Local, "update");
                 }
-                SyncStep::CopyTo(Side::Remote) | SyncStep::ResolveConflict(Side::Local) => {
-                    add(Side::Remote, write_action_name(there.is_some()))
+                SyncStep::CopyTo(SyncSide::Remote) | SyncStep::ResolveConflict(SyncSide::Local) => {
+                    add(SyncSide::Remote, write_action_name(there.is_some()))
                 }
-                SyncStep::CopyTo(Side::Local) | SyncStep::ResolveConflict(Side::Remote) => {
-                    add(Side::Local, write_action_name(here.is_some()))
+                SyncStep::CopyTo(SyncSide::Local) | SyncStep::ResolveConflict(SyncSide::Remote) => {
+                    add(SyncSide::Local, write_action_name(here.is_some()))
                 }
                 SyncStep::RemoveFrom(side) => add(side, "delete"),
                 SyncStep::Nothing

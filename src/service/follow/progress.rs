@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::error::{Result, SyncError};
-use super::report::NAMES_MAX;
+use super::report::REPORTED_NAMES_MAX;
 use super::worker::SyncWorker;
 use super::{SyncEdit, SyncReport};
 use crate::service::base::caller::Caller;
@@ -102,7 +102,7 @@ impl SyncWorker {
         {
             let memory = self.lock_sync_state();
             report.copies_there = memory.instances_synced_to_remote().count() as u64;
-            report.failures = memory.failures(NAMES_MAX);
+            report.failures = memory.failures(REPORTED_NAMES_MAX);
         }
         let progress = self.lock_progress();
         let needs_operator = |error: &&SyncError| matches!(error, SyncError::NeedsOperator(_));

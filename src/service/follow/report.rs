@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use domain::follow::{RemovalDecision, SYNC_STRING_BYTES_MAX};
+use domain::follow::{RemovalDecision, SYNC_TASK_FIELD_BYTES_MAX};
 
 /// Time without a response from the remote registry after which the data synced from it counts as stale, in
 /// milliseconds.
 const STALE_THRESHOLD_MS: i64 = 30_000;
 /// Maximum number of names in each list of the sync progress report.
-pub(super) const NAMES_MAX: usize = 100;
+pub(super) const REPORTED_NAMES_MAX: usize = 100;
 
 /// Progress of the registry sync.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -132,7 +132,7 @@ impl SyncReport {
         let mut report = self.clone();
         loop {
             let text = serde_json::to_string(&report).unwrap_or_default();
-            if text.len() <= SYNC_STRING_BYTES_MAX {
+            if text.len() <= SYNC_TASK_FIELD_BYTES_MAX {
                 return text;
             }
             let lists = [

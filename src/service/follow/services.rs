@@ -85,8 +85,7 @@ impl SyncWorker {
             Some(is_ephemeral) => is_ephemeral,
             None => {
                 let id = service.namespace_id();
-                let Some(is_ephemeral) = client.probe_service_ephemeral(id.as_public_str(), first).await?
-                else {
+                let Some(is_ephemeral) = client.fetch_ephemeral_flag(id.as_public_str(), first).await? else {
                     // The service has been deleted in the meantime.
                     return Ok(there);
                 };

@@ -101,7 +101,12 @@ impl RegistrySync {
                 }
                 None if task.is_read_only => known = Some(found),
                 None if is_dry_run => known = Some(self.check_takeover_allowed(found, options.take_over)?),
-                None => known = Some(self.replace_claim(&mut client, found, options.take_over).await?),
+                None => {
+                    known = Some(
+                        self.take_over_sync_ownership(&mut client, found, options.take_over)
+                            .await?,
+                    )
+                }
             }
             is_moved = false;
         }
@@ -130,7 +135,7 @@ impl RegistrySync {
                 task.address()
             )));
         }
-        Ok(sync_ownership::claiming_cluster(client)
+        Ok(sync_ownership::sync_owner_cluster(client)
             .await?
             .unwrap_or_default())
     }
@@ -148,10 +153,15 @@ impl RegistrySync {
     }
 
     /// Replaces the claim `other` in the remote marker config with that of this cluster, and returns the new claim.
-    async fn replace_claim(&self, client: &mut Client, other: String, take_over: bool) -> Result<String> {
+    async fn take_over_sync_ownership(
+        &self,
+        client: &mut Client,
+        other: String,
+        take_over: bool,
+    ) -> Result<String> {
         let own = self.node.cluster_id();
         if self.check_takeover_allowed(other, take_over)? != own {
-            sync_ownership::claim_registry(client, own).await?;
+            sync_ownership::acquire_sync_ownership(client, own).await?;
         }
         Ok(own.to_owned())
     }

@@ -88,11 +88,11 @@ pub(super) trait SyncedKind: Sized + Send {
     /// The name of one config or service.
     type Key: WatchableKey;
     /// The sync loop under which progress for this resource kind is reported.
-    const PART: SyncLoopKind;
+    const LOOP_KIND: SyncLoopKind;
     /// Intervals between full listings when there are no notifications.
-    const PAUSES: RelistDelays;
+    const RELIST_DELAYS: RelistDelays;
     /// Number of changed resources above which a full listing is faster than reading each one.
-    const CHANGED_MAX: usize;
+    const FULL_LISTING_THRESHOLD: usize;
 
     /// The pending local changes for this resource kind.
     fn local_changes(changes: &LocalChanges) -> &ChangedKeySet<Self::Key>;
@@ -132,7 +132,7 @@ pub(super) async fn run_sync_loop<S: SyncedKind>(follower: Arc<SyncWorker>, mut 
     watching.spawn(Arc::clone(&tools.watch).run(tools.worker.task.clone()));
     loop {
         if let Err(error) = run_sync_round::<S>(&mut tools, &mut confirmed).await {
-            tools.worker.record_failure(S::PART, &error);
+            tools.worker.record_failure(S::LOOP_KIND, &error);
             tools.pool.handle_error(&error);
             tools.watch.advance_connection_epoch();
             sleep(error.backoff()).await;
@@ -154,7 +154,7 @@ async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirme
     subject
         .compare(tools, ComparisonScope::Listed(std::mem::take(confirmed)))
         .await?;
-    worker.record_comparison(S::PART, began_ms);
+    worker.record_comparison(S::LOOP_KIND, began_ms);
     let for_lists = SyncContext {
         worker,
         pool: tools.pool.clone(),
@@ -178,7 +178,7 @@ async fn relist_periodically<S: SyncedKind>(
 ) -> Result<Infallible> {
     loop {
         relisting
-            .wait_until_due(took, S::PAUSES, tools.watch.is_connected())
+            .wait_until_due(took, S::RELIST_DELAYS, tools.watch.is_connected())
             .await;
         let started = clock::now();
         let listed = S::list(&mut tools).await;
@@ -234,7 +234,7 @@ async fn sync_incrementally<S: SyncedKind>(
         }
         changed.sort_unstable();
         changed.dedup();
-        if changed.len() > S::CHANGED_MAX {
+        if changed.len() > S::FULL_LISTING_THRESHOLD {
             return Ok(());
         }
         subject.read(tools, &changed).await?;
@@ -254,8 +254,8 @@ async fn sync_incrementally<S: SyncedKind>(
             sleep(BATCH_DELAY).await;
         }
         match is_up_to_date {
-            true => follower.record_comparison(S::PART, clock::wall_ms()),
-            false => follower.record_progress(S::PART),
+            true => follower.record_comparison(S::LOOP_KIND, clock::wall_ms()),
+            false => follower.record_progress(S::LOOP_KIND),
         }
     }
 }

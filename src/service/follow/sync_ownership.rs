@@ -11,14 +11,14 @@ use crate::service::base::caller::Caller;
 use client::{Attributes, Client, Condition, NewConfig};
 
 /// ID of the cluster that has claimed the remote registry for syncing, if any.
-pub(super) async fn claiming_cluster(client: &mut Client) -> Result<Option<String>> {
+pub(super) async fn sync_owner_cluster(client: &mut Client) -> Result<Option<String>> {
     let marker = client.get_config(MARKER_CONFIG).await?;
     let first = marker.and_then(|marker| marker.content.lines().next().map(|id| id.trim().to_owned()));
     Ok(first.filter(|id| !id.is_empty()))
 }
 
 /// Writes the marker config that claims the remote registry for the cluster `id`.
-pub(super) async fn claim_registry(client: &mut Client, id: &str) -> Result<()> {
+pub(super) async fn acquire_sync_ownership(client: &mut Client, id: &str) -> Result<()> {
     let content = format!(
         "{id}\nThe rnacos cluster with this id follows this registry. `rnacos follow finish` removes this config.\n"
     );
@@ -36,8 +36,8 @@ pub(super) async fn claim_registry(client: &mut Client, id: &str) -> Result<()> 
 }
 
 /// Deletes this cluster's marker config from the remote registry, so that another cluster may sync with it.
-pub(super) async fn release_claim(client: &mut Client, id: &str) -> Result<()> {
-    if claiming_cluster(client).await?.as_deref() == Some(id) {
+pub(super) async fn release_sync_ownership(client: &mut Client, id: &str) -> Result<()> {
+    if sync_owner_cluster(client).await?.as_deref() == Some(id) {
         client.delete_config(MARKER_CONFIG).await?;
     }
     Ok(())
@@ -54,10 +54,10 @@ impl SyncWorker {
             let id = site_replication::check_source_cluster(client, &self.task, self.cluster_id()).await?;
             return self.verify_remote_cluster_id(id).await;
         }
-        match claiming_cluster(client).await? {
+        match sync_owner_cluster(client).await? {
             Some(id) if id == self.cluster_id() => Ok(()),
             // The marker config may have been deleted, so write it again.
-            None => claim_registry(client, self.cluster_id()).await,
+            None => acquire_sync_ownership(client, self.cluster_id()).await,
             Some(other) => {
                 let reason = format!(
                     "cluster {other} has taken over the registry sync, so this cluster has paused it"

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::error::SyncError;
 use super::keys::{config_path, service_path};
 use domain::follow::{
-    LastSyncedMd5Pair, RemovalGuard, ServiceSyncState, Side, SyncKey, SyncRecord, WriteTarget,
+    LastSyncedMd5Pair, RemovalGuard, ServiceSyncState, SyncKey, SyncRecord, SyncSide, WriteTarget,
 };
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 use engine::clock;
@@ -20,7 +20,7 @@ const RETRY_BACKOFF_MIN: Duration = Duration::from_secs(1);
 /// Maximum backoff before a failed config copy is retried.
 const RETRY_BACKOFF_MAX: Duration = Duration::from_mins(1);
 /// Maximum length of a failure message in a report, in characters.
-const FAILURE_CHARS_MAX: usize = 200;
+const FAILURE_MESSAGE_CHARS_MAX: usize = 200;
 
 /// The MD5s of a config in the two synced registries.
 pub(super) type Md5Pair = (Option<Md5>, Option<Md5>);
@@ -79,10 +79,10 @@ pub(super) struct LocalAndRemote<T> {
 }
 
 impl<T> LocalAndRemote<T> {
-    pub(super) fn side_mut(&mut self, side: Side) -> &mut T {
+    pub(super) fn side_mut(&mut self, side: SyncSide) -> &mut T {
         match side {
-            Side::Remote => &mut self.remote,
-            Side::Local => &mut self.local,
+            SyncSide::Remote => &mut self.remote,
+            SyncSide::Local => &mut self.local,
         }
     }
 }
@@ -194,7 +194,7 @@ impl SyncState {
             .chain(services)
             .chain(self.other_failures.values().flatten().cloned());
         let lines: BTreeSet<String> = all
-            .map(|line| line.chars().take(FAILURE_CHARS_MAX).collect())
+            .map(|line| line.chars().take(FAILURE_MESSAGE_CHARS_MAX).collect())
             .collect();
         lines.into_iter().take(max).collect()
     }

@@ -13,7 +13,7 @@ use domain::model::{ConfigKey, GroupedKey, ServiceKey};
 use domain::naming::Registry;
 use engine::clock;
 use engine::error::Result;
-use engine::push::{FuzzyPattern, FuzzyPush, MATCHES_MAX};
+use engine::push::{FuzzyPattern, FuzzyPush, MATCHES_PER_PATTERN_MAX};
 
 /// Number of services that are scanned per acquisition of the registry lock; one batch takes about 20 µs.
 const SCAN_BATCH_SIZE: usize = 256;
@@ -21,7 +21,7 @@ const SCAN_BATCH_SIZE: usize = 256;
 /// A kind of name that patterns can match, and how this node finds such names.
 pub trait Watchable: GroupedKey {
     /// The fuzzy watches of this resource kind on this node.
-    fn push(services: &Services) -> &Arc<FuzzyPush<Self>>;
+    fn watch_registry(services: &Services) -> &Arc<FuzzyPush<Self>>;
 
     /// The resource that permissions are checked against.
     fn resource(&self) -> Resource<'_>;
@@ -34,7 +34,7 @@ pub trait Watchable: GroupedKey {
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<Self>;
 
     /// Waits until this node has caught up with all data that a client could have seen at the given point in time.
-    fn caught_up(
+    fn wait_until_caught_up(
         services: &Services,
         asked: ReadPoint,
         deadline: Instant,
@@ -42,7 +42,7 @@ pub trait Watchable: GroupedKey {
 }
 
 impl Watchable for ConfigKey {
-    fn push(services: &Services) -> &Arc<FuzzyPush<ConfigKey>> {
+    fn watch_registry(services: &Services) -> &Arc<FuzzyPush<ConfigKey>> {
         &services.configs.push.fuzzy
     }
 
@@ -57,20 +57,20 @@ impl Watchable for ConfigKey {
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<ConfigKey> {
         let mut found = Vec::new();
         services.configs.state.for_each_key(pattern.namespace(), |key| {
-            if found.len() <= MATCHES_MAX && pattern.matches(key) {
+            if found.len() <= MATCHES_PER_PATTERN_MAX && pattern.matches(key) {
                 found.push(key.clone());
             }
         });
         found
     }
 
-    async fn caught_up(services: &Services, asked: ReadPoint, deadline: Instant) -> Result<()> {
-        Ok(ConfigStateSource::caught_up(&*services.configs, asked, deadline).await?)
+    async fn wait_until_caught_up(services: &Services, asked: ReadPoint, deadline: Instant) -> Result<()> {
+        Ok(ConfigStateSource::wait_until_caught_up(&*services.configs, asked, deadline).await?)
     }
 }
 
 impl Watchable for ServiceKey {
-    fn push(services: &Services) -> &Arc<FuzzyPush<ServiceKey>> {
+    fn watch_registry(services: &Services) -> &Arc<FuzzyPush<ServiceKey>> {
         &services.naming.subscribers.naming_push.fuzzy
     }
 
@@ -94,16 +94,16 @@ impl Watchable for ServiceKey {
             let look = |registry: &Registry, _| registry.scan_non_empty_services(&after, SCAN_BATCH_SIZE);
             let (names, last) = services.naming.registry.discovery.with_registry(look);
             let ours = names.into_iter().filter(|name| pattern.matches(name));
-            found.extend(ours.take(MATCHES_MAX + 1 - found.len()));
+            found.extend(ours.take(MATCHES_PER_PATTERN_MAX + 1 - found.len()));
             match last {
-                Some(last) if found.len() <= MATCHES_MAX => after = last,
+                Some(last) if found.len() <= MATCHES_PER_PATTERN_MAX => after = last,
                 _ => return found,
             }
         }
     }
 
     /// The registry needs no leader. While it is still loading, missing services must not be reported as deleted.
-    async fn caught_up(services: &Services, _: ReadPoint, deadline: Instant) -> Result<()> {
+    async fn wait_until_caught_up(services: &Services, _: ReadPoint, deadline: Instant) -> Result<()> {
         loop {
             match services.naming.registry.check_readable() {
                 Err(_) if clock::now() < deadline => tokio::time::sleep(READ_INDEX_BACKOFF).await,

@@ -35,7 +35,7 @@ impl Access {
         }
         let password = PasswordHash::from_imported_hash(&it.password)
             .map_err(|error| Error::Invalid(error.to_string()))?;
-        let directory = self.directory();
+        let directory = self.user_directory();
         let here = directory.user(&it.user);
         let is_other = here.is_some_and(|here| here.password != password);
         if is_other && it.user == options.caller.user() {
@@ -84,7 +84,7 @@ impl Access {
     /// Imports a role binding.
     pub(super) async fn import_role(&self, it: &Role, options: &ImportOptions) -> Result<ItemImportResult> {
         check_name("role", &it.role)?;
-        let directory = self.directory();
+        let directory = self.user_directory();
         if directory.has_binding(&it.user, &it.role) {
             return Ok(Outcome::Equal.into());
         }
@@ -122,7 +122,7 @@ impl Access {
         {
             return Ok(Outcome::Equal.into());
         }
-        let has_users = self.directory().users_with_role(&it.role).next().is_some();
+        let has_users = self.user_directory().users_with_role(&it.role).next().is_some();
         if !has_users && !lock(&options.dry_run_accounts.roles).contains(&it.role) {
             return Err(Error::Invalid(DirectoryError::NoRole.to_string()));
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use client::Attributes;
-use migration::item::{Config, GrayVersionItem, Operation, PastChange, is_import_message};
+use migration::item::{Config, ConfigHistoryEntry, GrayVersionItem, Operation, is_import_message};
 
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::service::base::error_mapping::table_read_error;
@@ -46,7 +46,7 @@ fn config_name(config: &Config) -> RawConfigName<'_> {
 
 impl Configs {
     /// MD5 of the config's content; `None` if there is no such config.
-    pub(super) fn content_md5_hex(&self, it: &migration::item::Name) -> Option<String> {
+    pub(super) fn content_md5_hex(&self, it: &migration::item::ItemName) -> Option<String> {
         let name = RawConfigName {
             namespace: Some(&it.namespace),
             group: Some(&it.group),
@@ -57,11 +57,11 @@ impl Configs {
     }
 
     /// The names of all configs in these namespaces. Blocks the thread.
-    pub(super) fn list_config_names(&self, namespaces: &BTreeSet<String>) -> Vec<migration::item::Name> {
+    pub(super) fn list_config_names(&self, namespaces: &BTreeSet<String>) -> Vec<migration::item::ItemName> {
         let mut names = Vec::new();
         for id in namespaces {
             self.state.for_each_key(&NamespaceId::new(id), |key| {
-                names.push(migration::item::Name::new(id, key.group(), key.data_id()));
+                names.push(migration::item::ItemName::new(id, key.group(), key.data_id()));
             });
         }
         names
@@ -223,7 +223,7 @@ impl Configs {
     }
 }
 
-fn to_imported_change(change: PastChange, data_id: &str) -> ImportedChange {
+fn to_imported_change(change: ConfigHistoryEntry, data_id: &str) -> ImportedChange {
     ImportedChange {
         operation: match change.operation {
             Operation::Insert => config::Operation::Insert,

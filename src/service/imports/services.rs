@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::{ClusterSettings, ServiceSettings};
-use migration::item::{Instance, Name, Service};
+use migration::item::{Instance, ItemName, Service};
 
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::service::naming::lists::{ServiceDescription, default_cluster_metadata};
@@ -14,7 +14,7 @@ use domain::model::ServiceKey;
 use domain::naming::{ClusterMetadata, Metadata, ServiceMetadata};
 use engine::error::Result;
 
-fn parse_service_key(name: &Name) -> Result<ServiceKey> {
+fn parse_service_key(name: &ItemName) -> Result<ServiceKey> {
     ServiceName {
         namespace: Some(&name.namespace),
         group: Some(&name.group),

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::service::base::caller::Caller;
 use crate::service::base::dependencies::SharedDependencies;
-use crate::service::base::documents::{self, Documents};
+use crate::service::base::documents::{self, SettingsDocumentStore};
 use domain::access::VisibilityFilter;
 use domain::config::{Pattern, Query};
 use domain::kinds::StoredKind;
@@ -78,7 +78,7 @@ impl Document for Quota {
 #[derive(Clone, Debug)]
 pub struct Quotas {
     state: Arc<Reader>,
-    documents: Documents,
+    documents: SettingsDocumentStore,
 }
 
 impl Quotas {
@@ -86,7 +86,7 @@ impl Quotas {
     pub fn new(shared: &SharedDependencies) -> Quotas {
         Quotas {
             state: Arc::clone(&shared.state),
-            documents: Documents::new(&shared.log, &shared.state),
+            documents: SettingsDocumentStore::new(&shared.log, &shared.state),
         }
     }
 

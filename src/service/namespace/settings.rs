@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::service::access::{AccessRequirement, CallerPermissions};
 use crate::service::base::caller::Caller;
-use crate::service::base::documents::{self, Documents};
+use crate::service::base::documents::{self, SettingsDocumentStore};
 use crate::service::services::Services;
 use domain::access::{Action, Kind, Resource};
 use domain::model::NamespaceId;
@@ -123,7 +123,7 @@ impl Services {
         changed.await
     }
 
-    fn settings_documents(&self) -> Documents {
-        Documents::new(&self.configs.log, &self.configs.state)
+    fn settings_documents(&self) -> SettingsDocumentStore {
+        SettingsDocumentStore::new(&self.configs.log, &self.configs.state)
     }
 }

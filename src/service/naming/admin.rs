@@ -15,7 +15,7 @@ use crate::service::base::caller::Caller;
 use crate::service::base::error_mapping::unexpected_outcome_error;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
-    Checker, ClusterMetadata, Filter, Instance, Kind, MetadataPatch, OverridePatch, Registry,
+    Checker, ClusterMetadata, Filter, Instance, InstanceKind, MetadataPatch, OverridePatch, Registry,
     ServiceMetadata, ServiceRejection, StoredInstance,
 };
 use domain::state::{Command, NAMING_BATCH_MAX, NamingCommand, Outcome};
@@ -63,7 +63,7 @@ pub fn validate_health_checker(json: &str) -> Result<Box<str>> {
 #[derive(Clone, Debug, Default)]
 pub struct InstanceSelection {
     /// Only instances of this kind; `None`: both.
-    pub kind: Option<Kind>,
+    pub kind: Option<InstanceKind>,
     /// Only these instances; `None`: all.
     pub endpoints: Option<HashSet<Endpoint>>,
 }
@@ -83,8 +83,8 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         let named = service.grouped_name().to_owned();
-        if self.service_kind(&service) == Some(Kind::Ephemeral) {
-            return Err(instance_kind_mismatch_error(&named, Kind::Ephemeral));
+        if self.service_kind(&service) == Some(InstanceKind::Ephemeral) {
+            return Err(instance_kind_mismatch_error(&named, InstanceKind::Ephemeral));
         }
         let persistent = StoredInstance {
             instance: Arc::new(instance),
@@ -111,7 +111,7 @@ impl ServiceRegistry {
                 Ok(())
             }
             Outcome::NamingRefused(ServiceRejection::WrongKind) => {
-                Err(instance_kind_mismatch_error(&named, Kind::Ephemeral))
+                Err(instance_kind_mismatch_error(&named, InstanceKind::Ephemeral))
             }
             other => Err(unexpected_outcome_error(other)),
         }
@@ -182,7 +182,7 @@ impl ServiceRegistry {
         let Some(kind) = self.listed_service_kind(&service) else {
             return Err(service_not_found(&service));
         };
-        settings.ephemeral = kind == Kind::Ephemeral;
+        settings.ephemeral = kind == InstanceKind::Ephemeral;
         match self
             .log
             .propose(
@@ -193,7 +193,7 @@ impl ServiceRegistry {
         {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(ServiceRejection::WrongKind) => {
-                Err(instance_kind_mismatch_error(&named, Kind::Persistent))
+                Err(instance_kind_mismatch_error(&named, InstanceKind::Persistent))
             }
             other => Err(unexpected_outcome_error(other)),
         }
@@ -225,7 +225,7 @@ impl ServiceRegistry {
             // The service was created implicitly by registrations, so it is not in the log. Create it there first, so
             // that its deletion reaches every node.
             let settings = ServiceMetadata {
-                ephemeral: kind == Kind::Ephemeral,
+                ephemeral: kind == InstanceKind::Ephemeral,
                 ..ServiceMetadata::default()
             };
             let service = service.clone();
@@ -277,12 +277,12 @@ impl ServiceRegistry {
             service,
             cluster: cluster.into(),
             settings,
-            ephemeral: kind == Kind::Ephemeral,
+            ephemeral: kind == InstanceKind::Ephemeral,
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(ServiceRejection::WrongKind) => {
-                Err(instance_kind_mismatch_error(&named, Kind::Persistent))
+                Err(instance_kind_mismatch_error(&named, InstanceKind::Persistent))
             }
             other => Err(unexpected_outcome_error(other)),
         }
@@ -298,7 +298,7 @@ impl ServiceRegistry {
         service: ServiceKey,
         endpoint: Endpoint,
         instance: Instance,
-        meant: Option<Kind>,
+        meant: Option<InstanceKind>,
         caller: &Caller,
     ) -> Result<()> {
         let kind = self.listed_service_kind(&service);
@@ -386,7 +386,7 @@ impl ServiceRegistry {
         chosen: InstanceSelection,
         metadata: MetadataPatch,
         caller: &Caller,
-    ) -> Result<Vec<(Endpoint, Kind)>> {
+    ) -> Result<Vec<(Endpoint, InstanceKind)>> {
         let updated = self.selected_instances(&service, &chosen);
         let patch = OverridePatch {
             metadata,
@@ -428,10 +428,11 @@ impl ServiceRegistry {
             (place, cluster, set.is_some_and(is_none))
         });
         let kind = self.service_kind(&service);
-        let is_ephemeral = kind == Some(Kind::Ephemeral);
+        let is_ephemeral = kind == Some(InstanceKind::Ephemeral);
         // Reject manual health updates for instances that are health-checked or send heartbeats. Nacos gives
         // the same response for an unknown service.
-        if !unchecked && (kind != Some(Kind::Persistent) || self.settings.health_checks != HealthChecks::Off)
+        if !unchecked
+            && (kind != Some(InstanceKind::Persistent) || self.settings.health_checks != HealthChecks::Off)
         {
             return Err(naming_rejection_error(
                 NamingRejection::HealthCheckEnabled,
@@ -484,7 +485,7 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         // Operator overrides for ephemeral instances that were synced from another site apply only locally.
-        if self.service_kind(service) == Some(Kind::Persistent) {
+        if self.service_kind(service) == Some(InstanceKind::Persistent) {
             self.log
                 .check_namespace_writable(caller, &service.namespace_id())?;
         }
@@ -512,18 +513,22 @@ impl ServiceRegistry {
 
     /// Whether a listed service is ephemeral or persistent; an empty service has the kind of its last
     /// instance.
-    fn listed_service_kind(&self, service: &ServiceKey) -> Option<Kind> {
+    fn listed_service_kind(&self, service: &ServiceKey) -> Option<InstanceKind> {
         self.discovery
-            .with_registry(|registry, _| registry.listed_service_kind(service))
+            .with_registry(|registry, _| registry.last_known_service_kind(service))
     }
 
     /// Whether a service is ephemeral or persistent; `None` if it has neither instances nor settings.
-    pub(in crate::service) fn service_kind(&self, service: &ServiceKey) -> Option<Kind> {
+    pub(in crate::service) fn service_kind(&self, service: &ServiceKey) -> Option<InstanceKind> {
         self.discovery
             .with_registry(|registry, _| registry.service_kind(service))
     }
 
-    fn selected_instances(&self, service: &ServiceKey, chosen: &InstanceSelection) -> Vec<(Endpoint, Kind)> {
+    fn selected_instances(
+        &self,
+        service: &ServiceKey,
+        chosen: &InstanceSelection,
+    ) -> Vec<(Endpoint, InstanceKind)> {
         let everything = Filter {
             with_disabled: true,
             ..Filter::default()
@@ -532,7 +537,7 @@ impl ServiceRegistry {
             .discovery
             .with_registry(|registry, _| registry.view(service, &everything));
         let hosts = view.unwrap_or_default().hosts.into_iter();
-        let hosts = hosts.map(|(endpoint, seen)| (endpoint, Kind::from_ephemeral(seen.ephemeral)));
+        let hosts = hosts.map(|(endpoint, seen)| (endpoint, InstanceKind::from_ephemeral(seen.ephemeral)));
         hosts
             .filter(|(endpoint, kind)| {
                 chosen.kind.is_none_or(|wanted| wanted == *kind)

@@ -20,7 +20,7 @@ use super::subscribers::Subscribers;
 use crate::service::base::bugs;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Filter, Instance, Timestamp};
-use engine::capacity::OWN_RECORDS_MIN;
+use engine::capacity::LOCAL_RECORD_CAPACITY_MIN;
 use engine::clock;
 pub use engine::discovery::ResponseFormat;
 use engine::discovery::{Discovery, Readiness};
@@ -43,7 +43,7 @@ const REMOVAL_BATCH_SIZE: usize = 1_000;
 const REMOVAL_BATCH_PAUSE: Duration = Duration::from_millis(1);
 /// Time for which the instances of a client that was redirected to another node stay listed. SDKs register
 /// them again within 3 s.
-const MOVE_GRACE: Duration = Duration::from_secs(10);
+const REDIRECT_GRACE_PERIOD: Duration = Duration::from_secs(10);
 /// Maximum number of services that a connection subscribes to. Gateways subscribe to all services.
 pub const SUBSCRIPTIONS_PER_CONNECTION_MAX: usize = 100_000;
 
@@ -100,7 +100,7 @@ impl Subscribers {
     pub fn on_client_connected(&self, id: &str) {
         self.registry
             .discovery
-            .update(|registry, now_ms| registry.on_client_connected(now_ms, id));
+            .update_registry(|registry, now_ms| registry.on_client_connected(now_ms, id));
     }
 
     /// The current JSON of a service for a gRPC client. A large list is shared, not copied.
@@ -155,9 +155,9 @@ impl NamingClient {
                 set.len()
             )));
         }
-        self.discovery.update(|registry, now_ms| {
+        self.discovery.update_registry(|registry, now_ms| {
             registry.extend_reconnect_window(now_ms, &self.id);
-            let room = registry.remaining_capacity(OWN_RECORDS_MIN);
+            let room = registry.remaining_capacity(LOCAL_RECORD_CAPACITY_MIN);
             let room = room.min(
                 INSTANCES_PER_CONNECTION_MAX.saturating_sub(registry.instance_count_of_connection(&self.id)),
             );
@@ -181,15 +181,16 @@ impl NamingClient {
     pub fn deregister(&self, service: &ServiceKey, mut endpoint: Endpoint) {
         bugs::inject_deregistration_bug(&mut endpoint);
         self.has_deregistered.store(true, Relaxed);
-        self.discovery
-            .update(|registry, now_ms| registry.deregister_grpc(now_ms, &self.id, service, &endpoint));
+        self.discovery.update_registry(|registry, now_ms| {
+            registry.deregister_via_grpc(now_ms, &self.id, service, &endpoint)
+        });
     }
 
     /// Re-registers this connection's instances where tombstones from other nodes hide them. Call this when the client
     /// has proved that it is alive.
     pub(in crate::service) fn reregister_hidden_instances(&self) {
         self.discovery
-            .update(|registry, now_ms| registry.reregister_hidden_instances(now_ms, &self.id));
+            .update_registry(|registry, now_ms| registry.reregister_hidden_instances(now_ms, &self.id));
     }
 
     /// Subscribes to a service, or changes the clusters of a subscription. Returns the current JSON of the service;
@@ -252,7 +253,7 @@ impl NamingClient {
     fn add_subscription(&self, service: &ServiceKey, filter: &Filter) -> Result<ServiceKey> {
         self.lock_denied_subscriptions().remove(service);
         self.discovery
-            .update(|registry, now_ms| registry.extend_reconnect_window(now_ms, &self.id));
+            .update_registry(|registry, now_ms| registry.extend_reconnect_window(now_ms, &self.id));
         let full = || Error::Overloaded(TooManySubscriptions.to_string());
         let mut subscriptions = self.subscriptions();
         let is_full = subscriptions.len() >= SUBSCRIPTIONS_PER_CONNECTION_MAX;
@@ -345,17 +346,19 @@ impl NamingClient {
 
     fn retain_instances_during_redirect(&self) {
         let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
-        discovery.update(|registry, now_ms| registry.retain_connection_instances(now_ms, &id));
+        discovery.update_registry(|registry, now_ms| registry.retain_connection_instances(now_ms, &id));
         self.stopping.spawn_until_shutdown(async move {
-            tokio::time::sleep(MOVE_GRACE).await;
-            while discovery.update(|registry, now_ms| registry.remove_retained_instance_batch(now_ms, &id)) {
+            tokio::time::sleep(REDIRECT_GRACE_PERIOD).await;
+            while discovery
+                .update_registry(|registry, now_ms| registry.remove_retained_instance_batch(now_ms, &id))
+            {
                 tokio::time::sleep(REMOVAL_BATCH_PAUSE).await;
             }
         });
     }
 
-    /// Like [`NamingClient::on_disconnect`], for a connection from a configured proxy. Its instances are kept for a grace
-    /// period.
+    /// Like [`NamingClient::on_disconnect`], for a connection from a configured proxy. Its instances are kept for a
+    /// grace period.
     pub fn on_proxy_disconnect(&self, proxied: &ProxiedClients, proxy: IpAddr) {
         let keeps_some = self
             .discovery
@@ -384,8 +387,9 @@ impl NamingClient {
     fn remove_instances(&self) {
         let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
         let some = move || {
-            discovery
-                .update(|registry, now_ms| registry.disconnect_incrementally(now_ms, &id, REMOVAL_BATCH_SIZE))
+            discovery.update_registry(|registry, now_ms| {
+                registry.disconnect_incrementally(now_ms, &id, REMOVAL_BATCH_SIZE)
+            })
         };
         if some() {
             self.stopping.spawn_until_shutdown(async move {
@@ -429,7 +433,7 @@ impl NamingClient {
             (Arc::clone(&subscription.filter), subscription.known)
         };
         self.discovery
-            .update_for_subscriber(service, &filter, self.format, known)
+            .response_if_changed(service, &filter, self.format, known)
     }
 
     /// Records that the client has this version of the service's instance list.

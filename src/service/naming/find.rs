@@ -16,7 +16,7 @@ const INSTANCES_MAX: usize = 1_000;
 
 /// A service instance that runs on a given host.
 #[derive(Clone, Debug)]
-pub struct MachineInstance {
+pub struct HostInstance {
     /// The service that the instance belongs to.
     pub service: ServiceKey,
     /// Address and cluster of the instance.
@@ -49,7 +49,7 @@ pub struct FoundServices {
 
 /// Selects one or more machines. Host names are case-insensitive, as in DNS.
 #[derive(Clone, Copy, Debug)]
-pub struct MachineFilter<'a> {
+pub struct HostFilter<'a> {
     text: &'a str,
     /// Whether the address must match exactly. `10.0.0.1` must not match `10.0.0.12`.
     is_exact: bool,
@@ -57,21 +57,21 @@ pub struct MachineFilter<'a> {
     only_offline: bool,
 }
 
-impl<'a> MachineFilter<'a> {
+impl<'a> HostFilter<'a> {
     /// The machine with this IP address or host name, or the instance with this `address:port`.
-    pub fn exact(text: &'a str) -> MachineFilter<'a> {
-        MachineFilter {
+    pub fn exact(text: &'a str) -> HostFilter<'a> {
+        HostFilter {
             text,
             is_exact: true,
             only_offline: false,
         }
     }
 
-    /// Like [`MachineFilter::exact`] if the text is an IP address, with or without a port. Otherwise selects all whose
+    /// Like [`HostFilter::exact`] if the text is an IP address, with or without a port. Otherwise selects all whose
     /// `address:port` contains the text.
-    pub fn from_search(text: &'a str) -> MachineFilter<'a> {
+    pub fn from_search(text: &'a str) -> HostFilter<'a> {
         let is_exact = address::parse_ip(address::split_host_port(text).0).is_some();
-        MachineFilter {
+        HostFilter {
             text,
             is_exact,
             only_offline: false,
@@ -79,8 +79,8 @@ impl<'a> MachineFilter<'a> {
     }
 
     /// Restricts the selection to instances that were taken offline.
-    pub fn only_offline(self) -> MachineFilter<'a> {
-        MachineFilter {
+    pub fn only_offline(self) -> HostFilter<'a> {
+        HostFilter {
             only_offline: true,
             ..self
         }
@@ -132,11 +132,11 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// There are more than `INSTANCES_MAX` instances, and the search text is not a complete address.
-    pub fn find_machine_instances(
+    pub fn find_host_instances(
         &self,
-        machines: MachineFilter<'_>,
+        machines: HostFilter<'_>,
         visible: &VisibilityFilter,
-    ) -> Result<Vec<MachineInstance>> {
+    ) -> Result<Vec<HostInstance>> {
         let max = if machines.is_exact {
             usize::MAX
         } else {
@@ -166,7 +166,7 @@ impl ServiceRegistry {
                 if is_meant(&view) && matches(endpoint) {
                     let set = registry.operator_settings(service);
                     let set = set.and_then(|set| set.instances.get(endpoint));
-                    found.push(MachineInstance {
+                    found.push(HostInstance {
                         until_ms: set.and_then(|set| set.until_ms),
                         is_offline: set.is_some_and(|set| set.enabled == Some(false)),
                         service: service.clone(),

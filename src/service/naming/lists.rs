@@ -218,7 +218,7 @@ impl ServiceRegistry {
         let namespaces = match namespace {
             Some(namespace) => vec![namespace.clone()],
             None => {
-                let look = |registry: &Registry, _| registry.listed_namespaces().collect();
+                let look = |registry: &Registry, _| registry.namespaces_with_services().collect();
                 self.discovery.with_registry(look)
             }
         };
@@ -237,7 +237,7 @@ impl ServiceRegistry {
 
     /// Visits every listed service.
     pub(in crate::service) fn scan_all(&self, mut visit: impl FnMut(&Registry, &ServiceKey)) {
-        let look = |registry: &Registry, _| registry.listed_namespaces().collect::<Vec<_>>();
+        let look = |registry: &Registry, _| registry.namespaces_with_services().collect::<Vec<_>>();
         for namespace in self.discovery.with_registry(look) {
             self.scan(&namespace, &mut visit);
         }
@@ -278,7 +278,8 @@ impl ServiceRegistry {
                     clusters.insert(Arc::clone(&endpoint.cluster), default_cluster_metadata());
                 }
             }
-            let ephemeral = registry.listed_service_kind(service) == Some(domain::naming::Kind::Ephemeral);
+            let ephemeral =
+                registry.last_known_service_kind(service) == Some(domain::naming::InstanceKind::Ephemeral);
             Some(ServiceDescription {
                 service: service.clone(),
                 settings: overlay.service.unwrap_or(ServiceMetadata {

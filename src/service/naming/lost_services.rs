@@ -31,14 +31,14 @@ const RETENTION_MS: i64 = 24 * 3_600_000;
 const RECONNECT_GRACE: Duration = Duration::from_secs(30);
 
 /// Maximum number of lost services (no instances left) that are shown, and whose subscribers are counted.
-const SHOWN_MAX: usize = 20;
+const SHOWN_SERVICES_MAX: usize = 20;
 
 /// Maximum number of lost-service events in one response.
-const LOSSES_MAX: usize = 500;
+const LISTED_OUTAGES_MAX: usize = 500;
 
 /// A service that has lost its last instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LostService {
+pub struct UnavailableService {
     /// The service that has lost its last instance.
     pub service: ServiceKey,
     /// Time at which the last instance disappeared, as Unix time in milliseconds.
@@ -65,28 +65,28 @@ pub enum OutageResolution {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServiceOutage {
     /// The service, and when it was lost.
-    pub lost: LostService,
+    pub lost: UnavailableService,
     /// When (as Unix time in milliseconds) and how the loss ended; `None` if the service is still lost.
     pub end: Option<(i64, OutageResolution)>,
 }
 
 /// The list of services that have lost all instances, without locking or I/O.
 #[derive(Debug, Default)]
-struct LostServiceList {
+struct UnavailableServiceList {
     /// Total number of services ever added to the list; used to assign sequence numbers.
     added: u64,
     /// The lost services by sequence number, oldest first.
-    services: BTreeMap<u64, LostService>,
+    services: BTreeMap<u64, UnavailableService>,
     numbers: HashMap<ServiceKey, u64>,
     /// Services that recovered or were dismissed, in chronological order. At most [`SERVICES_MAX`]; the
     /// oldest are dropped.
     ended: VecDeque<ServiceOutage>,
 }
 
-impl LostServiceList {
+impl UnavailableServiceList {
     fn add(&mut self, service: ServiceKey, last: Endpoint, now_ms: i64) {
         self.remove(&service);
-        let is_old = |lost: &LostService| lost.at_ms <= now_ms - RETENTION_MS;
+        let is_old = |lost: &UnavailableService| lost.at_ms <= now_ms - RETENTION_MS;
         while let Some(first) = self.services.first_entry()
             && (self.numbers.len() >= SERVICES_MAX || is_old(first.get()))
         {
@@ -94,7 +94,7 @@ impl LostServiceList {
         }
         self.added += 1;
         self.numbers.insert(service.clone(), self.added);
-        let lost = LostService {
+        let lost = UnavailableService {
             service,
             at_ms: now_ms,
             subscribers: None,
@@ -115,7 +115,7 @@ impl LostServiceList {
     fn resolve_outage(&mut self, service: &ServiceKey, now_ms: i64, how: OutageResolution) {
         let number = self.numbers.remove(service);
         let lost = number.and_then(|number| self.services.remove(&number));
-        let was_shown = |lost: &LostService| lost.at_ms <= now_ms - RECONNECT_GRACE.as_millis() as i64;
+        let was_shown = |lost: &UnavailableService| lost.at_ms <= now_ms - RECONNECT_GRACE.as_millis() as i64;
         let Some(lost) = lost.filter(was_shown) else {
             return;
         };
@@ -140,7 +140,7 @@ impl LostServiceList {
     }
 
     /// Services that have had no instances for longer than the reconnect grace period, newest first.
-    fn unrecovered_services(&self, now_ms: i64) -> impl Iterator<Item = &LostService> {
+    fn unrecovered_services(&self, now_ms: i64) -> impl Iterator<Item = &UnavailableService> {
         let shown = now_ms - RETENTION_MS + 1..=now_ms - RECONNECT_GRACE.as_millis() as i64;
         let latest_first = self.services.values().rev();
         latest_first.filter(move |lost| shown.contains(&lost.at_ms))
@@ -156,13 +156,13 @@ impl LostServiceList {
 
 /// The services that have lost all instances, as known to this node.
 #[derive(Debug, Default)]
-pub struct LostServices {
-    list: Mutex<LostServiceList>,
+pub struct UnavailableServices {
+    list: Mutex<UnavailableServiceList>,
     /// Wakes the task that counts subscribers.
     changed: Notify,
 }
 
-impl LostServices {
+impl UnavailableServices {
     /// Updates the lost-service list from service registry events. Called under the lock of the registry, in
     /// order. Takes a short lock and never waits.
     pub fn on_events(&self, events: &[RegistryEvent]) {
@@ -192,29 +192,29 @@ impl LostServices {
         visible: &VisibilityFilter,
         namespaces: &[NamespaceId],
         is_named: impl Fn(&ServiceKey) -> bool,
-    ) -> (Vec<LostService>, usize) {
+    ) -> (Vec<UnavailableService>, usize) {
         let list = self.lock();
         let mut shown = list.unrecovered_services(clock::wall_ms()).filter(|lost| {
             namespaces.contains(&lost.service.namespace_id())
                 && is_named(&lost.service)
                 && visible.is_visible(&Resource::service(&lost.service))
         });
-        let latest: Vec<_> = shown.by_ref().take(SHOWN_MAX).cloned().collect();
+        let latest: Vec<_> = shown.by_ref().take(SHOWN_SERVICES_MAX).cloned().collect();
         let count = latest.len() + shown.count();
         (latest, count)
     }
 
     /// Lost-service events since the given time that the caller may see, newest first, including resolved
-    /// ones. Limited to one day and `LOSSES_MAX`.
+    /// ones. Limited to one day and `LISTED_OUTAGES_MAX`.
     pub fn outages_since(&self, from_ms: i64, visible: &VisibilityFilter) -> Vec<ServiceOutage> {
         let mut all = self.lock().outages_since(from_ms, clock::wall_ms());
         all.retain(|loss| visible.is_visible(&Resource::service(&loss.lost.service)));
-        all.truncate(LOSSES_MAX);
+        all.truncate(LISTED_OUTAGES_MAX);
         all
     }
 
     /// The lost services that have not recovered.
-    pub fn names(&self) -> Vec<ServiceKey> {
+    pub fn unrecovered_service_keys(&self) -> Vec<ServiceKey> {
         let list = self.lock();
         let lost = list.unrecovered_services(clock::wall_ms());
         lost.map(|lost| lost.service.clone()).collect()
@@ -226,14 +226,14 @@ impl LostServices {
             .resolve_outage(service, clock::wall_ms(), OutageResolution::Dismissed);
     }
 
-    fn lock(&self) -> MutexGuard<'_, LostServiceList> {
+    fn lock(&self) -> MutexGuard<'_, UnavailableServiceList> {
         self.list.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Subscribers {
     /// Dismisses the report that a service has lost all instances, on all nodes.
-    pub async fn dismiss_lost_service(&self, service: &ServiceKey) {
+    pub async fn dismiss_service_outage(&self, service: &ServiceKey) {
         self.lost.dismiss(service);
         self.peers
             .broadcast(&PeerQuery::DismissLost(QueriedService::from_key(service)))
@@ -248,7 +248,7 @@ impl Subscribers {
         loop {
             self.lost.changed.notified().await;
             tokio::time::sleep(RECONNECT_GRACE + Duration::from_secs(1)).await;
-            while let Some(lost) = self.next_without_subscriber_count() {
+            while let Some(lost) = self.next_outage_without_details() {
                 let count = self.cluster_subscribers(&lost.service, 0).await.count;
                 let configs = clients
                     .last_read_configs(&lost.service, &lost.last.ip, lost.at_ms)
@@ -258,9 +258,11 @@ impl Subscribers {
         }
     }
 
-    fn next_without_subscriber_count(&self) -> Option<LostService> {
+    fn next_outage_without_details(&self) -> Option<UnavailableService> {
         let list = self.lost.lock();
-        let mut shown = list.unrecovered_services(clock::wall_ms()).take(SHOWN_MAX);
+        let mut shown = list
+            .unrecovered_services(clock::wall_ms())
+            .take(SHOWN_SERVICES_MAX);
         shown.find(|lost| lost.subscribers.is_none()).cloned()
     }
 }
@@ -279,15 +281,15 @@ mod tests {
         Endpoint::new("10.0.0.1", 80, "DEFAULT")
     }
 
-    fn names(list: &LostServiceList, now_ms: i64) -> Vec<String> {
+    fn names(list: &UnavailableServiceList, now_ms: i64) -> Vec<String> {
         list.unrecovered_services(now_ms)
             .map(|lost| lost.service.name().to_owned())
             .collect()
     }
 
     #[test]
-    fn lost_service_is_shown_until_recovery_or_one_day() {
-        let mut list = LostServiceList::default();
+    fn unavailable_service_is_shown_until_recovery_or_for_one_day() {
+        let mut list = UnavailableServiceList::default();
         list.add(service("a"), last_endpoint(), 0);
         assert_eq!(
             names(&list, RECONNECT_GRACE_MS - 1),
@@ -307,7 +309,7 @@ mod tests {
 
     #[test]
     fn ended_outages_are_kept_for_one_day() {
-        let mut list = LostServiceList::default();
+        let mut list = UnavailableServiceList::default();
         for (name, at_ms) in [("a", 0), ("b", 10), ("quick", 20), ("d", 30)] {
             list.add(service(name), last_endpoint(), at_ms);
         }
@@ -335,7 +337,7 @@ mod tests {
 
     #[test]
     fn list_is_bounded() {
-        let mut list = LostServiceList::default();
+        let mut list = UnavailableServiceList::default();
         for number in 0..SERVICES_MAX + 2 {
             list.add(service(&number.to_string()), last_endpoint(), 0);
         }
@@ -351,11 +353,11 @@ mod tests {
 
     #[test]
     fn subscribers_are_counted_once_per_outage() {
-        let mut list = LostServiceList::default();
+        let mut list = UnavailableServiceList::default();
         list.add(service("a"), last_endpoint(), 0);
         list.set_outage_details(&service("a"), 12, Vec::new());
         list.set_outage_details(&service("gone"), 1, Vec::new());
-        let counts = |list: &LostServiceList| -> Vec<_> {
+        let counts = |list: &UnavailableServiceList| -> Vec<_> {
             let shown = list.unrecovered_services(RECONNECT_GRACE_MS);
             shown.map(|lost| lost.subscribers).collect()
         };
@@ -365,8 +367,8 @@ mod tests {
     }
 
     #[test]
-    fn deregistered_service_is_not_lost() {
-        let lost = LostServices::default();
+    fn deregistered_service_is_not_reported_as_outage() {
+        let lost = UnavailableServices::default();
         let vanished = |name: &str, is_deregistered| RegistryEvent::Vanished {
             service: service(name),
             is_deregistered,
@@ -382,9 +384,9 @@ mod tests {
 
     #[test]
     fn latest_outages_are_listed_and_all_are_counted() {
-        let lost = LostServices::default();
+        let lost = UnavailableServices::default();
         let longer_ago = clock::wall_ms() - RECONNECT_GRACE_MS;
-        for number in 0..SHOWN_MAX + 3 {
+        for number in 0..SHOWN_SERVICES_MAX + 3 {
             lost.lock()
                 .add(service(&number.to_string()), last_endpoint(), longer_ago);
         }
@@ -392,7 +394,10 @@ mod tests {
             lost.list_visible(&VisibilityFilter::allow_all(), &[NamespaceId::default()], |_| {
                 true
             });
-        assert_eq!((latest.len(), count), (SHOWN_MAX, SHOWN_MAX + 3));
+        assert_eq!(
+            (latest.len(), count),
+            (SHOWN_SERVICES_MAX, SHOWN_SERVICES_MAX + 3)
+        );
         assert_eq!(latest[0].service, service("22"));
         let is_oldest = |name: &ServiceKey| *name == service("0");
         let (found, count) = lost.list_visible(

@@ -55,7 +55,7 @@ impl ProxiedClients {
     pub fn on_connection_closed(&self, proxy: IpAddr, lost: Option<&Arc<str>>) {
         if let Some(connection) = lost {
             self.discovery
-                .update(|registry, now_ms| registry.retain_connection_instances(now_ms, connection));
+                .update_registry(|registry, now_ms| registry.retain_connection_instances(now_ms, connection));
         }
         self.lock_detector().on_connection_closed(proxy, lost.cloned());
     }
@@ -90,7 +90,7 @@ impl ProxiedClients {
     }
 
     pub(in crate::service) fn drop_retained_instances_locally(&self) -> usize {
-        let kept = self.lock_detector().release_all();
+        let kept = self.lock_detector().release_retained_connections();
         let count = self.count_instances(&kept);
         self.release_instances(&kept);
         count
@@ -108,8 +108,9 @@ impl ProxiedClients {
         for id in connections {
             while self
                 .discovery
-                .update(|registry, now_ms| registry.remove_retained_instance_batch(now_ms, id))
-            {}
+                .update_registry(|registry, now_ms| registry.remove_retained_instance_batch(now_ms, id))
+            {
+            }
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
-use super::lost_services::LostServices;
+use super::lost_services::UnavailableServices;
 use crate::service::base::dependencies::SharedDependencies;
 use crate::service::metrics::Metrics;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
@@ -88,7 +88,7 @@ pub struct Subscribers {
     /// Clients that are notified of changes of services over UDP.
     pub(super) udp_push: Arc<UdpPush>,
     /// Services that have lost their last instance.
-    pub lost: Arc<LostServices>,
+    pub lost: Arc<UnavailableServices>,
     pub(super) metrics: Arc<Metrics>,
     /// Shutdown signal, which cancels waiting requests.
     pub(super) stopping: Shutdown,
@@ -101,7 +101,7 @@ impl Subscribers {
         registry: Arc<ServiceRegistry>,
         naming_push: Arc<NamingPush>,
         udp_push: Arc<UdpPush>,
-        lost: Arc<LostServices>,
+        lost: Arc<UnavailableServices>,
     ) -> Subscribers {
         Subscribers {
             registry,

@@ -215,7 +215,7 @@ impl UdpPushSender {
 
 /// True if the SDK and version in this user agent support UDP push.
 fn supports_udp_push(switches: &Switches, agent: &str) -> bool {
-    const SDKS: [(&str, Sdk); 6] = [
+    const UDP_CAPABLE_SDKS: [(&str, Sdk); 6] = [
         ("Nacos-Java-Client", Sdk::Java),
         ("Nacos-DNS", Sdk::Java),
         ("Nacos-C-Client", Sdk::C),
@@ -223,7 +223,7 @@ fn supports_udp_push(switches: &Switches, agent: &str) -> bool {
         ("Nacos-Go-Client", Sdk::Go),
         ("Nacos-CSharp-Client", Sdk::CSharp),
     ];
-    let found = SDKS
+    let found = UDP_CAPABLE_SDKS
         .iter()
         .find_map(|(name, sdk)| Some((*sdk, agent.strip_prefix(name)?)));
     let Some((sdk, rest)) = found else { return false };

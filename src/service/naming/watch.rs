@@ -41,7 +41,7 @@ pub trait NamingPusher: Sized {
 const UNACKNOWLEDGED_BYTES_MAX: usize = 64 << 10;
 /// Maximum number of a client's unacknowledged pushes during a subscription storm. The frame queues of an HTTP/2
 /// connection never shrink, so each push of its largest batch costs about 600 bytes until it closes.
-const STORM_UNACKNOWLEDGED_MAX: usize = 5;
+const STORM_UNACKED_PUSHES_MAX: usize = 5;
 
 /// A push in flight.
 struct InFlightPush {
@@ -146,7 +146,7 @@ fn send_due_pushes(
     may_push: &impl Fn() -> bool,
 ) {
     while in_flight.bytes < UNACKNOWLEDGED_BYTES_MAX
-        && (in_flight.pushes.count() < STORM_UNACKNOWLEDGED_MAX || client.batch_deadline().is_none())
+        && (in_flight.pushes.count() < STORM_UNACKED_PUSHES_MAX || client.batch_deadline().is_none())
         && let Some((subject, since)) = outbox.take_next_push()
     {
         let at = clock::now();

@@ -24,7 +24,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Delay before retrying an attempt that may succeed later, for example once there is a quorum again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Maximum delay after its scheduled time at which a proposal is still published, in milliseconds.
-const PUBLISH_LATENESS_MAX_MS: i64 = 3_600_000;
+const SCHEDULED_PUBLISH_DELAY_MAX_MS: i64 = 3_600_000;
 
 /// Wakes [`run_scheduled_publisher`] when a scheduled time may have changed.
 #[derive(Debug, Default)]
@@ -115,8 +115,8 @@ impl Proposals {
             };
             // After a clock jump, a scheduled time may only appear to be missed. Cancelling the schedule
             // would be irreversible.
-            let is_in_doubt =
-                now_ms - due_ms > PUBLISH_LATENESS_MAX_MS && wall_clock.now_ms_if_no_recent_jump().is_none();
+            let is_in_doubt = now_ms - due_ms > SCHEDULED_PUBLISH_DELAY_MAX_MS
+                && wall_clock.now_ms_if_no_recent_jump().is_none();
             if !is_in_doubt && !proposal.has_common_target(&waiting) {
                 match self.publish_now(&proposal, now_ms - due_ms).await {
                     Ok(()) => continue,
@@ -160,7 +160,7 @@ impl Proposals {
     }
 
     async fn try_to_publish(&self, proposal: &Proposal, late_ms: i64) -> Result<u64> {
-        if late_ms > PUBLISH_LATENESS_MAX_MS {
+        if late_ms > SCHEDULED_PUBLISH_DELAY_MAX_MS {
             let reason = "the scheduled time was missed by more than an hour: publish the proposal now, or reschedule it";
             return Err(Error::Invalid(reason.to_owned()));
         }

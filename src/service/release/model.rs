@@ -1,7 +1,7 @@
 //! A release as plain data: a list of steps, each with a precondition. Building one has no side effects.
 
 use domain::ai::resource::AiResourceWrite;
-use domain::config::batch::{Step, StepChange, StepPrecondition};
+use domain::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
 use domain::config::{ConfigId, ImportedChange, Publish, PublishPrecondition, Removal};
 use domain::model::{Md5, NamespaceId};
 use domain::state::{BATCH_STEPS_MAX, Command};
@@ -11,22 +11,22 @@ const PART_BYTES_MAX: usize = 8 << 20;
 
 /// A validated publish request.
 #[derive(Debug)]
-pub struct Publication {
+pub struct ValidatedPublish {
     pub(in crate::service) publish: Box<Publish>,
     /// Whether the content comes from a registry or backup where applications already use it. If so, it is not rejected
     /// for a syntax error.
     pub(in crate::service) is_copy: bool,
 }
 
-impl Publication {
+impl ValidatedPublish {
     /// Attaches the config's history from another registry.
-    pub(in crate::service) fn with_history(mut self, earlier: Vec<ImportedChange>) -> Publication {
+    pub(in crate::service) fn with_history(mut self, earlier: Vec<ImportedChange>) -> ValidatedPublish {
         self.publish.imported_history = earlier;
         self
     }
 
     /// Marks the content as already in use by applications elsewhere.
-    pub(in crate::service) fn mark_as_imported(mut self) -> Publication {
+    pub(in crate::service) fn mark_as_imported(mut self) -> ValidatedPublish {
         self.is_copy = true;
         self
     }
@@ -35,7 +35,7 @@ impl Publication {
 /// A set of config or AI registry changes that are applied atomically. The default is empty.
 #[derive(Clone, Debug, Default)]
 pub struct Release {
-    pub(super) steps: Vec<Step>,
+    pub(super) steps: Vec<BatchStep>,
     pub(super) entry_kind: ReleaseEntryKind,
     /// Whether all contents are imported from a registry or backup, so syntax errors do not reject them.
     pub(super) is_copy: bool,
@@ -58,18 +58,18 @@ pub(super) enum ReleaseEntryKind {
     Resource(Box<AiResourceWrite>),
 }
 
-impl From<Publication> for Release {
-    fn from(Publication { publish, is_copy }: Publication) -> Release {
+impl From<ValidatedPublish> for Release {
+    fn from(ValidatedPublish { publish, is_copy }: ValidatedPublish) -> Release {
         Release {
             is_copy,
-            ..Release::from_single_change(StepChange::Publish(publish))
+            ..Release::from_single_change(BatchStepOperation::Publish(publish))
         }
     }
 }
 
 impl From<Removal> for Release {
     fn from(removal: Removal) -> Release {
-        Release::from_single_change(StepChange::Remove(removal))
+        Release::from_single_change(BatchStepOperation::Remove(removal))
     }
 }
 
@@ -84,11 +84,11 @@ impl From<AiResourceWrite> for Release {
 }
 
 impl Release {
-    fn from_single_change(change: StepChange) -> Release {
+    fn from_single_change(change: BatchStepOperation) -> Release {
         Release {
-            steps: vec![Step {
+            steps: vec![BatchStep {
                 change,
-                expected: StepPrecondition::Any,
+                expected: BatchStepPrecondition::Any,
             }],
             entry_kind: ReleaseEntryKind::Single,
             ..Release::default()
@@ -99,7 +99,7 @@ impl Release {
     pub(in crate::service) fn from_selected_removals(
         chosen: impl Iterator<Item = (Removal, ConfigId)>,
     ) -> Release {
-        let steps = chosen.map(|(removal, id)| (Step::remove(removal, StepPrecondition::Any), id));
+        let steps = chosen.map(|(removal, id)| (BatchStep::remove(removal, BatchStepPrecondition::Any), id));
         let (steps, ids) = steps.unzip();
         Release {
             steps,
@@ -109,7 +109,7 @@ impl Release {
     }
 
     /// Starts a release of the configs that make up an MCP server or an agent.
-    pub(in crate::service) fn for_ai_entry(namespace: &NamespaceId, name: &str) -> Release {
+    pub(in crate::service) fn for_mcp_server_or_agent(namespace: &NamespaceId, name: &str) -> Release {
         Release {
             subject: Some((namespace.clone(), name.to_owned())),
             ..Release::default()
@@ -117,19 +117,19 @@ impl Release {
     }
 
     /// Adds a config publish to the release. `expected` replaces the precondition of the request (`casMd5`).
-    pub fn publish(&mut self, publication: Publication, expected: StepPrecondition) {
+    pub fn publish(&mut self, publication: ValidatedPublish, expected: BatchStepPrecondition) {
         let publish = Publish {
             precondition: PublishPrecondition::None,
             imported_history: Vec::new(),
             ..*publication.publish
         };
-        self.steps.push(Step::publish(publish, expected));
+        self.steps.push(BatchStep::publish(publish, expected));
     }
 
     /// Adds a config removal to the release. It is not an error if there is nothing to remove, unless
     /// `expected` requires it.
-    pub fn remove(&mut self, removal: Removal, expected: StepPrecondition) {
-        self.steps.push(Step::remove(removal, expected));
+    pub fn remove(&mut self, removal: Removal, expected: BatchStepPrecondition) {
+        self.steps.push(BatchStep::remove(removal, expected));
     }
 
     /// Whether the release changes nothing.
@@ -142,8 +142,8 @@ impl Release {
         let (mut parts, mut bytes) = (Vec::<Release>::new(), 0);
         for step in self.steps {
             let size = match &step.change {
-                StepChange::Publish(publish) => publish.content.len(),
-                StepChange::Remove(_) => 0,
+                BatchStepOperation::Publish(publish) => publish.content.len(),
+                BatchStepOperation::Remove(_) => 0,
             };
             bytes += size;
             match parts.last_mut() {
@@ -168,7 +168,7 @@ impl Release {
     /// a step precondition.
     pub(super) fn prepare_for_proposal(&mut self) {
         for step in &mut self.steps {
-            let StepChange::Publish(publish) = &mut step.change else {
+            let BatchStepOperation::Publish(publish) = &mut step.change else {
                 continue;
             };
             publish.imported_history.clear();
@@ -176,8 +176,8 @@ impl Release {
                 std::mem::replace(&mut publish.precondition, PublishPrecondition::None)
             {
                 step.expected = match md5 {
-                    md5 if md5 == Md5([0; 16]) => StepPrecondition::Absent,
-                    md5 => StepPrecondition::Content(md5),
+                    md5 if md5 == Md5([0; 16]) => BatchStepPrecondition::Absent,
+                    md5 => BatchStepPrecondition::Content(md5),
                 };
             }
         }
@@ -192,8 +192,8 @@ impl Release {
             ReleaseEntryKind::Resource(put) => Command::Resource(put),
             ReleaseEntryKind::Batch => Command::ConfigBatch(self.steps),
             ReleaseEntryKind::Single => match self.steps.pop().map(|step| step.change) {
-                Some(StepChange::Publish(publish)) => Command::ConfigPut(publish),
-                Some(StepChange::Remove(removal)) => Command::ConfigRemove(removal),
+                Some(BatchStepOperation::Publish(publish)) => Command::ConfigPut(publish),
+                Some(BatchStepOperation::Remove(removal)) => Command::ConfigRemove(removal),
                 None => Command::ConfigBatch(Vec::new()),
             },
             ReleaseEntryKind::RemoveByIds(ids) => {

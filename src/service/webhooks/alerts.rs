@@ -14,7 +14,7 @@ use domain::kinds::{AuditSubject, StoredKind};
 use domain::model::{NamespaceId, ServiceKey};
 
 /// Maximum size of the alerts that are stored with a webhook's delivery position, in bytes.
-const STORED_BYTES_MAX: usize = 8_192;
+const STORED_ALERTS_BYTES_MAX: usize = 8_192;
 /// Number of tracked alerts above which the alerts of services that have left the lost-service list are
 /// evicted.
 const KNOWN_ALERTS_MAX: usize = 2_000;
@@ -86,16 +86,16 @@ pub(super) struct AlertCheckResult {
 
 /// The alert state of one webhook.
 #[derive(Debug, Default)]
-pub(super) struct HookAlerts {
+pub(super) struct WebhookAlerts {
     /// The active alerts, as the receiver will know them once it has accepted all queued notices.
     known: BTreeSet<Alert>,
     /// Alert notifications waiting to be sent, by priority, and then oldest first.
     pub(super) waiting: Vec<AlertNotice>,
 }
 
-impl HookAlerts {
-    pub(super) fn new(stored: BTreeSet<Alert>) -> HookAlerts {
-        HookAlerts {
+impl WebhookAlerts {
+    pub(super) fn new(stored: BTreeSet<Alert>) -> WebhookAlerts {
+        WebhookAlerts {
             known: stored,
             waiting: Vec::new(),
         }
@@ -166,7 +166,7 @@ impl HookAlerts {
         let mut bytes = 0;
         let fitting = ranked.into_iter().take_while(|problem| {
             bytes += serde_json::json!(problem).to_string().len() + 1;
-            bytes <= STORED_BYTES_MAX
+            bytes <= STORED_ALERTS_BYTES_MAX
         });
         Some(fitting.cloned().collect())
     }
@@ -196,7 +196,7 @@ mod tests {
     /// Simulates a successful delivery to a webhook for the namespace `prod`. Returns each alert's target,
     /// and whether it is resolved.
     fn deliver_notices(
-        problems: &mut HookAlerts,
+        problems: &mut WebhookAlerts,
         found: &AlertCheckResult,
         have_instances: bool,
     ) -> Vec<(String, bool)> {
@@ -220,14 +220,14 @@ mod tests {
             alert(WebhookEventKind::Service, "dev:g:naming/pay"),
             alert(WebhookEventKind::Login, "10.0.0.9"),
         ]);
-        let mut problems = HookAlerts::default();
+        let mut problems = WebhookAlerts::default();
         let started = [NODE, pay, "10.0.0.9"].map(|target| (target.to_owned(), false));
         assert_eq!(deliver_notices(&mut problems, &found, false), started);
         assert_eq!(deliver_notices(&mut problems, &found, false), []);
 
         // A new leader has an empty lost-service list, and has seen the node unreachable only once. It must
         // resolve neither alert.
-        let mut problems = HookAlerts::new(problems.alerts_to_persist().expect("nothing waits"));
+        let mut problems = WebhookAlerts::new(problems.alerts_to_persist().expect("nothing waits"));
         let first_look = AlertCheckResult {
             active: BTreeSet::new(),
             unreachable: BTreeSet::from([alert(WebhookEventKind::Node, NODE)]),
@@ -250,7 +250,7 @@ mod tests {
             (from..from + 1_000)
                 .map(|number| alert(WebhookEventKind::Service, &format!("prod:g:naming/s{number}")))
         };
-        let mut problems = HookAlerts::default();
+        let mut problems = WebhookAlerts::default();
         for round in 0..4 {
             assert_eq!(
                 deliver_notices(
@@ -277,6 +277,6 @@ mod tests {
         problems.waiting.clear();
         let stored = problems.alerts_to_persist().expect("nothing waits");
         assert!(stored.contains(&alert(WebhookEventKind::Node, NODE)));
-        assert!(serde_json::json!(stored).to_string().len() <= STORED_BYTES_MAX + 1);
+        assert!(serde_json::json!(stored).to_string().len() <= STORED_ALERTS_BYTES_MAX + 1);
     }
 }

@@ -69,7 +69,7 @@ impl Webhooks {
     /// # Errors
     /// There is no webhook with this ID.
     pub async fn deliveries(&self, number: u32) -> Result<Vec<DeliveryAttempt>> {
-        let id = self.require_hook(number)?.id;
+        let id = self.require_webhook(number)?.id;
         let mut all = self.attempts.for_hook(&id);
         let others = self
             .peers

@@ -10,11 +10,11 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::Webhooks;
-use super::alerts::{AlertCheckResult, HookAlerts};
+use super::alerts::{AlertCheckResult, WebhookAlerts};
 use super::attempts::DeliveryAttempt;
 use super::filter::WebhookFilter;
-use super::hook::{DeliveryPosition, Webhook};
-use super::message::{self, CHANGES_MAX};
+use super::hook::{DeliveryCursor, Webhook};
+use super::message::{self, CHANGES_PER_MESSAGE_MAX};
 use super::sender::{ReceiverResponse, WebhookSender};
 use crate::service::base::caller::Caller;
 use crate::service::base::documents;
@@ -37,11 +37,11 @@ const RETRY_DELAYS: [Duration; 3] = [
     Duration::from_mins(10),
 ];
 /// Time of continuous delivery failures after which the server stops retrying a webhook, in milliseconds.
-const GIVE_UP_AFTER_MS: i64 = 86_400_000;
+const RETRY_DURATION_MAX_MS: i64 = 86_400_000;
 /// Minimum interval between writes of the delivery position to the Raft log.
-const STORE_INTERVAL: Duration = Duration::from_secs(10);
+const CURSOR_CHECKPOINT_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval at which a webhook's delivery position is stored even if nothing was sent.
-const IDLE_STORE_INTERVAL: Duration = Duration::from_mins(10);
+const IDLE_CURSOR_CHECKPOINT_INTERVAL: Duration = Duration::from_mins(10);
 /// Maximum retry delay that a receiver can request. The minimum is the first of [`RETRY_DELAYS`].
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 /// HTTP status with which a webhook receiver asks to stop all deliveries.
@@ -54,7 +54,7 @@ const READ_BATCH_SIZE: usize = 2_000;
 /// Its messages therefore offset the IDs by the restore time in milliseconds, multiplied by this factor. No
 /// cluster makes this many changes in a millisecond, and the sum stays below 2^53, which any JSON parser can
 /// represent.
-const RESTORE_OFFSET_PER_MS: u64 = 1_000;
+const RESTORE_ID_OFFSET_PER_MS: u64 = 1_000;
 
 /// Delivers the messages of the webhook with this ID whenever this node is the leader. Runs until its task is
 /// cancelled.
@@ -107,9 +107,9 @@ struct WebhookDeliveryState {
     number: u32,
     hook: Webhook,
     sender: WebhookSender,
-    progress: DeliveryPosition,
+    progress: DeliveryCursor,
     /// The delivery position as last stored in the Raft log.
-    stored: DeliveryPosition,
+    stored: DeliveryCursor,
     stored_at: Instant,
     batch: PendingBatch,
     /// ID of the first audit log row that has not been read yet.
@@ -131,7 +131,7 @@ struct PendingBatch {
     changes: Vec<(u64, Record)>,
     /// Offset that is added to audit log row IDs in messages, to keep them unique after a restore.
     offset: u64,
-    alerts: HookAlerts,
+    alerts: WebhookAlerts,
     /// The latest alert check result that has been processed for this webhook.
     last_alert_check: Option<Arc<AlertCheckResult>>,
     /// When the oldest change in this batch was read.
@@ -149,10 +149,10 @@ impl WebhookDeliveryState {
         if !webhooks.log.consensus().status().leads() {
             return Ok(None);
         }
-        let Some(hook) = webhooks.hook(number)?.filter(|hook| hook.is_on) else {
+        let Some(hook) = webhooks.find_webhook(number)?.filter(|hook| hook.is_on) else {
             return Ok(None);
         };
-        let progress = webhooks.delivery_position(number)?;
+        let progress = webhooks.delivery_cursor(number)?;
         let before =
             before.filter(|before| before.hook == hook && before.progress.resumed == progress.resumed);
         Ok(before.or_else(|| Some(WebhookDeliveryState::new(webhooks, number, hook, progress))))
@@ -162,7 +162,7 @@ impl WebhookDeliveryState {
         webhooks: &Webhooks,
         number: u32,
         hook: Webhook,
-        progress: DeliveryPosition,
+        progress: DeliveryCursor,
     ) -> WebhookDeliveryState {
         let now = clock::now();
         WebhookDeliveryState {
@@ -175,12 +175,12 @@ impl WebhookDeliveryState {
             batch: PendingBatch {
                 changes: Vec::new(),
                 offset: 0,
-                alerts: HookAlerts::new(progress.troubles.clone()),
+                alerts: WebhookAlerts::new(progress.troubles.clone()),
                 last_alert_check: None,
                 since: now,
             },
             progress,
-            changes_max: CHANGES_MAX,
+            changes_max: CHANGES_PER_MESSAGE_MAX,
             attempts: 0,
             due: now,
             sent_at: None,
@@ -189,15 +189,16 @@ impl WebhookDeliveryState {
 
     async fn poll_and_send(&mut self, webhooks: &Webhooks, registry: &Discovery) -> Result<()> {
         if self.progress.is_stopped {
-            return self.store_position_if_due(webhooks).await;
+            return self.checkpoint_cursor_if_due(webhooks).await;
         }
         self.queue_alerts(webhooks, registry);
         let now = clock::now();
         if now < self.due {
-            return self.store_position_if_due(webhooks).await;
+            return self.checkpoint_cursor_if_due(webhooks).await;
         }
         let is_quiet = self.read_changes(webhooks).await?;
-        let is_late = now >= self.batch.since + BATCH_DELAY_MAX || self.batch.changes.len() >= CHANGES_MAX;
+        let is_late =
+            now >= self.batch.since + BATCH_DELAY_MAX || self.batch.changes.len() >= CHANGES_PER_MESSAGE_MAX;
         let has_troubles = !self.batch.alerts.waiting.is_empty();
         if self.batch.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
             self.progress.next = self.read;
@@ -206,10 +207,10 @@ impl WebhookDeliveryState {
             self.send(webhooks).await;
             if self.update_stored_alerts() || self.progress.is_stopped {
                 // Store the delivery position immediately, so that a new leader rarely repeats a message.
-                return self.store_position(webhooks).await;
+                return self.checkpoint_cursor(webhooks).await;
             }
         }
-        self.store_position_if_due(webhooks).await
+        self.checkpoint_cursor_if_due(webhooks).await
     }
 
     /// Queues the alerts that were raised or resolved since the leader's last check.
@@ -248,7 +249,7 @@ impl WebhookDeliveryState {
     /// Reads the next audit log rows into the pending batch. Returns true if none of them matches the webhook's filter.
     async fn read_changes(&mut self, webhooks: &Webhooks) -> Result<bool> {
         let before = self.batch.changes.len();
-        while self.batch.changes.len() < CHANGES_MAX {
+        while self.batch.changes.len() < CHANGES_PER_MESSAGE_MAX {
             let (state, from, filter) = (Arc::clone(&webhooks.state), self.read, self.hook.filter.clone());
             let read = move || -> std::result::Result<(AuditRows, u64, u64), ReadError> {
                 let mut rows = state.audit_rows_from_id(from, READ_BATCH_SIZE)?;
@@ -259,7 +260,7 @@ impl WebhookDeliveryState {
             let rows = tokio::task::spawn_blocking(read).await;
             let rows = rows.map_err(|error| Error::Internal(error.to_string()))?;
             let (rows, count, restored_ms) = rows.map_err(table_read_error)?;
-            self.batch.offset = restored_ms * RESTORE_OFFSET_PER_MS;
+            self.batch.offset = restored_ms * RESTORE_ID_OFFSET_PER_MS;
             // These audit log rows were removed by retention before they were read.
             self.progress.missed += rows.oldest.saturating_sub(self.read);
             self.read = self.read.max(rows.oldest);
@@ -301,7 +302,7 @@ impl WebhookDeliveryState {
         webhooks.attempts.record(self.number, &self.hook.id, attempt);
         if answered.is_accepted {
             self.batch.changes.drain(..count);
-            self.progress = DeliveryPosition {
+            self.progress = DeliveryCursor {
                 next: self
                     .batch
                     .changes
@@ -309,7 +310,7 @@ impl WebhookDeliveryState {
                     .map_or(self.read, |(number, _)| *number),
                 resumed: self.progress.resumed,
                 troubles: std::mem::take(&mut self.progress.troubles),
-                ..DeliveryPosition::default()
+                ..DeliveryCursor::default()
             };
             self.batch.alerts.waiting.drain(..notices);
             self.attempts = 0;
@@ -336,35 +337,35 @@ impl WebhookDeliveryState {
         }
         let since_ms = *self.progress.failing_since_ms.get_or_insert(now_ms);
         self.progress.is_stopped =
-            answered.status == Some(STATUS_GONE) || now_ms - since_ms >= GIVE_UP_AFTER_MS;
+            answered.status == Some(STATUS_GONE) || now_ms - since_ms >= RETRY_DURATION_MAX_MS;
         let (webhook, host) = (self.number, self.hook.host());
         tracing::warn!(webhook, host, error = answered.error, "webhook delivery failed");
         self.progress.error = answered.error;
     }
 
     /// Writes the webhook's delivery position to the Raft log if a checkpoint is due.
-    async fn store_position_if_due(&mut self, webhooks: &Webhooks) -> Result<()> {
+    async fn checkpoint_cursor_if_due(&mut self, webhooks: &Webhooks) -> Result<()> {
         let now = clock::now();
-        if self.progress == self.stored || now < self.stored_at + STORE_INTERVAL {
+        if self.progress == self.stored || now < self.stored_at + CURSOR_CHECKPOINT_INTERVAL {
             return Ok(());
         }
-        let is_idle = DeliveryPosition {
+        let is_idle = DeliveryCursor {
             next: self.stored.next,
             ..self.progress.clone()
         } == self.stored;
         let has_sent = self.sent_at.is_some_and(|sent| sent >= self.stored_at);
-        if is_idle && !has_sent && now < self.stored_at + IDLE_STORE_INTERVAL {
+        if is_idle && !has_sent && now < self.stored_at + IDLE_CURSOR_CHECKPOINT_INTERVAL {
             return Ok(());
         }
-        self.store_position(webhooks).await
+        self.checkpoint_cursor(webhooks).await
     }
 
     /// Writes the delivery position to the Raft log. Writes nothing if the webhook was resumed in the
     /// meantime; the next delivery starts from the resumed position.
-    async fn store_position(&mut self, webhooks: &Webhooks) -> Result<()> {
+    async fn checkpoint_cursor(&mut self, webhooks: &Webhooks) -> Result<()> {
         self.stored_at = clock::now();
-        let seen = webhooks.documents.current::<DeliveryPosition>(&self.number);
-        let resumed = documents::parse_document::<DeliveryPosition>(&seen)?
+        let seen = webhooks.documents.current::<DeliveryCursor>(&self.number);
+        let resumed = documents::parse_document::<DeliveryCursor>(&seen)?
             .unwrap_or_default()
             .resumed;
         if resumed == self.progress.resumed

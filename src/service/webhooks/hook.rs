@@ -175,7 +175,7 @@ impl Webhook {
 /// The delivery position of a webhook.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub(super) struct DeliveryPosition {
+pub(super) struct DeliveryCursor {
     /// ID of the first audit row that was not sent.
     pub(super) next: u64,
     /// Number of audit log rows that were never sent, because an operator skipped them or retention removed them. The
@@ -194,7 +194,7 @@ pub(super) struct DeliveryPosition {
     pub(super) troubles: BTreeSet<Alert>,
 }
 
-impl Document for DeliveryPosition {
+impl Document for DeliveryCursor {
     type Key = u32;
 
     fn name(number: &u32) -> String {
@@ -202,15 +202,15 @@ impl Document for DeliveryPosition {
     }
 }
 
-impl DeliveryPosition {
+impl DeliveryCursor {
     /// Returns a position that replaces the stored one and restarts delivery from the given audit row.
-    pub(super) fn restart_from_row(next: u64, seen: &DocumentSnapshot) -> DeliveryPosition {
+    pub(super) fn restart_from_row(next: u64, seen: &DocumentSnapshot) -> DeliveryCursor {
         // If the stored position cannot be parsed, no delivery is running, so the previous resume count is irrelevant.
-        let before = seen.value::<DeliveryPosition>().ok().flatten();
-        DeliveryPosition {
+        let before = seen.value::<DeliveryCursor>().ok().flatten();
+        DeliveryCursor {
             next,
             resumed: before.map_or(0, |before| before.resumed) + 1,
-            ..DeliveryPosition::default()
+            ..DeliveryCursor::default()
         }
     }
 }

@@ -11,10 +11,10 @@ use domain::state::Record;
 use domain::syntax::without_content_excerpt;
 
 /// Maximum number of changes in a message. An import of up to this many configs fits into one message.
-pub(super) const CHANGES_MAX: usize = 10_000;
+pub(super) const CHANGES_PER_MESSAGE_MAX: usize = 10_000;
 
 /// Maximum number of changes, and of alerts, in the human-readable text.
-const LINES_MAX: usize = 10;
+const TEXT_LINES_MAX: usize = 10;
 /// Maximum length of the human-readable text, in bytes. WeCom accepts 2,048.
 pub(super) const TEXT_BYTES_MAX: usize = 2_000;
 
@@ -141,7 +141,7 @@ impl Message {
         let mut lines = vec![language.render(head, &[&self.cluster, &self.changes.len().to_string()])];
         let counted =
             |wording, count: u64| (count > 0).then(|| language.render(wording, &[&count.to_string()]));
-        let beyond = |count: usize| count.saturating_sub(LINES_MAX) as u64;
+        let beyond = |count: usize| count.saturating_sub(TEXT_LINES_MAX) as u64;
         lines.extend(counted(
             ["Earlier changes skipped: {0}.", "此前的 {0} 项已被略过。"],
             self.missed,
@@ -149,14 +149,14 @@ impl Message {
         lines.extend(
             self.troubles
                 .iter()
-                .take(LINES_MAX)
+                .take(TEXT_LINES_MAX)
                 .map(|notice| language.render_alert(notice)),
         );
         lines.extend(counted(
             ["More alerts not shown: {0}.", "另有 {0} 条此类通知。"],
             beyond(self.troubles.len()),
         ));
-        lines.extend(self.changes.iter().take(LINES_MAX).map(|change| {
+        lines.extend(self.changes.iter().take(TEXT_LINES_MAX).map(|change| {
             let who = if change.user.is_empty() {
                 &change.address
             } else {

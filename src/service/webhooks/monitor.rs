@@ -49,13 +49,13 @@ impl AlertMonitor {
         let mut silent = BTreeSet::new();
         loop {
             let webhooks = &self.webhooks;
-            if !webhooks.has_hooks() {
+            if !webhooks.has_enabled_webhooks() {
                 silent.clear();
                 webhooks.alerts.store(None);
-                webhooks.wait_until(Webhooks::has_hooks).await;
+                webhooks.wait_until(Webhooks::has_enabled_webhooks).await;
             }
             sleep(CHECK_INTERVAL).await;
-            if !webhooks.log.consensus().status().leads() || !webhooks.has_hooks() {
+            if !webhooks.log.consensus().status().leads() || !webhooks.has_enabled_webhooks() {
                 silent.clear();
                 webhooks.alerts.store(None);
                 continue;
@@ -74,8 +74,8 @@ impl AlertMonitor {
                 problem.kind != WebhookEventKind::Proxy
                     || webhooks.state.has_feature(Feature::WebhookLanguages)
             });
-            found.extend(self.lost_services());
-            let now_silent = self.unreachable_nodes();
+            found.extend(self.unavailable_service_alerts());
+            let now_silent = self.unreachable_node_alerts();
             found.extend(now_silent.intersection(&silent).cloned());
             silent = now_silent;
             webhooks.alerts.store(Some(Arc::new(AlertCheckResult {
@@ -85,7 +85,7 @@ impl AlertMonitor {
         }
     }
 
-    fn lost_services(&self) -> impl Iterator<Item = Alert> {
+    fn unavailable_service_alerts(&self) -> impl Iterator<Item = Alert> {
         let lost = (self.lost_services)().into_iter();
         lost.map(|service| Alert {
             kind: WebhookEventKind::Service,
@@ -95,7 +95,7 @@ impl AlertMonitor {
     }
 
     /// Members that this node has no connection to.
-    fn unreachable_nodes(&self) -> BTreeSet<Alert> {
+    fn unreachable_node_alerts(&self) -> BTreeSet<Alert> {
         let living = self.discovery.reachable_members();
         let status = self.webhooks.log.consensus().status();
         let members = status.raft.configuration.members.values();

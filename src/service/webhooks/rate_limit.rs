@@ -100,7 +100,7 @@ fn receiver_key(hook: &Webhook) -> String {
 mod tests {
     use super::*;
 
-    fn bot_hook(id: &str, url: &str) -> Webhook {
+    fn dingtalk_webhook(id: &str, url: &str) -> Webhook {
         Webhook {
             id: id.to_owned(),
             url: url.to_owned(),
@@ -111,9 +111,9 @@ mod tests {
 
     #[test]
     fn hooks_of_one_bot_share_rate_limit_and_pauses() {
-        let one = bot_hook("1", "https://chat.example/send?access_token=a");
-        let same = bot_hook("2", "https://Chat.example:443/send?x=1&access_token=a");
-        let other = bot_hook("3", "https://chat.example/send?access_token=b");
+        let one = dingtalk_webhook("1", "https://chat.example/send?access_token=a");
+        let same = dingtalk_webhook("2", "https://Chat.example:443/send?x=1&access_token=a");
+        let other = dingtalk_webhook("3", "https://chat.example/send?access_token=b");
         let (pace, now) = (WebhookRateLimiter::default(), engine::clock::now());
         pace.record_test_message(&one, now);
         let admitted = [&one, &same]

@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 use bytes::Bytes;
-use raft::{Configuration, Incarnation, LogBase, Member, NodeId};
+use raft::{Configuration, Incarnation, LogPosition, Member, NodeId};
 
 use super::{BackupFile, Row};
 use crate::data_dir::{DataDir, InitStage, InitialContents};
@@ -46,7 +46,7 @@ pub fn check_restore_target(dir: impl AsRef<Path>, file: &BackupFile) -> Result<
     };
     if dir::exists(&paths.root)? {
         dir::reject_foreign_files(&paths)?;
-        let is_used = dir::exists(&paths.format_file())? || dir::exists(&paths.mark_file())?;
+        let is_used = dir::exists(&paths.format_file())? || dir::exists(&paths.checkpoint_file())?;
         if is_used && !dir::exists(&paths.restore_marker_file())? {
             return Err(OpenError::HasData { folder: paths.root });
         }
@@ -73,8 +73,8 @@ pub fn restore(
     dir: impl AsRef<Path>,
     file: &BackupFile,
     node: &NewNode,
-    mut change: impl FnMut(&Row, (LogBase, &Configuration)) -> Bytes,
-) -> Result<LogBase, OpenError> {
+    mut change: impl FnMut(&Row, (LogPosition, &Configuration)) -> Bytes,
+) -> Result<LogPosition, OpenError> {
     let paths = Paths {
         root: dir.as_ref().to_owned(),
     };
@@ -159,7 +159,7 @@ fn remove_unfinished_restore(paths: &Paths) -> io::Result<()> {
     for dir in [paths.wal(), paths.state_dir(), paths.snapshots()] {
         ignore_not_found(fs::remove_dir_all(dir))?;
     }
-    for file in [paths.format_file(), paths.members_file(), paths.mark_file()] {
+    for file in [paths.format_file(), paths.members_file(), paths.checkpoint_file()] {
         ignore_not_found(fs::remove_file(file))?;
     }
     Ok(())

@@ -17,15 +17,15 @@ const COMPACTION_TRIGGER_BYTES: u64 = 256 << 20;
 
 /// If space or memory is tight, runs are compacted once they are as large as the rest of the tables, within these
 /// bounds. A scan keeps one block of each run in memory, and a block is as large as its largest row.
-const CONSTRAINED_COMPACTION_BYTES_MIN: u64 = 64 << 20;
-const CONSTRAINED_COMPACTION_BYTES_MAX: u64 = 192 << 20;
+const LOW_RESOURCE_COMPACTION_BYTES_MIN: u64 = 64 << 20;
+const LOW_RESOURCE_COMPACTION_BYTES_MAX: u64 = 192 << 20;
 
 /// Disk space counts as tight if less than this amount would remain after reserving space for the next compaction.
 pub(super) const COMPACTION_HEADROOM_BYTES: u64 = 4 * COMPACTION_TRIGGER_BYTES;
 
 /// Maximum memory that a range scan may need. Above this, an idle node compacts its sorted runs to reduce the memory
 /// use.
-pub(super) const SCAN_BYTES_MAX: u64 = 32 << 20;
+pub(super) const SCAN_MEMORY_BYTES_MAX: u64 = 32 << 20;
 
 /// Maximum total table size for a full compaction under load. Flushes wait for a compaction, so it must be short.
 const FULL_COMPACTION_UNDER_LOAD_BYTES_MAX: u64 = 1 << 30;
@@ -70,8 +70,10 @@ impl LevelStats {
             return Some(CompactionPlan::All);
         }
         let bytes_due = match is_tight {
-            true => (all - self.run_bytes)
-                .clamp(CONSTRAINED_COMPACTION_BYTES_MIN, CONSTRAINED_COMPACTION_BYTES_MAX),
+            true => (all - self.run_bytes).clamp(
+                LOW_RESOURCE_COMPACTION_BYTES_MIN,
+                LOW_RESOURCE_COMPACTION_BYTES_MAX,
+            ),
             false => COMPACTION_TRIGGER_BYTES,
         };
         (self.runs >= COMPACTION_TRIGGER_RUNS || self.run_bytes >= bytes_due)
@@ -81,7 +83,7 @@ impl LevelStats {
     /// Whether a short compaction would substantially reduce the memory use of scans. `largest_bytes` sums the largest
     /// row of each run.
     pub(super) fn has_large_rows(&self, largest_bytes: u64) -> bool {
-        largest_bytes >= SCAN_BYTES_MAX && self.default_compaction_plan() == CompactionPlan::All
+        largest_bytes >= SCAN_MEMORY_BYTES_MAX && self.default_compaction_plan() == CompactionPlan::All
     }
 
     /// The strategy used when the sorted runs reach a compaction threshold. Disk space must be reserved for this
@@ -105,7 +107,7 @@ impl LevelStats {
     /// Whether compaction is so far behind that the next flush must wait. In that case, either compaction strategy
     /// makes progress.
     pub(crate) fn is_compaction_overdue(&self) -> bool {
-        let is_too_large = self.run_bytes >= 2 * CONSTRAINED_COMPACTION_BYTES_MAX
+        let is_too_large = self.run_bytes >= 2 * LOW_RESOURCE_COMPACTION_BYTES_MAX
             && self.runs >= usize::from(LEVELED_TRIGGER_RUNS);
         is_too_large || self.runs >= COMPACTION_TRIGGER_RUNS + COMPACTION_TRIGGER_RUNS / 2
     }

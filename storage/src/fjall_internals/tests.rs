@@ -203,9 +203,9 @@ fn manifest_supports_maximum_run_count() {
         .or_else(|_| tempfile::tempdir())
         .unwrap();
     let tree = open(dir.path(), false);
-    for run in 0..RUNS_LISTED_MAX {
+    for run in 0..MANIFEST_SORTED_RUNS_MAX {
         ingest_sorted_run(&tree, &[("a", &run.to_string())]);
     }
     drop(tree);
-    assert_eq!(open(dir.path(), false).levels().runs, RUNS_LISTED_MAX);
+    assert_eq!(open(dir.path(), false).levels().runs, MANIFEST_SORTED_RUNS_MAX);
 }

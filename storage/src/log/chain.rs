@@ -1,19 +1,19 @@
 //! Verifies the checksum chain of the log, and collects the information that startup needs about its entries.
 
 use bytes::Bytes;
-use raft::{Configuration, Entry, EntryKind, Index, LogBase, Term};
+use raft::{Configuration, Entry, EntryKind, Index, LogPosition, Term};
 
 use crate::codec;
 use crate::error::StorageError;
 use crate::membership::Memberships;
 
 /// Number of log bytes between two samples of the cumulative log size.
-const SIZE_STEP_BYTES: u64 = 512 << 10;
+const SIZE_SAMPLE_INTERVAL_BYTES: u64 = 512 << 10;
 
 /// Result of reading the log and verifying its checksum chain.
 pub(crate) struct LogScan {
     /// Last log entry with an unbroken checksum chain back to the compaction point.
-    pub(crate) last: LogBase,
+    pub(crate) last: LogPosition,
     /// First log index of each term.
     pub(crate) terms: Vec<(Index, Term)>,
     /// Memberships found in the verified entries.
@@ -30,7 +30,7 @@ pub(crate) struct LogScan {
 }
 
 impl LogScan {
-    pub(crate) fn new(base: LogBase) -> LogScan {
+    pub(crate) fn new(base: LogPosition) -> LogScan {
         LogScan {
             last: base,
             terms: Vec::new(),
@@ -80,12 +80,12 @@ impl LogScan {
         if self.terms.last().is_none_or(|(_, term)| *term != entry.id.term) {
             self.terms.push((entry.id.index, entry.id.term));
         }
-        self.last = LogBase {
+        self.last = LogPosition {
             id: entry.id,
             checksum: entry.checksum,
         };
         self.bytes += entry.size_bytes() as u64;
-        if self.bytes >= self.sizes.last().map_or(0, |(_, bytes)| *bytes) + SIZE_STEP_BYTES {
+        if self.bytes >= self.sizes.last().map_or(0, |(_, bytes)| *bytes) + SIZE_SAMPLE_INTERVAL_BYTES {
             self.sizes.push((entry.id.index, self.bytes));
         }
         if entry.id.index > keep_above {

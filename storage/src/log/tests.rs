@@ -15,7 +15,8 @@ impl Wal {
     }
 }
 
-/// The worker is blocked in its first flush while 64 MiB are written. The writer must stop, and continue after the flush.
+/// The worker is blocked in its first flush while 64 MiB are written. The writer must stop, and continue after the
+/// flush.
 #[test]
 fn memtables_are_bounded_while_flushes_stall() {
     use fjall::AbstractTree;
@@ -66,7 +67,7 @@ fn log_without_worker_writes_no_table() {
     assert!(!crate::data_dir::has_tables(&wal.dir).unwrap());
     wal.reopen(true, &Faults::default()).unwrap();
     assert_eq!(
-        wal.scan_and_verify_entries(LogBase::default(), Index(20))
+        wal.scan_and_verify_entries(LogPosition::default(), Index(20))
             .last
             .id
             .index,
@@ -79,7 +80,7 @@ fn log_without_worker_writes_no_table() {
 fn write_and_measure_memtables(wal: &Wal, batches: u64) -> (u64, usize) {
     let (mut seen, mut previous) = ((0, 0), Checksum(0));
     for index in 1..=batches {
-        let id = log_base(index, 1, 0).id;
+        let id = log_position(index, 1, 0).id;
         let entry = Entry::with_checksum(id, EntryKind::Command, vec![7; 1 << 20].into(), previous);
         previous = entry.checksum;
         let change = WalChange {

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use raft::{Boot, Configuration, Index, LogBase};
+use raft::{Boot, Configuration, Index, LogPosition};
 
 use super::OpenContext;
 use crate::database::DatabaseScan;
@@ -37,7 +37,7 @@ pub(super) struct RecoveredLog {
 
 impl RecoveredLog {
     /// The last log entry after the planned startup repairs.
-    pub(super) fn last(&self) -> LogBase {
+    pub(super) fn last(&self) -> LogPosition {
         if self.restart {
             self.base.base
         } else {
@@ -46,7 +46,7 @@ impl RecoveredLog {
     }
 
     /// Index, term and checksum of the entry at `index`; `None` if it is neither the base nor in the log.
-    pub(super) fn position_at_index(&self, index: Index) -> Result<Option<LogBase>, StorageError> {
+    pub(super) fn position_at_index(&self, index: Index) -> Result<Option<LogPosition>, StorageError> {
         if index == self.base.base.id.index {
             return Ok(Some(self.base.base));
         }
@@ -57,7 +57,7 @@ impl RecoveredLog {
     }
 
     /// Plans to discard all entries and reset the log to start after `point`.
-    pub(super) fn plan_reset(&mut self, point: LogBase, membership: Option<(Index, Configuration)>) {
+    pub(super) fn plan_reset(&mut self, point: LogPosition, membership: Option<(Index, Configuration)>) {
         self.base = CompactionRecord {
             base: point,
             membership,
@@ -109,7 +109,7 @@ impl OpenContext {
     fn scan_and_verify_entries(
         &self,
         wal: &Wal,
-        base: LogBase,
+        base: LogPosition,
         damage: Option<&str>,
     ) -> Result<LogScan, StorageError> {
         let mut chain = wal.scan_and_verify_entries(base, self.mark.synced.id.index);
@@ -205,7 +205,7 @@ impl OpenContext {
             wal,
             hard: HardStateRecord::default(),
             base: CompactionRecord::default(),
-            chain: LogScan::new(LogBase::default()),
+            chain: LogScan::new(LogPosition::default()),
             restart: true,
             damage: None,
         })
@@ -286,7 +286,7 @@ impl OpenContext {
     }
 
     /// The newest snapshot, if it ends exactly at `point` and is intact.
-    fn snapshot_at_position(&self, point: LogBase) -> Result<Option<SnapshotFile>, StorageError> {
+    fn snapshot_at_position(&self, point: LogPosition) -> Result<Option<SnapshotFile>, StorageError> {
         match self.snapshots.latest_file() {
             Some(file) if file.log_position() == point && file.is_intact()? => Ok(Some(file)),
             _ => Ok(None),

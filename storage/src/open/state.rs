@@ -1,6 +1,6 @@
 //! Checks at startup whether the state tables are usable, and reconciles them with the log.
 
-use raft::{Configuration, Index, LogBase};
+use raft::{Configuration, Index, LogPosition};
 
 use super::OpenContext;
 use super::log::RecoveredLog;
@@ -97,7 +97,7 @@ impl OpenContext {
 
     /// Whether the state tables can be rebuilt, because the log begins at its first entry or continues from a snapshot.
     fn can_rebuild_state(&self, log: &RecoveredLog) -> Result<bool, StorageError> {
-        Ok(log.base.base == LogBase::default() || self.snapshot_matching_log(log)?.is_some())
+        Ok(log.base.base == LogPosition::default() || self.snapshot_matching_log(log)?.is_some())
     }
 
     /// Quarantines unusable tables and creates empty ones. If they cannot be rebuilt, the log is discarded as well, and
@@ -109,7 +109,7 @@ impl OpenContext {
             );
             self.reject_corruption_if_only_voter(&text)?;
             self.record_possible_data_loss(text)?;
-            log.plan_reset(LogBase::default(), self.newest_membership());
+            log.plan_reset(LogPosition::default(), self.newest_membership());
         }
         if let Some(moved) = dir::move_to_quarantine(&self.data_dir.paths, &self.data_dir.paths.state_dir())?
         {
@@ -222,7 +222,7 @@ impl OpenContext {
         Ok(tables)
     }
 
-    fn reset_log(&mut self, log: &mut RecoveredLog, point: LogBase) {
+    fn reset_log(&mut self, log: &mut RecoveredLog, point: LogPosition) {
         // A node that was allowed to start as the only voter must remain the only voter, even if it has not
         // applied the latest membership.
         let is_lone = membership::is_only_voter(&self.memberships, self.mark.node_id);

@@ -7,7 +7,7 @@
 
 use std::path::Path;
 
-use raft::{EntryId, Index, LogBase, Term};
+use raft::{EntryId, Index, LogPosition, Term};
 
 use crate::StateLayout;
 use crate::data_dir::DataDir;
@@ -120,7 +120,7 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
             last.index
         )));
     }
-    let own_point: Option<LogBase> = match joint == own.base.id.index {
+    let own_point: Option<LogPosition> = match joint == own.base.id.index {
         true => Some(own.base),
         false => own.wal.entry(joint)?.as_ref().map(entry_position),
     };

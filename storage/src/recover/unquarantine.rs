@@ -57,7 +57,7 @@ pub fn unquarantine(
     let CheckpointSlots::Read { mark, sequence, .. } = directory.slots else {
         return Err(OpenError::MarkLost { folder: paths.root });
     };
-    CheckpointFile::open(&paths.mark_file(), mark, sequence, &directory.faults)?.write_both_slots(
+    CheckpointFile::open(&paths.checkpoint_file(), mark, sequence, &directory.faults)?.write_both_slots(
         LogCheckpoint {
             suspicion: Some(Boot(mark.boot.0 + 1)),
             is_old_copy: false,

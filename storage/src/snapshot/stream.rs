@@ -3,10 +3,10 @@
 use std::io::{self, Read, Write};
 
 use bytes::{BufMut, Bytes};
-use raft::{Configuration, LogBase};
+use raft::{Configuration, LogPosition};
 
 use crate::codec::{FieldReader, PAYLOAD_BYTES_MAX};
-use crate::hard_state::{decode_log_base, encode_log_base};
+use crate::hard_state::{decode_log_position, encode_log_position};
 use crate::table::{FULL_KEY_BYTES_MAX, is_user_key};
 
 /// Target size of a block. A larger row results in a larger block.
@@ -38,7 +38,7 @@ pub struct SnapshotStream<R> {
     reader: R,
     /// Number of remaining bytes in the source.
     remaining_bytes: u64,
-    point: LogBase,
+    point: LogPosition,
     configuration: Configuration,
     /// crc32 of the previous block; for the first block, of the header.
     chain: u32,
@@ -59,7 +59,7 @@ impl<R: Read> SnapshotStream<R> {
         let mut this = SnapshotStream {
             reader,
             remaining_bytes: size_bytes,
-            point: LogBase::default(),
+            point: LogPosition::default(),
             configuration: Configuration::default(),
             chain: 0,
             block: Bytes::new(),
@@ -75,7 +75,7 @@ impl<R: Read> SnapshotStream<R> {
         if fields.u32() != VERSION {
             return Err(StreamError::Damaged("unknown format version"));
         }
-        this.point = decode_log_base(&mut fields);
+        this.point = decode_log_position(&mut fields);
         let length = fields.u32() as usize;
         if length > MEMBERSHIP_BYTES_MAX {
             return Err(StreamError::Damaged(
@@ -95,7 +95,7 @@ impl<R: Read> SnapshotStream<R> {
     }
 
     /// Log position of the snapshot.
-    pub fn log_position(&self) -> LogBase {
+    pub fn log_position(&self) -> LogPosition {
         self.point
     }
 
@@ -206,13 +206,13 @@ pub(crate) struct SnapshotWriter<W> {
 impl<W: Write> SnapshotWriter<W> {
     pub(crate) fn new(
         out: W,
-        point: LogBase,
+        point: LogPosition,
         configuration: &Configuration,
     ) -> io::Result<SnapshotWriter<W>> {
         let membership = configuration.encode();
         let mut header = MAGIC.to_vec();
         header.put_u32_le(VERSION);
-        encode_log_base(&mut header, point);
+        encode_log_position(&mut header, point);
         header.put_u32_le(membership.len() as u32);
         header.put_slice(&membership);
         let chain = crc32fast::hash(&header);

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use raft::{Entry, EntryKind, HardState, Index, LogBase, Message, NodeId, Persist};
+use raft::{Entry, EntryKind, HardState, Index, LogPosition, Message, NodeId, Persist};
 
 use super::WriterState;
 use crate::error::StorageError;
@@ -16,10 +16,10 @@ pub(super) struct CoalescedWrites {
     /// Durable entries from this index on are removed, or overwritten by `entries`.
     pub(super) removed_from: Option<Index>,
     /// If set, the log is reset to start after this snapshot.
-    pub(super) reset_to: Option<LogBase>,
-    pub(super) base: LogBase,
+    pub(super) reset_to: Option<LogPosition>,
+    pub(super) base: LogPosition,
     pub(super) base_membership: Option<(Index, raft::Configuration)>,
-    pub(super) last: LogBase,
+    pub(super) last: LogPosition,
     pub(super) hard: HardState,
     /// Memberships after the change; `None` if they stay the same.
     pub(super) memberships: Option<Memberships>,
@@ -53,7 +53,7 @@ impl CoalescedWrites {
     ) -> Result<Vec<(NodeId, Message)>, StorageError> {
         if let Some(meta) = &persist.reset_to {
             self.reset(
-                LogBase {
+                LogPosition {
                     id: meta.last,
                     checksum: meta.checksum,
                 },
@@ -89,7 +89,7 @@ impl CoalescedWrites {
         Ok(persist.then_send)
     }
 
-    fn reset(&mut self, base: LogBase, configuration: raft::Configuration) {
+    fn reset(&mut self, base: LogPosition, configuration: raft::Configuration) {
         self.entries.clear();
         self.removed_from = Some(base.id.index.next());
         self.reset_to = Some(base);
@@ -166,7 +166,7 @@ impl CoalescedWrites {
         self.changes_log = true;
     }
 
-    fn compact(&mut self, base: LogBase, state: &WriterState) -> Result<(), StorageError> {
+    fn compact(&mut self, base: LogPosition, state: &WriterState) -> Result<(), StorageError> {
         if base.id.index <= self.base.id.index {
             return Ok(());
         }

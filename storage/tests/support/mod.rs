@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use raft::{
-    Configuration, Entry, EntryId, EntryKind, HardState, Incarnation, Index, LogBase, Member, NodeId,
+    Configuration, Entry, EntryId, EntryKind, HardState, Incarnation, Index, LogPosition, Member, NodeId,
     Persist, Term, Token,
 };
 use storage::fault::Faults;
@@ -17,7 +17,7 @@ use storage::{
     WriterHandle,
 };
 
-pub(crate) const CLUSTER: ClusterId = ClusterId(0xc1);
+pub(crate) const TEST_CLUSTER_ID: ClusterId = ClusterId(0xc1);
 pub(crate) const NODE: NodeId = NodeId(1);
 pub(crate) const INCARNATION: Incarnation = Incarnation(77);
 
@@ -52,9 +52,9 @@ pub(crate) fn init_data_dir(dir: &Path, ids: &[u64]) {
 pub(crate) fn init_data_dir_with_faults(dir: &Path, ids: &[u64], faults: Faults) -> Result<(), OpenError> {
     let mut directory = DataDir::open_with_faults(dir, faults)?;
     if directory.stage()? == storage::InitStage::Empty {
-        directory.begin_init(NODE, INCARNATION, Some(CLUSTER))?;
+        directory.begin_init(NODE, INCARNATION, Some(TEST_CLUSTER_ID))?;
     }
-    directory.finish_init(CLUSTER, Some(&members(ids)))
+    directory.finish_init(TEST_CLUSTER_ID, Some(&members(ids)))
 }
 
 pub(crate) fn open(dir: &Path) -> Result<OpenedStorage, OpenError> {
@@ -87,7 +87,7 @@ pub(crate) struct Node {
     pub(crate) recovered: raft::RecoveredState,
     pub(crate) identity: raft::Identity,
     pub(crate) findings: Vec<storage::RecoveryFinding>,
-    pub(crate) last: LogBase,
+    pub(crate) last: LogPosition,
     pub(crate) hard_state: HardState,
     token: u64,
     has_space: Arc<AtomicBool>,
@@ -96,7 +96,7 @@ pub(crate) struct Node {
 impl Node {
     pub(crate) fn start(opened: OpenedStorage) -> Node {
         let (completed, completions) = mpsc::channel();
-        let last = LogBase {
+        let last = LogPosition {
             id: opened.recovered.last,
             checksum: opened.recovered.last_checksum,
         };
@@ -152,7 +152,7 @@ impl Node {
             index: self.last.id.index.next(),
         };
         let entry = Entry::with_checksum(id, kind, Bytes::copy_from_slice(payload), self.last.checksum);
-        self.last = LogBase {
+        self.last = LogPosition {
             id,
             checksum: entry.checksum,
         };
@@ -224,7 +224,7 @@ impl Node {
     }
 
     /// The ID and checksum of the entry at `index`.
-    pub(crate) fn log_position(&self, index: u64) -> LogBase {
+    pub(crate) fn log_position(&self, index: u64) -> LogPosition {
         if Index(index) == self.recovered.base.id.index {
             return self.recovered.base;
         }
@@ -232,7 +232,7 @@ impl Node {
             .reader
             .entries(Index(index)..Index(index + 1), usize::MAX)
             .expect("an entry");
-        LogBase {
+        LogPosition {
             id: entries[0].id,
             checksum: entries[0].checksum,
         }
@@ -262,7 +262,7 @@ impl Node {
         batch.commit_journaled(point).expect("applied");
     }
 
-    fn build_apply_batch(&self, index: u64) -> (storage::TablesBatch, LogBase) {
+    fn build_apply_batch(&self, index: u64) -> (storage::TablesBatch, LogPosition) {
         let from = self.tables.applied_position().id.index.next();
         let entries = self
             .reader
@@ -277,7 +277,7 @@ impl Node {
             );
         }
         let last = entries.last().expect("at least one");
-        let point = LogBase {
+        let point = LogPosition {
             id: last.id,
             checksum: last.checksum,
         };

@@ -13,7 +13,7 @@ use std::sync::LazyLock;
 use serde_json::{Value, json};
 
 use super::run::{run, start_node_in_temp_dir, try_run};
-use support::process::{binary_path, output};
+use support::process::{binary_path, run_and_capture_output};
 use support::wait::wait_until_blocking;
 
 /// Each command with the arguments in its usage, such as `("config get", "<DATA_ID>")`.
@@ -23,7 +23,7 @@ static COMMANDS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
         let mut asked = std::process::Command::new(binary_path());
         // The short help of the program itself lists the commands in groups.
         let flag = if command.is_empty() { "--help" } else { "-h" };
-        let help = output(asked.env_clear().args(command.split_whitespace()).arg(flag));
+        let help = run_and_capture_output(asked.env_clear().args(command.split_whitespace()).arg(flag));
         let help = String::from_utf8(help.stdout).expect("text");
         let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
         // A line with deeper indentation continues a description.
@@ -200,7 +200,7 @@ const SAMPLE_AGENT_CARD: &str =
 
 /// Round-trip cases: a file name, its content, the commands that upload the file, and the command that prints it or
 /// downloads it into `out`.
-const ROUND_TRIPS: &[(&str, &str, &[&str], &str)] = &[
+const ROUND_TRIP_CASES: &[(&str, &str, &[&str], &str)] = &[
     (
         "a.txt",
         SAMPLE_CONFIG_CONTENT,
@@ -266,14 +266,14 @@ const ROUND_TRIPS: &[(&str, &str, &[&str], &str)] = &[
 
 #[test]
 fn content_round_trips() {
-    let lines = ROUND_TRIPS
+    let lines = ROUND_TRIP_CASES
         .iter()
         .flat_map(|(.., ins, out)| ins.iter().chain([out]).copied());
     assert_commands_covered(&["FILE", "DIR"], lines);
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
     run(dir, &["namespace", "add", "copy"]);
-    for (file, content, ins, out) in ROUND_TRIPS {
+    for (file, content, ins, out) in ROUND_TRIP_CASES {
         let path = dir.join(file);
         fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
         fs::write(path, content).expect("a file");
@@ -344,7 +344,7 @@ fn ipv6_addresses_are_compared_by_value() {
 }
 
 #[test]
-fn instance_brought_online_has_registered_state() {
+fn instance_brought_online_returns_to_its_registered_state() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
     let instance = "/nacos/v1/ns/instance?serviceName=app&ip=10.0.0.1&port=80";

@@ -52,7 +52,7 @@ impl Database {
         let install = install.args(["--no-defaults", &data, "--auth-root-authentication-method=normal"]);
         assert!(quiet(install), "there is no data folder for MariaDB");
         let (port, socket) = (
-            ports::free(),
+            ports::next_free_port(),
             format!("--socket={}", dir.path().join("s").display()),
         );
         let mut server = Command::new(server);

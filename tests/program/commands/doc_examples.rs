@@ -11,11 +11,11 @@ use tempfile::TempDir;
 
 use super::run::run;
 use super::start_node_with_grpc;
-use support::process::output;
+use support::process::run_and_capture_output;
 use support::wait::wait_until_blocking;
 
 /// Guides whose examples need other software. The suites in `tests/suites` run them.
-const COVERED_BY_SUITES: [&str; 5] = [
+const GUIDES_TESTED_BY_SUITES: [&str; 5] = [
     "dev-server.md",
     "dns.md",
     "ldap.md",
@@ -24,7 +24,7 @@ const COVERED_BY_SUITES: [&str; 5] = [
 ];
 
 /// Documentation pages whose shell examples are run, in addition to the guides.
-const OTHER_PAGES: [&str; 8] = [
+const ADDITIONAL_TESTED_PAGES: [&str; 8] = [
     "README.md",
     "docs/operations/backup.md",
     "docs/operations/client-connections.md",
@@ -36,7 +36,7 @@ const OTHER_PAGES: [&str; 8] = [
 ];
 
 /// The number of documentation pages tested at the same time. Each mostly waits for its node.
-const WORKERS: usize = 6;
+const CONCURRENT_PAGES: usize = 6;
 
 #[test]
 fn documented_shell_examples_succeed() {
@@ -44,8 +44,8 @@ fn documented_shell_examples_succeed() {
     let guides = fs::read_dir(root.join("docs/guides")).expect("the guides");
     let scripts: Vec<_> = guides
         .map(|entry| entry.expect("an entry").path())
-        .filter(|page| !COVERED_BY_SUITES.iter().any(|name| page.ends_with(name)))
-        .chain(OTHER_PAGES.map(|page| root.join(page)))
+        .filter(|page| !GUIDES_TESTED_BY_SUITES.iter().any(|name| page.ends_with(name)))
+        .chain(ADDITIONAL_TESTED_PAGES.map(|page| root.join(page)))
         .map(|page| (extract_script(&fs::read_to_string(&page).expect("a page")), page))
         .filter(|(script, _)| !script.is_empty())
         .collect();
@@ -53,7 +53,7 @@ fn documented_shell_examples_succeed() {
 
     let next = AtomicUsize::new(0);
     std::thread::scope(|scope| {
-        for _ in 0..WORKERS {
+        for _ in 0..CONCURRENT_PAGES {
             scope.spawn(|| {
                 while let Some((script, page)) = scripts.get(next.fetch_add(1, Ordering::Relaxed)) {
                     run_script(script, page);
@@ -115,7 +115,7 @@ fn run_script(script: &str, page: &Path) {
         .env("PATH", format!("{}:/usr/bin:/bin", binaries.display()))
         .env("HOME", directory)
         .env("EDITOR", "sed -i s/80/81/");
-    let output = output(shell);
+    let output = run_and_capture_output(shell);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{}:\n{errors}", page.display());
     node.stop();

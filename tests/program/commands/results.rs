@@ -1,7 +1,7 @@
 //! Commands report what actually happened, including partial results.
 
 use super::auth_server::TestServer;
-use support::process::output;
+use support::process::run_and_capture_output;
 
 #[test]
 fn undo_skips_publishes_that_changed_nothing() {
@@ -295,7 +295,7 @@ fn zip_is_exported_to_pipe() {
     command
         .env_clear()
         .args(["export", "zip", "/dev/stdout", "-e", "env"]);
-    let done = output(command.current_dir(server.directory.path()));
+    let done = run_and_capture_output(command.current_dir(server.directory.path()));
     assert!(
         done.status.success() && done.stdout.starts_with(b"PK"),
         "{done:?}"

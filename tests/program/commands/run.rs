@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 
 use tempfile::TempDir;
 
-use support::process::{Node, output};
+use support::process::{Node, run_and_capture_output};
 use support::wait::wait_until_blocking;
 
 /// Runs `rnacos` in the directory of a node, as its operator would.
@@ -16,7 +16,7 @@ pub(crate) fn try_run(dir: &Path, arguments: &[&str]) -> Output {
         .env("PATH", "/usr/bin:/bin")
         .args(["-e", "env"])
         .args(arguments);
-    output(command.current_dir(dir))
+    run_and_capture_output(command.current_dir(dir))
 }
 
 pub(crate) fn run(dir: &Path, arguments: &[&str]) -> String {

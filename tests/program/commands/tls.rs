@@ -35,7 +35,9 @@ fn cli_presents_client_certificate() {
         .concat();
     // Clients derive the gRPC port from the HTTP port.
     let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1000)).is_ok();
-    let port = std::iter::repeat_with(ports::free).find(is_free).expect("ports");
+    let port = std::iter::repeat_with(ports::next_free_port)
+        .find(is_free)
+        .expect("ports");
     let settings = format!(
         "{settings}RNACOS_TLS_CLIENT_CA_FILE={trusted}\nRNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={port}\n\
          RNACOS_GRPC_PORT={}\nRNACOS_HTTP_CONSOLE_PORT=0\nRNACOS_DATA_DIR=db\n",

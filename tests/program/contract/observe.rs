@@ -9,14 +9,14 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use support::ports;
-use support::process::{Node, output, wait_for_output};
+use support::process::{Node, run_and_capture_output, wait_for_output};
 use support::wait::wait_until_blocking;
 
 pub(super) const CASES: &str = include_str!("cases.txt");
 const PASSWORD: &str = "correct-horse-9";
 
 /// Input files used by the CLI test cases, as name and content.
-const FILES: [(&str, &str); 7] = [
+const INPUT_FILES: [(&str, &str); 7] = [
     ("one", "value: 1\n"),
     ("two", "value: 2\n"),
     ("password", PASSWORD),
@@ -47,19 +47,19 @@ struct ServerFixture<'a> {
 
 impl<'a> ServerFixture<'a> {
     fn start(program: &'a Path, more: &str) -> ServerFixture<'a> {
-        let (directory, http) = (TempDir::new().expect("a directory"), ports::free());
+        let (directory, http) = (TempDir::new().expect("a directory"), ports::next_free_port());
         let settings = format!(
             "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT={}\nRNACOS_HTTP_CONSOLE_PORT=0\nRNACOS_DATA_DIR=db\n{more}",
-            ports::free()
+            ports::next_free_port()
         );
-        for (name, content) in FILES.into_iter().chain([(".env", &*settings)]) {
+        for (name, content) in INPUT_FILES.into_iter().chain([(".env", &*settings)]) {
             let path = directory.path().join(name);
             fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
             fs::write(path, content).expect("a file");
         }
         let mut command = Command::new(program);
         command.env_clear().current_dir(directory.path());
-        let node = Node::run(command, http, &directory.path().join("log"));
+        let node = Node::start_with_command(command, http, &directory.path().join("log"));
         node.wait_until_ready();
         wait_until_blocking("the highest feature level", || {
             let metrics = node.send_request("GET", "/metrics").body;
@@ -204,7 +204,7 @@ fn collect_json_fields(path: &str, value: &Value, fields: &mut BTreeSet<String>)
 pub(super) fn help_of_all_commands(program: &Path) -> Vec<(String, String)> {
     let (mut pending, mut all) = (vec![String::new()], Vec::new());
     while let Some(command) = pending.pop() {
-        let printed = output(
+        let printed = run_and_capture_output(
             Command::new(program)
                 .env_clear()
                 .args(command.split_whitespace())

@@ -6,12 +6,12 @@ use regex::Regex;
 
 use super::pages::{guide_and_operations_pages, markdown_pages, read, write};
 
-const SUMMARY: &str = "docs/SUMMARY.md";
+const SUMMARY_PAGE_PATH: &str = "docs/SUMMARY.md";
 
 /// Each index: its name in the site's navigation, and its directory below `docs`.
 const INDEXES: [(&str, &str); 2] = [("rnacos manual", ""), ("中文手册", "zh/")];
 
-const WORDS_MAX: usize = 1_500;
+const PAGE_WORDS_MAX: usize = 1_500;
 const MEDIAN_WORDS_LIMIT: usize = 700;
 
 /// Builds the site's table of contents from the headings and list items of the indexes.
@@ -41,11 +41,11 @@ fn build_table_of_contents() -> String {
 #[test]
 fn site_summary_matches_indexes() {
     if std::env::var_os("REWRITE").is_some() {
-        write(SUMMARY, &build_table_of_contents());
+        write(SUMMARY_PAGE_PATH, &build_table_of_contents());
     }
     assert!(
-        read(SUMMARY) == build_table_of_contents(),
-        "{SUMMARY} is not up to date: REWRITE=1 cargo test --workspace --test project docs"
+        read(SUMMARY_PAGE_PATH) == build_table_of_contents(),
+        "{SUMMARY_PAGE_PATH} is not up to date: REWRITE=1 cargo test --workspace --test project docs"
     );
 }
 
@@ -54,7 +54,7 @@ fn every_page_is_in_its_index_once() {
     let summary = build_table_of_contents();
     for page in markdown_pages()
         .into_keys()
-        .filter(|page| page != Path::new(SUMMARY))
+        .filter(|page| page != Path::new(SUMMARY_PAGE_PATH))
     {
         if let Ok(page) = page.strip_prefix("docs") {
             let count = summary.matches(&format!("]({})", page.display())).count();
@@ -84,7 +84,10 @@ fn guides_and_operations_pages_are_short() {
     let mut lengths = Vec::new();
     for page in guide_and_operations_pages() {
         let words = read(&page).split_whitespace().count();
-        assert!(words <= WORDS_MAX, "{page} has {words} words; split it by task");
+        assert!(
+            words <= PAGE_WORDS_MAX,
+            "{page} has {words} words; split it by task"
+        );
         lengths.push(words);
     }
     lengths.sort_unstable();

@@ -1,15 +1,19 @@
 //! The tables of limits in the manual. [`super::constants`] fills in the values.
 
-const LIMITS: &str = "docs/reference/limits.md";
+const LIMITS_PAGE_PATH: &str = "docs/reference/limits.md";
 
 /// For each generated table of limits: its documentation page, marker name and template.
 pub(super) const TABLES: &[(&str, &str, &str)] = &[
-    (LIMITS, "http-limits", HTTP_LIMITS_TEMPLATE),
-    (LIMITS, "grpc-limits", GRPC_LIMITS_TEMPLATE),
-    (LIMITS, "name-limits", NAME_LIMITS_TEMPLATE),
-    (LIMITS, "internal-limits", INTERNAL_LIMITS_TEMPLATE),
+    (LIMITS_PAGE_PATH, "http-limits", HTTP_LIMITS_TEMPLATE),
+    (LIMITS_PAGE_PATH, "grpc-limits", GRPC_LIMITS_TEMPLATE),
+    (LIMITS_PAGE_PATH, "name-limits", NAME_LIMITS_TEMPLATE),
+    (LIMITS_PAGE_PATH, "internal-limits", INTERNAL_LIMITS_TEMPLATE),
     ("docs/internals/peer-protocol.md", "lanes", LANE_LIMITS_TEMPLATE),
-    ("docs/internals/peer-protocol.md", "links", LINK_LIMITS_TEMPLATE),
+    (
+        "docs/internals/peer-protocol.md",
+        "links",
+        PEER_LINK_LIMITS_TEMPLATE,
+    ),
     ("docs/guides/ai-registry.md", "ai-limits", AI_LIMITS_TEMPLATE),
 ];
 
@@ -20,12 +24,12 @@ const HTTP_LIMITS_TEMPLATE: &str = "\
 | request body; import file | {src/http/server/limits BODY_BYTES_MAX}; {src/http/server/limits UPLOAD_BYTES_MAX} | 413 |
 | concurrent imports over {src/http/server/limits DISK_UPLOAD_THRESHOLD_BYTES} | {src/http/server/limits UPLOADS_MAX} | 503 |
 | free space for such an import | twice the file, and {src/service/base/node FREE_BYTES_MIN} | 507 |
-| all bodies over {src/http/server/limits BODY_SMALL_BYTES_MAX}, in total | {src/http/server/limits BODIES_BYTES_MAX} | 503 |
+| all bodies over {src/http/server/limits BUDGET_EXEMPT_BODY_BYTES_MAX}, in total | {src/http/server/limits TOTAL_BODY_BYTES_MAX} | 503 |
 | request line | {src/http/server/limits LONG_LINE_BYTES_MAX} for POST and PUT, otherwise 64 KiB | 414 |
 | headers | {src/http/server/limits HEADERS_MAX}, together {src/http/server/limits HEADER_BYTES_MAX} | 431 |
 | request header timeout | {src/http/server/limits HEAD_TIMEOUT} | closed |
 | pause within a body | {src/http/server/limits BODY_IDLE_TIMEOUT} | 408, closed |
-| idle connection | {src/http/server/limits KEEP_ALIVE} | closed |
+| idle connection | {src/http/server/limits KEEP_ALIVE_TIMEOUT} | closed |
 | connections | `RNACOS_HTTP_CONNECTIONS_MAX`, and [a 10% reserve](../operations/overload.md#connections) | 503, closed |
 | [expensive reads](../operations/overload.md#expensive-reads) | {src/service/clients/expensive_reads MEMORY_BUDGET_BYTES} together | wait, then 503 |
 | parameters | {src/http/form PARAMETERS_MAX} | 400 |
@@ -41,11 +45,11 @@ const GRPC_LIMITS_TEMPLATE: &str = "\
 |---|---|---|
 | connections | [memory budget](../operations/capacity.md#memory-budgets) or `RNACOS_GRPC_CONNECTIONS_MAX`, [a 10% reserve](../operations/overload.md#connections), and {crates/engine/src/listener peer_reserve} of other nodes | closed |
 | concurrent requests of a connection | {crates/engine/src/listener streams_max} | stream rejected |
-| concurrent requests of all connections | {src/service/clients/load_monitor REQUESTS_MAX} | error 503, not executed; [some requests are exempt](../operations/overload.md#exempt-requests) |
+| concurrent requests of all connections | {src/service/clients/load_monitor CONCURRENT_GRPC_REQUESTS_MAX} | error 503, not executed; [some requests are exempt](../operations/overload.md#exempt-requests) |
 | [throttled](../operations/overload.md#throttling) requests of a connection | {src/service/clients/admission QUEUED_PER_CONNECTION_MAX} | error 503, not executed |
 | request or response | {proto/src/grpc MESSAGE_BYTES_MAX}, uncompressed | gRPC status 8 |
 | message on a client's stream | {proto/src/grpc MESSAGE_BYTES_MAX}, complete within {src/grpc/body BODY_TIMEOUT} | closed |
-| large or incomplete requests; incomplete stream messages from {src/grpc/body RESERVATION_STEP_BYTES} | {src/grpc/body CONNECTION_BODIES_BYTES_MAX} for each connection, {src/grpc/body BODIES_BYTES_MAX} in total | gRPC status 8; for streams, closed |
+| large or incomplete requests; incomplete stream messages from {src/grpc/body RESERVATION_STEP_BYTES} | {src/grpc/body CONNECTION_BODY_BYTES_MAX} for each connection, {src/grpc/body TOTAL_BODY_BYTES_MAX} in total | gRPC status 8; for streams, closed |
 | request body timeout | {src/grpc/body BODY_TIMEOUT} | gRPC status 4 |
 | unread responses | {src/grpc/session RESPONSES_BYTES_MAX}, {src/grpc/session RESPONSE_TIMEOUT} | stream reset |
 | unread pushes | {src/grpc/message_queue QUEUED_BYTES_MAX} | pushed again later |
@@ -67,7 +71,7 @@ const NAME_LIMITS_TEMPLATE: &str = "\
 | namespaces | {crates/domain/src/namespace NAMESPACES_MAX} |
 | gray versions of a config | {crates/domain/src/config/gray GRAY_VERSIONS_MAX} |
 | configs in one long poll | {src/service/config/listen LISTENED_CONFIGS_MAX} |
-| patterns of a connection; names that match one | {src/service/fuzzy PATTERNS_MAX}; {crates/engine/src/push/patterns MATCHES_MAX} |
+| patterns of a connection; names that match one | {src/service/fuzzy PATTERNS_MAX}; {crates/engine/src/push/patterns MATCHES_PER_PATTERN_MAX} |
 | gRPC message | {proto/src/grpc MESSAGE_BYTES_MAX}, so larger content requires HTTP |
 | history | {src/server/tasks/retention HISTORY_RETENTION_MS}, and `RNACOS_CONFIG_HISTORY_MAX` entries of a config |
 ";
@@ -75,7 +79,7 @@ const NAME_LIMITS_TEMPLATE: &str = "\
 const INTERNAL_LIMITS_TEMPLATE: &str = "\
 | Log and state | Limit | When exceeded |
 |---|---|---|
-| operations in flight on a node | {crates/engine/src/consensus/pending OPERATIONS_MAX} and {crates/engine/src/consensus/pending PENDING_BYTES_MAX} | rejected `Overloaded` (503), nothing written |
+| operations in flight on a node | {crates/engine/src/consensus/pending PENDING_OPERATIONS_MAX} and {crates/engine/src/consensus/pending PENDING_BYTES_MAX} | rejected `Overloaded` (503), nothing written |
 | uncommitted bytes of a leader | {raft/src/config uncommitted_bytes_max} | rejected `Overloaded` |
 | one entry | {raft/src/config entry_bytes_max} | rejected `TooLarge` |
 | bytes queued for applying | {raft/src/config unapplied_bytes_max} | the rest waits, until the limits above reject writes |
@@ -86,12 +90,12 @@ const INTERNAL_LIMITS_TEMPLATE: &str = "\
 | Clients and registry | Limit | When exceeded |
 |---|---|---|
 | configs watched by one connection | {src/service/config/watch WATCHED_CONFIGS_MAX}, and the [memory for listeners](#http) | rejected (503) |
-| unacknowledged config notifications | {crates/engine/src/push/outbox OUTSTANDING_MAX} per connection | the rest waits for an acknowledgement or its timeout ({src/grpc/handlers/config/listen ACK_TIMEOUT}) |
-| watched patterns | {src/service/fuzzy PATTERNS_MAX} per connection, {crates/engine/src/push/patterns PATTERNS_MAX} distinct patterns per node; {crates/engine/src/push/patterns MATCHES_MAX} matches each | error 50310; additional matches omitted, 50311 |
+| unacknowledged config notifications | {crates/engine/src/push/outbox UNACKED_PUSHES_MAX} per connection | the rest waits for an acknowledgement or its timeout ({src/grpc/handlers/config/listen ACK_TIMEOUT}) |
+| watched patterns | {src/service/fuzzy PATTERNS_MAX} per connection, {crates/engine/src/push/patterns PATTERNS_MAX} distinct patterns per node; {crates/engine/src/push/patterns MATCHES_PER_PATTERN_MAX} matches each | error 50310; additional matches omitted, 50311 |
 | memory for service subscriptions | [memory budget](../operations/capacity.md#memory-budgets), at least {crates/engine/src/capacity WATCH_BYTES_MIN}; a client gets 1/{crates/engine/src/push/listeners WATCHER_QUOTA_DIVISOR} of the remainder | rejected (503) |
 | subscriptions; instances of one connection | {src/service/naming/client SUBSCRIPTIONS_PER_CONNECTION_MAX}; {src/service/naming/client INSTANCES_PER_CONNECTION_MAX} | rejected (503), nothing changed |
 | instances of one batch | {src/service/naming/client BATCH_INSTANCES_MAX} | rejected (400), nothing changed |
-| records of all nodes | [memory budget](../operations/capacity.md#memory-budgets); a node always writes {crates/engine/src/capacity OWN_RECORDS_MIN} of its own | new instances are rejected (503), nothing changed |
+| records of all nodes | [memory budget](../operations/capacity.md#memory-budgets); a node always writes {crates/engine/src/capacity LOCAL_RECORD_CAPACITY_MIN} of its own | new instances are rejected (503), nothing changed |
 | forwarded requests without a response | {crates/engine/src/discovery/network PENDING_FORWARDS_MAX} per node, {crates/engine/src/discovery/network FORWARD_TIMEOUT} each | handled on this node |
 | unacknowledged service lists | {src/service/naming/watch UNACKNOWLEDGED_BYTES_MAX} per client, or one list | the rest waits and is sent in its newest state |
 | UDP subscriptions | {crates/engine/src/push/udp SUBSCRIBERS_MAX} per node, {crates/engine/src/push/udp SUBSCRIPTIONS_PER_ADDRESS_MAX} per address; one datagram in {crates/engine/src/push/udp MIN_PUSH_INTERVAL}, with {crates/engine/src/push/udp SEND_ATTEMPTS_MAX} attempts | not notified; the client polls |
@@ -107,10 +111,10 @@ const LANE_LIMITS_TEMPLATE: &str = "\
 |---|---|---|---|
 | control | heartbeats, votes, acknowledgements, ReadIndex, snapshot replies | {crates/engine/src/cluster/limits CONTROL_QUEUE_BYTES} | always |
 | log | appends, forwarded proposals | {crates/engine/src/cluster/limits LOG_QUEUE_BYTES} | always |
-| bulk | snapshot chunks | {crates/engine/src/cluster/limits BULK_QUEUE_BYTES} | on demand; closed after {crates/engine/src/cluster/limits LANE_IDLE_TIMEOUT} without a message |
+| bulk | snapshot chunks | {crates/engine/src/cluster/limits SNAPSHOT_QUEUE_BYTES} | on demand; closed after {crates/engine/src/cluster/limits ON_DEMAND_IDLE_TIMEOUT} without a message |
 ";
 
-const LINK_LIMITS_TEMPLATE: &str = "\
+const PEER_LINK_LIMITS_TEMPLATE: &str = "\
 | Link | Traffic | Queue | When the queue is full |
 |---|---|---|---|
 | `Distro` | records | {crates/engine/src/cluster/limits DISTRO_QUEUE_BYTES} | the sender restarts the link from what the peer has confirmed |

@@ -6,8 +6,8 @@ use serde_json::{Map, Value, json};
 
 use super::schemas::Schemas;
 
-pub(super) const FORM: &str = "application/x-www-form-urlencoded";
-pub(super) const MULTIPART: &str = "multipart/form-data";
+pub(super) const FORM_MEDIA_TYPE: &str = "application/x-www-form-urlencoded";
+pub(super) const MULTIPART_MEDIA_TYPE: &str = "multipart/form-data";
 
 pub(super) fn render_operation(route: &Route, own: &Operation, schemas: &Schemas) -> Value {
     let mut operation = json!({
@@ -24,7 +24,11 @@ pub(super) fn render_operation(route: &Route, own: &Operation, schemas: &Schemas
     let has_form = matches!(own.method, Verb::Post | Verb::Put) && own.body.is_empty() && !listed.is_empty();
     if has_form {
         let has_upload = listed.iter().any(|it| it.presence == Presence::Upload);
-        let media = if has_upload { MULTIPART } else { FORM };
+        let media = if has_upload {
+            MULTIPART_MEDIA_TYPE
+        } else {
+            FORM_MEDIA_TYPE
+        };
         operation["requestBody"] =
             json!({"required": true, "content": {media: render_form(&listed, schemas)}});
     } else {

@@ -13,15 +13,18 @@ use support::wait::wait_until;
 use super::validating_client::ValidatingClient;
 
 const BACKUP_TOKEN: &str = "0123456789abcdef0123456789abcdef";
-const CONFIG: &str = "groupName=g&dataId=a";
+const CONFIG_KEY_QUERY: &str = "groupName=g&dataId=a";
 
 /// This is a single test, because coverage of all operations and parameters can be checked only after every
 /// call.
 #[tokio::test(flavor = "multi_thread")]
 async fn responses_and_parameters_match_document() {
     let provider = MockProvider::start().await;
-    let (backups, dns_port) = (tempfile::tempdir().expect("a directory"), support::ports::free());
-    let server = TestServer::open(&[
+    let (backups, dns_port) = (
+        tempfile::tempdir().expect("a directory"),
+        support::ports::next_free_port(),
+    );
+    let server = TestServer::start_ready(&[
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_CLUSTER_NAME", "test"),
         ("RNACOS_CLUSTER_COLOUR", "#1a7f37"),
@@ -36,7 +39,7 @@ async fn responses_and_parameters_match_document() {
         ("RNACOS_OIDC_REDIRECT_URL", CALLBACK_URL),
     ])
     .await;
-    let remote = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let remote = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let admin = admin_token(&server).await;
     accounts::create_user(&server, &admin, "ann", "public:*:*", "rw").await;
     let mut api = ValidatingClient::new(server.address());
@@ -154,13 +157,13 @@ async fn check_config_routes(api: &mut ValidatingClient, server: &TestServer, ad
     )
     .await;
     api.call("listDeletedConfigs", "").await;
-    api.call("listConfigListeners", &format!("{CONFIG}&first=5"))
+    api.call("listConfigListeners", &format!("{CONFIG_KEY_QUERY}&first=5"))
         .await;
-    api.call("notifyConfigListeners", CONFIG).await;
-    api.call("getConfigPermissions", CONFIG).await;
+    api.call("notifyConfigListeners", CONFIG_KEY_QUERY).await;
+    api.call("getConfigPermissions", CONFIG_KEY_QUERY).await;
     api.call(
         "previewGrayRule",
-        &format!("{CONFIG}&grayType=beta&grayMatchRuleExp=10.1.2.3"),
+        &format!("{CONFIG_KEY_QUERY}&grayType=beta&grayMatchRuleExp=10.1.2.3"),
     )
     .await;
     api.call("searchAiRegistry", "").await;

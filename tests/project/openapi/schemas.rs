@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 
 use super::operations::parameters;
 
-const COMPONENTS: &str = "#/components/schemas/";
+const SCHEMA_REF_PREFIX: &str = "#/components/schemas/";
 
 /// The schemas of all types in requests and responses. A type can have two schemas, because a field with a
 /// default is optional in a request but always present in a response.
@@ -71,7 +71,7 @@ impl Schemas {
         let text = json!([paths, self.components]).to_string();
         self.components
             .iter()
-            .filter(move |(name, _)| text.contains(&format!("{COMPONENTS}{name}\"")))
+            .filter(move |(name, _)| text.contains(&format!("{SCHEMA_REF_PREFIX}{name}\"")))
     }
 
     pub(super) fn request_schema(&self, schema: SchemaFn) -> Value {
@@ -136,7 +136,7 @@ impl SchemaSet {
             }
             if let Some(Value::String(target)) = part.get_mut("$ref") {
                 *target = format!(
-                    "{COMPONENTS}{}",
+                    "{SCHEMA_REF_PREFIX}{}",
                     self.names[target.trim_start_matches("#/$defs/")]
                 );
             }
@@ -174,7 +174,7 @@ fn extract_variants(components: &mut BTreeMap<String, Value>) {
                 .flat_map(Map::values);
             if let Some(tag) = fields.find_map(|field| field["const"].as_str()) {
                 let name = format!("{name}{}{}", tag[..1].to_ascii_uppercase(), &tag[1..]);
-                let reference = json!({"$ref": format!("{COMPONENTS}{name}")});
+                let reference = json!({"$ref": format!("{SCHEMA_REF_PREFIX}{name}")});
                 extracted.push((name, std::mem::replace(variant, reference)));
             }
         }

@@ -12,17 +12,17 @@ use support::wait::wait_until;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-use super::operations::{FORM, MULTIPART, parameters};
+use super::operations::{FORM_MEDIA_TYPE, MULTIPART_MEDIA_TYPE, parameters};
 use super::schemas::visit_schemas;
 use super::{DOCUMENT, path_template};
 
 /// Parameters that shared code reads for many operations, and that need no description: API v1 aliases, the
 /// namespace of a config import, and the change reason that any request may include.
-const READ_BY_SHARED_CODE: [&str; 4] = ["tenant", "group", "import", "emergencyReason"];
+const UNDOCUMENTED_COMMON_PARAMS: [&str; 4] = ["tenant", "group", "import", "emergencyReason"];
 
 /// The operation whose response may be empty: a service is listed as lost only after 30 seconds.
 /// `tests/suites/openapi` covers that case.
-const MAY_BE_EMPTY: &str = "listLostServices";
+const OPERATION_WITH_EMPTY_RESPONSE: &str = "listLostServices";
 
 pub(super) struct ValidatingClient {
     pub(super) server: SocketAddr,
@@ -98,18 +98,18 @@ impl ValidatingClient {
         for own in table::operations() {
             match self.succeeded.get(own.id) {
                 None => wrong.push(format!("{}: add a call to responses.rs", own.id)),
-                Some(false) if own.id != MAY_BE_EMPTY => {
+                Some(false) if own.id != OPERATION_WITH_EMPTY_RESPONSE => {
                     wrong.push(format!("{}: all responses were empty", own.id))
                 }
                 Some(_) => {}
             }
-            let mut read = openapi::parameters_read(own);
+            let mut read = openapi::recorded_parameter_names(own);
             for it in parameters(own) {
                 if !read.remove(it.name) && matches!(it.presence, Presence::Required | Presence::Optional) {
                     wrong.push(format!("{}: the handler did not read `{}`", own.id, it.name));
                 }
             }
-            read.retain(|name| !READ_BY_SHARED_CODE.contains(&name.as_str()));
+            read.retain(|name| !UNDOCUMENTED_COMMON_PARAMS.contains(&name.as_str()));
             wrong.extend(
                 read.iter()
                     .map(|name| format!("{}: the parameter `{name}` is not described", own.id)),
@@ -126,7 +126,9 @@ impl ValidatingClient {
         let operation = self.operation(own);
         let mut in_query = operation["parameters"].as_array().expect("parameters").iter();
         let content = &operation["requestBody"]["content"];
-        let in_form = &content.get(FORM).unwrap_or(&content[MULTIPART])["schema"]["properties"][name];
+        let in_form = &content
+            .get(FORM_MEDIA_TYPE)
+            .unwrap_or(&content[MULTIPART_MEDIA_TYPE])["schema"]["properties"][name];
         let schema = in_query
             .find(|it| it["name"] == name)
             .map_or(in_form, |it| &it["schema"]);
@@ -191,13 +193,13 @@ impl ValidatingClient {
             .finish();
         let content = &self.operation(own)["requestBody"]["content"];
         let (query, media, body) = match body {
-            _ if content[FORM].is_object() => (String::new(), FORM, form),
-            _ if content[MULTIPART].is_object() => (
+            _ if content[FORM_MEDIA_TYPE].is_object() => (String::new(), FORM_MEDIA_TYPE, form),
+            _ if content[MULTIPART_MEDIA_TYPE].is_object() => (
                 String::new(),
                 "multipart/form-data; boundary=part",
                 encode_multipart(params),
             ),
-            Value::Null => (form, FORM, String::new()),
+            Value::Null => (form, FORM_MEDIA_TYPE, String::new()),
             body => (form, "application/json", body.to_string()),
         };
         let request = format!(

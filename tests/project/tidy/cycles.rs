@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{allowed_dependencies, is_test_file, non_test_lines, rust_files};
 
 /// Maximum number of files in an import cycle in `src/http`. Files in a cycle can only be understood together.
-const HTTP_CYCLE_MAX: usize = 4;
+const HTTP_IMPORT_CYCLE_FILES_MAX: usize = 4;
 /// Maximum number of files in an import cycle in `src/service`, where a submodule and the files that implement its
 /// methods import each other.
-const SERVICE_CYCLE_MAX: usize = 10;
+const SERVICE_IMPORT_CYCLE_FILES_MAX: usize = 10;
 
 /// The submodules of `src/service` that all others may use, in addition to `base`.
 const SHARED_SERVICE_MODULES: &[&str] = &["metrics", "peer_queries", "search"];
@@ -21,12 +21,12 @@ type Imports = BTreeMap<String, BTreeSet<String>>;
 
 #[test]
 fn http_has_no_large_import_cycle() {
-    check_cycles("src/http", HTTP_CYCLE_MAX);
+    check_cycles("src/http", HTTP_IMPORT_CYCLE_FILES_MAX);
 }
 
 #[test]
 fn service_has_no_large_import_cycle() {
-    check_cycles("src/service", SERVICE_CYCLE_MAX);
+    check_cycles("src/service", SERVICE_IMPORT_CYCLE_FILES_MAX);
 }
 
 #[test]

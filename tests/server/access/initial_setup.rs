@@ -1,6 +1,6 @@
 //! Routes that require authentication before the first administrator exists.
 
-use rnacos::http::routes::{Access, Route};
+use rnacos::http::routes::{Route, RouteAccess};
 use rnacos::http::table::ROUTES;
 
 use support::accounts::PASSWORD;
@@ -9,9 +9,12 @@ use support::test_server::TestServer;
 fn is_admin_route(route: &Route) -> bool {
     let by_class = matches!(
         route.access,
-        Access::NamespaceRead | Access::NamespaceWrite | Access::Operator | Access::OperatorWrite
+        RouteAccess::NamespaceRead
+            | RouteAccess::NamespaceWrite
+            | RouteAccess::Operator
+            | RouteAccess::OperatorWrite
     );
-    by_class || route.access != Access::Open && route.path.starts_with("/v3/admin/")
+    by_class || route.access != RouteAccess::Open && route.path.starts_with("/v3/admin/")
 }
 
 /// Feature level 1 does not support users, so the server stays in a state that normally lasts only for the first
@@ -22,7 +25,7 @@ async fn configured_password_protects_admin_routes_from_first_request() {
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_FEATURE_LEVEL_MAX", "1"),
     ];
-    let server = TestServer::open(&settings).await;
+    let server = TestServer::start_ready(&settings).await;
     let about = "namespaceId=dev&customNamespaceId=dev&namespaceName=dev&groupName=g&dataId=a&serviceName=s&content=1";
     let mut open = Vec::new();
     for route in ROUTES.iter().filter(|route| is_admin_route(route)) {

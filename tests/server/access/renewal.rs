@@ -52,7 +52,7 @@ async fn console_session_is_renewed_while_in_use() {
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_TOKEN_SECRET_KEY", TOKEN_SIGNING_SECRET),
     ];
-    let server = TestServer::open(&settings).await;
+    let server = TestServer::start_ready(&settings).await;
     admin_token(&server).await;
     let (used, open) = (
         format!("GET {SESSION_PATH}?active=true"),
@@ -140,7 +140,7 @@ async fn ended_session_is_not_renewed_by_any_node() {
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_TOKEN_SECRET_KEY", TOKEN_SIGNING_SECRET),
     ];
-    let first = TestServer::open(&settings).await;
+    let first = TestServer::start_ready(&settings).await;
     let address = first.grpc_address().to_string();
     let joining = [
         ("RNACOS_RAFT_NODE_ID", "2"),

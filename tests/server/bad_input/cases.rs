@@ -27,7 +27,7 @@ pub(crate) struct RouteCases {
 }
 
 /// Maximum content size of the tested server.
-pub(crate) const CONTENT_MAX: usize = 1_000;
+pub(crate) const TEST_CONTENT_BYTES_MAX: usize = 1_000;
 
 pub(crate) fn case(input: impl Into<String>, status: u16, text: impl Into<String>) -> InvalidRequestCase {
     InvalidRequestCase {
@@ -204,10 +204,10 @@ fn publish_cases() -> Vec<InvalidRequestCase> {
         case(
             format!(
                 "dataId=kept&group=g&content={}",
-                string_of_length(CONTENT_MAX + 1)
+                string_of_length(TEST_CONTENT_BYTES_MAX + 1)
             ),
             400,
-            format!("caused: invalid content, over {CONTENT_MAX};"),
+            format!("caused: invalid content, over {TEST_CONTENT_BYTES_MAX};"),
         ),
         too_long("desc", "desc", 128),
         too_long("use", "use", 32),

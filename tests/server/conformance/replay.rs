@@ -121,7 +121,7 @@ impl ReplayPass {
             let request = http::Request::post(&target)
                 .header("host", "x")
                 .body(Full::default());
-            let response = exchange(self.address, request.expect("a request")).await;
+            let response = send_on_new_connection(self.address, request.expect("a request")).await;
             String::from_utf8_lossy(response.body()).contains("\"globalAdmin\":true")
         })
         .await;
@@ -158,10 +158,10 @@ impl ReplayPass {
             if let Some((after, request)) = background {
                 // The delay is part of the recorded case.
                 tokio::time::sleep(Duration::from_secs_f64(after)).await;
-                drop(exchange(self.address, request).await);
+                drop(send_on_new_connection(self.address, request).await);
             }
         };
-        let (response, ()) = tokio::join!(exchange(self.address, request), beside);
+        let (response, ()) = tokio::join!(send_on_new_connection(self.address, request), beside);
         self.normalise(response)
     }
 
@@ -368,7 +368,10 @@ fn summarize_long_body(bytes: &[u8]) -> String {
 }
 
 /// Sends one request on a new connection.
-async fn exchange(address: SocketAddr, request: http::Request<Full<Bytes>>) -> http::Response<Bytes> {
+async fn send_on_new_connection(
+    address: SocketAddr,
+    request: http::Request<Full<Bytes>>,
+) -> http::Response<Bytes> {
     let socket = TcpStream::connect(address).await.expect("the server accepts");
     let (mut sender, connection) = http1::handshake(TokioIo::new(socket))
         .await

@@ -36,7 +36,7 @@ const INSTANCE_LIST_PATH: &str =
 
 /// Starts the source cluster with a namespace, a config, and an ephemeral and a persistent instance.
 async fn start_source_cluster() -> TestServer {
-    let ports = std::iter::repeat_with(ports::free);
+    let ports = std::iter::repeat_with(ports::next_free_port);
     // A syncing server expects the gRPC port 1,000 above the HTTP port, as SDKs do.
     let mut pairs = ports.filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1_000)).is_ok());
     start_source_on_port(pairs.next().expect("a pair of ports")).await
@@ -44,7 +44,7 @@ async fn start_source_cluster() -> TestServer {
 
 async fn start_source_on_port(port: u16) -> TestServer {
     let port = port.to_string();
-    let first = TestServer::open(&[
+    let first = TestServer::start_ready(&[
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_HTTP_PORT", port.as_str()),
     ])

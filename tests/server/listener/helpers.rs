@@ -80,10 +80,10 @@ impl Client {
     }
 
     pub(crate) async fn send(&self, method: &str, target: &str, form: &str) -> SimpleResponse {
-        with_timeout(target, self.exchange(method, target, form)).await
+        with_timeout(target, self.send_on_new_connection(method, target, form)).await
     }
 
-    async fn exchange(&self, method: &str, target: &str, form: &str) -> SimpleResponse {
+    async fn send_on_new_connection(&self, method: &str, target: &str, form: &str) -> SimpleResponse {
         let socket = TcpStream::connect(self.address).await.expect("a connection");
         let (mut sender, connection) = http1::handshake(TokioIo::new(socket))
             .await

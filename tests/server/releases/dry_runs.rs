@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::{ReleaseFixture, ai_publish_path, config_change, merge_json_objects};
 
 const NAMESPACES: [&str; 2] = ["test", "prod"];
-const NAMES: [&str; 2] = ["a.json", "b.json"];
+const SAMPLE_DATA_IDS: [&str; 2] = ["a.json", "b.json"];
 const CONTENTS: [&str; 3] = ["1", "2", "{"];
 const ROUNDS: usize = 150;
 
@@ -22,7 +22,11 @@ fn pick_random<T: Clone>(rng: &mut StdRng, from: &[T]) -> T {
 
 fn random_change(rng: &mut StdRng) -> Value {
     let content = rng.random_bool(0.8).then(|| pick_random(rng, &CONTENTS));
-    let change = config_change(pick_random(rng, &NAMESPACES), pick_random(rng, &NAMES), content);
+    let change = config_change(
+        pick_random(rng, &NAMESPACES),
+        pick_random(rng, &SAMPLE_DATA_IDS),
+        content,
+    );
     let md5 = Md5::of(pick_random(rng, &CONTENTS).as_bytes()).to_string();
     let variant = |kind| json!({"grayName": "v", "grayType": kind, "grayRuleExp": "10.0.0.1"});
     let more = match rng.random_range(0..12) {
@@ -60,7 +64,7 @@ async fn visible_state(site: &ReleaseFixture) -> Vec<Value> {
             .await,
     ];
     for namespace in NAMESPACES {
-        for name in NAMES {
+        for name in SAMPLE_DATA_IDS {
             let query = format!("namespaceId={namespace}&groupName=g&dataId={name}&pageNo=1&pageSize=1");
             all.push(
                 site.send_admin_request("GET", "/v3/admin/cs/history/list", &query)

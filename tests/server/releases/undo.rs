@@ -4,11 +4,11 @@ use serde_json::{Value, json};
 
 use super::{ReleaseFixture, config_change, merge_json_objects};
 
-const NAMES: [&str; 4] = ["changed", "removed", "new", "tried"];
+const UNDO_DATA_IDS: [&str; 4] = ["changed", "removed", "new", "tried"];
 
 async fn all_configs(site: &ReleaseFixture) -> Vec<Value> {
     let mut all = Vec::new();
-    for name in NAMES {
+    for name in UNDO_DATA_IDS {
         all.push(site.config("prod", name).await);
     }
     all

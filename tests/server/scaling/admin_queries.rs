@@ -9,7 +9,7 @@ use proto::nacos::naming::SubscribeServiceRequest;
 use rnacos::server::Tuning;
 use serde_json::{Value, json};
 
-use super::writers::call;
+use super::writers::request_nacos_api;
 use support::cluster::Cluster;
 use support::grpc_client::{Client, Stream, json as body_of, setup_request};
 use support::wait::wait_until;
@@ -17,7 +17,7 @@ use support::wait::wait_until;
 /// Waits until the registry of a new node responds. It returns 503 until it has all records.
 pub(super) async fn get(address: SocketAddr, target: &str) -> Value {
     wait_until_node_ready(address).await;
-    let (status, body) = call(address, "GET", target, "").await;
+    let (status, body) = request_nacos_api(address, "GET", target, "").await;
     assert_eq!(status, 200, "{target}: {body}");
     serde_json::from_str(&body).expect("JSON")
 }
@@ -166,7 +166,7 @@ async fn any_node_reports_and_rebalances_client_distribution() {
 
     // Ten clients are on one node. Clients above the limit of three (the average plus 10%) are asked to move
     // to nodes without clients.
-    let done = call(http[0], "GET", "/v2/core/loader/smartReloadCluster", "").await;
+    let done = request_nacos_api(http[0], "GET", "/v2/core/loader/smartReloadCluster", "").await;
     assert_eq!(done, (200, "Ok".to_owned()));
     let mut moved = 0;
     // The first three clients stay. Every other client is asked to reconnect exactly once.
@@ -261,7 +261,7 @@ async fn switches_apply_cluster_wide_or_per_node() {
     let turn = async |node: SocketAddr, entry: &str, value: &str, more: &str| {
         let target = format!("{switches}?entry={entry}&value={value}{more}");
         assert_eq!(
-            call(node, "PUT", &target, "").await,
+            request_nacos_api(node, "PUT", &target, "").await,
             (200, "ok".to_owned()),
             "{target}"
         );
@@ -295,7 +295,10 @@ async fn switches_apply_cluster_wide_or_per_node() {
 
 async fn wait_until_node_ready(address: SocketAddr) {
     wait_until("it gets ready", async || {
-        call(address, "GET", "/v1/ns/operator/metrics", "").await.0 != 503
+        request_nacos_api(address, "GET", "/v1/ns/operator/metrics", "")
+            .await
+            .0
+            != 503
     })
     .await;
 }

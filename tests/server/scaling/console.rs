@@ -5,7 +5,7 @@ use rnacos::server::Tuning;
 use serde_json::{Value, json};
 
 use super::admin_queries::{connect_client, get, wait_for_response};
-use super::writers::call;
+use super::writers::request_nacos_api;
 use support::cluster::Cluster;
 use support::wait::wait_until;
 
@@ -21,7 +21,10 @@ async fn every_node_reports_instance_failure_reason_and_applies_dismissal() {
         get(*node, "/v1/ns/service/list?pageNo=1&pageSize=1").await;
     }
     let target = format!("/v1/ns/instance?serviceName=s&ip=10.0.0.7&port=80&{SHORT_HEARTBEAT_TIMEOUTS}");
-    assert_eq!(call(http[0], "POST", &target, "").await, (200, "ok".to_owned()));
+    assert_eq!(
+        request_nacos_api(http[0], "POST", &target, "").await,
+        (200, "ok".to_owned())
+    );
     let list = "/v3/console/ns/instance/list?serviceName=s";
     let machine = "/v3/console/rnacos/machines?address=10.0.0.7";
     for node in &http {
@@ -39,7 +42,7 @@ async fn every_node_reports_instance_failure_reason_and_applies_dismissal() {
         wait_for_response(*node, lost, |reported| reported["data"]["lost"][0]["name"] == "s").await;
     }
     let dismiss = format!("{lost}/lost?serviceName=s");
-    assert_eq!(call(http[1], "DELETE", &dismiss, "").await.0, 200);
+    assert_eq!(request_nacos_api(http[1], "DELETE", &dismiss, "").await.0, 200);
     for node in &http {
         assert_eq!(get(*node, lost).await["data"]["lost"], json!([]));
     }
@@ -65,7 +68,10 @@ async fn every_node_reports_client_subscriptions() {
     let of = |list: &str| format!("/v3/admin/ns/client/{list}?clientId={id}");
     // The nodes may not be connected yet.
     wait_until("the other node tells", async || {
-        call(http[0], "GET", &of("subscribe/list"), "").await.0 == 200
+        request_nacos_api(http[0], "GET", &of("subscribe/list"), "")
+            .await
+            .0
+            == 200
     })
     .await;
     for node in &http {
@@ -79,6 +85,6 @@ async fn every_node_reports_client_subscriptions() {
         assert_eq!(get(*node, &of("publish/list")).await["data"], json!([]));
     }
     let unknown = "/v3/admin/ns/client/subscribe/list?clientId=1_10.1.4.1_2";
-    assert_eq!(call(http[0], "GET", unknown, "").await.0, 404);
+    assert_eq!(request_nacos_api(http[0], "GET", unknown, "").await.0, 404);
     cluster.stop().await;
 }

@@ -6,11 +6,11 @@ use std::path::Path;
 use cli::Exit;
 use cli::cluster::{ClusterAction, ClusterOutcome, ClusterView, outcome_exit_code};
 use domain::state::State;
-use raft::{EntryKind, LogBase};
+use raft::{EntryKind, LogPosition};
 use rnacos::server::Tuning;
 use storage::{DataDir, Options};
 
-use super::writers::call;
+use super::writers::request_nacos_api;
 use support::cluster::Cluster;
 use support::wait::wait_until;
 
@@ -49,7 +49,7 @@ fn apply_log_skipping_one_publish(dir: &Path) {
     let (before, rest) = entries.split_at(place);
     let (mut state, _) = State::open(opened.tables.clone()).expect("opens");
     state.apply(before).map(drop).expect("applies");
-    let point = LogBase {
+    let point = LogPosition {
         id: rest[0].id,
         checksum: rest[0].checksum,
     };
@@ -75,11 +75,11 @@ async fn wait_for_cluster_status(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn diverged_node_is_reported_and_advised_repair_works() {
+async fn diverged_node_is_reported_and_suggested_repair_works() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let publish = async |cluster: &Cluster, name: &str| {
         let body = format!("dataId={name}&group=g&content=c");
-        let response = call(cluster.http_addresses()[0], "POST", "/v1/cs/configs", &body).await;
+        let response = request_nacos_api(cluster.http_addresses()[0], "POST", "/v1/cs/configs", &body).await;
         assert_eq!(response, (200, "true".to_owned()));
     };
     publish(&cluster, "kept").await;
@@ -117,7 +117,7 @@ async fn diverged_node_is_reported_and_advised_repair_works() {
     );
     for (place, address) in cluster.http_addresses().into_iter().enumerate() {
         let status = wait_until("it says how it is", async || {
-            let (status, body) = call(address, "GET", "/health", "").await;
+            let (status, body) = request_nacos_api(address, "GET", "/health", "").await;
             let differs = status == 503 && body.contains("data of node 3");
             (differs || (place < 2 && status == 200)).then_some(status)
         })

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use rnacos::server::Tuning;
 
-use super::writers::call;
+use super::writers::request_nacos_api;
 use support::cluster::Cluster;
 use support::grpc_client::{CallOutcome, Client};
 use support::wait::wait_until;
@@ -16,13 +16,16 @@ const SERVICE_COUNT: usize = 20;
 async fn register(address: SocketAddr, ip: &str) {
     for service in 0..SERVICE_COUNT {
         let target = format!("/v1/ns/instance?serviceName=s{service}&ip={ip}&port=80");
-        assert_eq!(call(address, "POST", &target, "").await, (200, "ok".to_owned()));
+        assert_eq!(
+            request_nacos_api(address, "POST", &target, "").await,
+            (200, "ok".to_owned())
+        );
     }
 }
 
 /// Addresses of a service's instances; `None` while the node responds that it is not ready.
 async fn instance_ips(address: SocketAddr, service: usize) -> Option<Vec<String>> {
-    let (status, body) = call(
+    let (status, body) = request_nacos_api(
         address,
         "GET",
         &format!("/v1/ns/instance/list?serviceName=s{service}"),
@@ -64,7 +67,7 @@ async fn instance_registered_on_any_node_is_listed_on_all() {
     }
     for service in 0..SERVICE_COUNT {
         let target = format!("/v1/ns/instance?serviceName=s{service}&ip=10.0.0.2&port=80");
-        assert_eq!(call(http[0], "DELETE", &target, "").await.0, 200);
+        assert_eq!(request_nacos_api(http[0], "DELETE", &target, "").await.0, 200);
     }
     for node in &http {
         wait_until_listed(*node, &["10.0.0.1", "10.0.0.3"]).await;
@@ -109,7 +112,7 @@ async fn isolated_node_serves_registrations_heartbeats_and_queries() {
     for service in 0..SERVICE_COUNT {
         for ip in ["10.0.0.1", "10.0.0.3"] {
             let target = format!("/v1/ns/instance/beat?serviceName=s{service}&ip={ip}&port=80");
-            let (status, response) = call(http[2], "PUT", &target, "").await;
+            let (status, response) = request_nacos_api(http[2], "PUT", &target, "").await;
             let response: serde_json::Value = serde_json::from_str(&response).expect("JSON");
             assert_eq!((status, &response["code"]), (200, &10_200.into()), "{ip}");
         }
@@ -135,7 +138,7 @@ async fn wait_until_accepted(address: SocketAddr) -> Client {
 #[tokio::test(flavor = "multi_thread")]
 async fn node_started_without_majority_accepts_clients() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
-    let config = call(
+    let config = request_nacos_api(
         cluster.http_addresses()[0],
         "POST",
         "/v1/cs/configs",

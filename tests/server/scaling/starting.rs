@@ -7,7 +7,7 @@ use rnacos::server::Tuning;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::writers::call;
+use super::writers::request_nacos_api;
 use support::cluster::{Cluster, Node};
 use support::wait::{wait_until, with_timeout};
 
@@ -21,12 +21,15 @@ async fn write_test_data(address: SocketAddr, name: &str) {
     for number in 0..CONFIG_COUNT {
         let body = format!("dataId={name}-{number}&group=g&content={content}");
         assert_eq!(
-            call(address, "POST", "/v1/cs/configs", &body).await,
+            request_nacos_api(address, "POST", "/v1/cs/configs", &body).await,
             (200, "true".to_owned())
         );
     }
     let target = format!("/v1/ns/instance?serviceName={name}&ip=10.0.0.1&port=80&ephemeral=false");
-    assert_eq!(call(address, "POST", &target, "").await, (200, "ok".to_owned()));
+    assert_eq!(
+        request_nacos_api(address, "POST", &target, "").await,
+        (200, "ok".to_owned())
+    );
 }
 
 /// Queries a starting node until it has all data. Until then it must respond that it is not ready.
@@ -39,7 +42,7 @@ async fn assert_never_reports_not_found(address: SocketAddr, name: &str) {
         while known < 3 {
             known = 0;
             for (target, word) in [(&*config, "xxx"), (&*list, "10.0.0.1"), (services, name)] {
-                match call(address, "GET", target, "").await {
+                match request_nacos_api(address, "GET", target, "").await {
                     (200, body) if body.contains(word) => known += 1,
                     (503, _) => {}
                     (status, body) => panic!("GET {target} of a starting node: {status} {body}"),
@@ -75,11 +78,11 @@ async fn readiness_status(address: SocketAddr, program: &str) -> u16 {
 async fn readiness_waits_for_registry_after_full_restart() {
     let mut cluster = Cluster::start_with_voters(2, Tuning::default()).await;
     let instance = "/v1/ns/instance?serviceName=s&ip=10.0.0.1&port=80";
-    let registered = call(cluster.http_addresses()[0], "POST", instance, "").await;
+    let registered = request_nacos_api(cluster.http_addresses()[0], "POST", instance, "").await;
     assert_eq!(registered, (200, "ok".to_owned()));
     let list = "/v1/ns/instance/list?serviceName=s";
     wait_until("the other node lists the instance", async || {
-        call(cluster.http_addresses()[1], "GET", list, "")
+        request_nacos_api(cluster.http_addresses()[1], "GET", list, "")
             .await
             .1
             .contains("10.0.0.1")
@@ -97,7 +100,7 @@ async fn readiness_waits_for_registry_after_full_restart() {
         readiness_status(address, "kube-probe/1.30").await == 200
     })
     .await;
-    let (status, body) = call(address, "GET", list, "").await;
+    let (status, body) = request_nacos_api(address, "GET", list, "").await;
     assert_eq!(status, 503, "{body}");
     assert_eq!(readiness_status(address, "a balancer").await, 500);
     cluster.stop().await;
@@ -139,10 +142,10 @@ async fn leaderless_node_serves_local_data_and_never_reports_not_found() {
     let known = "/v1/cs/configs?dataId=before-0&group=g";
     // The node waits for a leader before it responds to this request.
     wait_until("it gives up waiting", async || {
-        call(http, "GET", known, "").await.0 == 200
+        request_nacos_api(http, "GET", known, "").await.0 == 200
     })
     .await;
-    let (status, body) = call(http, "GET", "/v1/cs/configs?dataId=unknown&group=g", "").await;
+    let (status, body) = request_nacos_api(http, "GET", "/v1/cs/configs?dataId=unknown&group=g", "").await;
     assert_eq!(status, 503, "{body}");
     alone.stop().await;
 }

@@ -160,7 +160,12 @@ pub(crate) enum TransportFailure {
 }
 
 /// Like [`request`], with a target below `/nacos`. The node must be running.
-pub(crate) async fn call(address: SocketAddr, method: &str, target: &str, form: &str) -> (u16, String) {
+pub(crate) async fn request_nacos_api(
+    address: SocketAddr,
+    method: &str,
+    target: &str,
+    form: &str,
+) -> (u16, String) {
     let response = request(address, method, &format!("/nacos{target}"), form).await;
     response.unwrap_or_else(|lost| panic!("{method} {target} at {address}: {lost:?}"))
 }

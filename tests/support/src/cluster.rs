@@ -51,7 +51,7 @@ impl Node {
             id,
             dir: Arc::new(tempfile::tempdir().expect("a directory")),
             join: None,
-            port: ports::free(),
+            port: ports::next_free_port(),
             wrong_port: None,
             tuning: Tuning::default(),
             feature_level_max: None,
@@ -72,7 +72,7 @@ impl Node {
 
     /// Makes the node start on another port, and therefore with a new address.
     pub fn on_new_port(mut self) -> Node {
-        self.port = ports::free();
+        self.port = ports::next_free_port();
         self
     }
 

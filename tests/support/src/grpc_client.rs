@@ -96,8 +96,8 @@ impl Client {
         (client, stream, id)
     }
 
-    /// Like [`Client::register_connection`], with the given setup request and address. Retries while the node is still starting,
-    /// as SDKs do.
+    /// Like [`Client::register_connection`], with the given setup request and address. Retries while the node is still
+    /// starting, as SDKs do.
     pub async fn connect_with_setup(
         address: std::net::SocketAddr,
         setup: &ConnectionSetupRequest<'_>,

@@ -13,7 +13,7 @@ static TRIED_PORT_COUNT: AtomicU16 = AtomicU16::new(0);
 
 /// Returns a free port, never the same one twice. Each process starts at a different port, so that parallel test
 /// processes rarely collide.
-pub fn free() -> u16 {
+pub fn next_free_port() -> u16 {
     let skip = std::process::id().wrapping_mul(37) % u32::from(PORT_COUNT);
     let skip = u16::try_from(skip).expect("less than the count");
     loop {

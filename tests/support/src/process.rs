@@ -40,7 +40,7 @@ pub fn binary_path() -> PathBuf {
 
 /// Runs a command without input, and returns its output. See [`wait_for_output`] for the timeout.
 #[track_caller]
-pub fn output(command: &mut Command) -> Output {
+pub fn run_and_capture_output(command: &mut Command) -> Output {
     let command = command.stdin(Stdio::null()).stdout(Stdio::piped());
     wait_for_output(command.stderr(Stdio::piped()).spawn().expect("it starts"))
 }
@@ -95,7 +95,7 @@ impl Node {
     }
 
     /// Starts a prepared command. Its log goes to a file.
-    pub fn run(mut program: Command, http: u16, log: &Path) -> Node {
+    pub fn start_with_command(mut program: Command, http: u16, log: &Path) -> Node {
         let log = File::create(log).expect("a log");
         let process = program.stderr(log).spawn().expect("it starts");
         Node {
@@ -106,7 +106,7 @@ impl Node {
 
     /// Starts a server with an empty data directory on a free port.
     pub fn start_fresh(dir: &Path) -> Node {
-        let http = ports::free();
+        let http = ports::next_free_port();
         let settings = format!(
             "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT=0\nRNACOS_HTTP_CONSOLE_PORT=0\nRNACOS_DATA_DIR=db\n"
         );

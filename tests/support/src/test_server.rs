@@ -37,7 +37,7 @@ impl HttpResponse {
 impl TestServer {
     /// Starts a server, and waits until it serves all requests. A new node serves registry queries only after it has
     /// queried the other nodes.
-    pub async fn open(settings: &[(&str, &str)]) -> TestServer {
+    pub async fn start_ready(settings: &[(&str, &str)]) -> TestServer {
         let server = TestServer::start(settings).await;
         server.wait_until_ready().await;
         let limit = settings

@@ -42,8 +42,8 @@ impl<T, E: std::fmt::Debug> WaitCondition for Result<T, E> {
     }
 }
 
-/// Waits for `work`. The test fails if that takes longer than [`TEST_TIMEOUT`] in real time, even if the runtime's clock is
-/// paused.
+/// Waits for `work`. The test fails if that takes longer than [`TEST_TIMEOUT`] in real time, even if the runtime's
+/// clock is paused.
 pub fn with_timeout<T>(what: &str, work: impl Future<Output = T>) -> impl Future<Output = T> {
     let mut work = Box::pin(work);
     async move {

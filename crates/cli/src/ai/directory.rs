@@ -8,7 +8,7 @@ use domain::ai::skill::{FILES_MAX, File, Files, SKILL_MD_FILE_NAME, UNPACKED_BYT
 use engine::platform;
 
 /// Maximum number of entries visited in a directory tree.
-const ENTRIES_MAX: usize = 100_000;
+const VISITED_ENTRIES_MAX: usize = 100_000;
 /// Name suffixes of hidden files that contain no secrets.
 const SAFE_HIDDEN_SUFFIXES: [&str; 7] = [
     ".example",
@@ -33,17 +33,21 @@ fn walk(dir: &Path, skips: impl Fn(&Path) -> bool) -> Result<DirectoryListing, F
     let (mut found, mut dirs, mut count) = (DirectoryListing::default(), vec![PathBuf::new()], 0);
     while let Some(directory) = dirs.pop() {
         let place = dir.join(&directory);
-        for entry in fs::read_dir(&place).map_err(Failure::file(&place))? {
-            let entry = entry.map_err(Failure::file(&place))?;
+        for entry in fs::read_dir(&place).map_err(Failure::file_error_mapper(&place))? {
+            let entry = entry.map_err(Failure::file_error_mapper(&place))?;
             count += 1;
-            if count > ENTRIES_MAX {
-                let reason = format!("{} contains more than {ENTRIES_MAX} files", dir.display());
+            if count > VISITED_ENTRIES_MAX {
+                let reason = format!("{} contains more than {VISITED_ENTRIES_MAX} files", dir.display());
                 return Err(Failure::Failed(reason));
             }
             let path = directory.join(entry.file_name());
             if skips(&entry.path()) {
                 found.skipped.push(path);
-            } else if entry.file_type().map_err(Failure::file(&place))?.is_dir() {
+            } else if entry
+                .file_type()
+                .map_err(Failure::file_error_mapper(&place))?
+                .is_dir()
+            {
                 dirs.push(path);
             } else {
                 found.files.push(path);
@@ -104,7 +108,7 @@ pub(super) fn read_skill_files(dir: &Path, takes_all: bool) -> Result<(Files, Ve
     for name in found.files {
         let path = dir.join(&name);
         let refused = |reason: &str| Failure::Failed(format!("{}: {reason}", path.display()));
-        let about = fs::symlink_metadata(&path).map_err(Failure::file(&path))?;
+        let about = fs::symlink_metadata(&path).map_err(Failure::file_error_mapper(&path))?;
         if !about.is_file() {
             return Err(refused(
                 "a skill cannot contain symbolic links; replace the link with a copy",
@@ -126,7 +130,7 @@ pub(super) fn read_skill_files(dir: &Path, takes_all: bool) -> Result<(Files, Ve
             )));
         }
         let file = File {
-            content: fs::read(&path).map_err(Failure::file(&path))?,
+            content: fs::read(&path).map_err(Failure::file_error_mapper(&path))?,
             is_executable: platform::is_executable(&about),
         };
         files.insert(name, file);
@@ -151,10 +155,10 @@ pub(super) fn write_skill_files(dir: &Path, files: &Files) -> Result<Vec<String>
     for (path, file) in files {
         let path = dir.join(path);
         if let Some(directory) = path.parent() {
-            fs::create_dir_all(directory).map_err(Failure::file(directory))?;
+            fs::create_dir_all(directory).map_err(Failure::file_error_mapper(directory))?;
         }
-        fs::write(&path, &file.content).map_err(Failure::file(&path))?;
-        platform::set_executable(&path, file.is_executable).map_err(Failure::file(&path))?;
+        fs::write(&path, &file.content).map_err(Failure::file_error_mapper(&path))?;
+        platform::set_executable(&path, file.is_executable).map_err(Failure::file_error_mapper(&path))?;
     }
     let there = walk(dir, is_excluded_by_default)?.files.into_iter();
     let there = there.map(|path| normalize_separators(&path.to_string_lossy()));

@@ -7,14 +7,16 @@ use serde_json::{Value, json};
 
 use super::mcp_file::{self, InvalidDocument, SERVER_SPEC_FIELD, invalid_document};
 use super::publishing::{AiWriteRequest, outcome_message};
-use super::{AiEntryKind, confirm_if_protected, latest_version, not_found_message, not_latest_version_hint};
+use super::{
+    AiEntryKind, confirm_if_protected, fetch_not_found_message, latest_version, not_latest_version_hint,
+};
 use crate::arguments::ai::{ChangeFlags, NamespaceTarget};
 use crate::config::text_file::read_text;
 use crate::output::warn;
 use crate::{CommandResult, Failure, release};
 use client::{ReleaseOptions, ReleaseResult};
-use domain::ai::version::{LENGTH_MAX, Version};
-use domain::ai::{Object, mcp, string_field};
+use domain::ai::version::{VERSION_LENGTH_MAX, Version};
+use domain::ai::{JsonObject, mcp, string_field};
 use domain::model::{NamespaceId, validate};
 use engine::settings::Settings;
 
@@ -23,12 +25,12 @@ struct McpOrAgentVersion {
     name: String,
     version: String,
     /// Parameters of the release request, by name.
-    parts: Object,
+    parts: JsonObject,
 }
 
 /// Checks the `url` of an agent card. The server reads the addresses from `supportedInterfaces`, so it would drop a
 /// `url` that is not listed there.
-fn check_agent_card_url(card: &Object) -> Result<(), InvalidDocument> {
+fn check_agent_card_url(card: &JsonObject) -> Result<(), InvalidDocument> {
     let interfaces = domain::ai::array_field(card, "supportedInterfaces");
     match string_field(card, "url") {
         Some(url) if !interfaces.is_empty() && interfaces.iter().all(|one| one["url"] != url) => {
@@ -43,7 +45,7 @@ fn check_agent_card_url(card: &Object) -> Result<(), InvalidDocument> {
 impl McpOrAgentVersion {
     fn read(kind: AiEntryKind, file: &Path, namespace: &str) -> Result<McpOrAgentVersion, Failure> {
         let (json, shown) = (read_text(file)?.text, file.display());
-        let given: Object = serde_json::from_str(&json)
+        let given: JsonObject = serde_json::from_str(&json)
             .map_err(|error| Failure::Failed(format!("{shown} is not a valid JSON object: {error}")))?;
         McpOrAgentVersion::from_json_object(kind, given, namespace).map_err(
             |InvalidDocument {
@@ -59,13 +61,13 @@ impl McpOrAgentVersion {
 
     fn from_json_object(
         kind: AiEntryKind,
-        given: Object,
+        given: JsonObject,
         namespace: &str,
     ) -> Result<McpOrAgentVersion, InvalidDocument> {
         let (main, parts) = match kind {
             AiEntryKind::Agent => (
                 "agentCard",
-                Object::from_iter([("agentCard".to_owned(), given.into())]),
+                JsonObject::from_iter([("agentCard".to_owned(), given.into())]),
             ),
             _ => (
                 SERVER_SPEC_FIELD,
@@ -86,7 +88,7 @@ impl McpOrAgentVersion {
         };
         let name = string_field(&document, "name").ok_or_else(|| lacks("name", "weather"))?;
         let version = mcp::specification_version(&document).ok_or_else(|| lacks("version", "1.0.0"))?;
-        if version.len() > LENGTH_MAX || validate::data_id(version).is_err() {
+        if version.len() > VERSION_LENGTH_MAX || validate::data_id(version).is_err() {
             let reason = format!(
                 "invalid version {version}: only letters, digits and - _ . : are allowed, for example 1.0.0"
             );
@@ -115,7 +117,7 @@ impl McpOrAgentVersion {
     /// Decides whether this version replaces the version `before` as the latest. The `is_latest` field of the input
     /// file applies, unless `insists` forces the replacement.
     fn set_latest(&mut self, before: Option<&str>, insists: bool) -> bool {
-        let numbers = Version::parse_short(&self.version).zip(before.and_then(Version::parse_short));
+        let numbers = Version::parse_lenient(&self.version).zip(before.and_then(Version::parse_lenient));
         let by_rule = numbers.is_none_or(|(new, before)| new >= before);
         let Some(server) = self.parts.get_mut(SERVER_SPEC_FIELD) else {
             return insists || by_rule;
@@ -161,7 +163,7 @@ pub(super) async fn put(
     params.extend(parts.iter().map(|(name, part)| (name.as_str(), part.as_str())));
     let (method, path) = match kind {
         AiEntryKind::Agent
-            if not_found_message(&mut context, kind, &document.name, None, place)
+            if fetch_not_found_message(&mut context, kind, &document.name, None, place)
                 .await?
                 .is_none() =>
         {
@@ -178,7 +180,7 @@ pub(super) async fn put(
             .client
             .request_extension(method, "/v3/client/ai/mcp", &params)
             .await;
-        sent.map_err(|error| with_fix_hint(error.into()))?;
+        sent.map_err(|error| with_version_conflict_hint(error.into()))?;
         ReleaseResult::default()
     } else {
         let change = AiWriteRequest {
@@ -188,7 +190,7 @@ pub(super) async fn put(
             file: None,
         };
         let sent = change.send(&mut context, &way.message, &route).await;
-        sent.map_err(with_fix_hint)?.1
+        sent.map_err(with_version_conflict_hint)?.1
     };
     let mut output = outcome_message(["release", "released"], &what, &released, &route);
     output.push_str(&latest_version_message(&document, before.as_deref(), is_latest));
@@ -216,7 +218,7 @@ fn latest_version_message(document: &McpOrAgentVersion, previous: Option<&str>, 
     }
 }
 
-fn with_fix_hint(failure: Failure) -> Failure {
+fn with_version_conflict_hint(failure: Failure) -> Failure {
     match failure.to_string() {
         reason if reason.contains("version") && reason.ends_with(" already") => {
             Failure::Failed(format!("{reason}; set a new version in the file"))

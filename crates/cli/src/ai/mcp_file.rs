@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use domain::ai::{Object, array_field, mcp, string_field};
+use domain::ai::{JsonObject, array_field, mcp, string_field};
 use domain::model::{NamespaceId, address};
 
 pub(super) const SERVER_SPEC_FIELD: &str = "serverSpecification";
@@ -35,7 +35,7 @@ pub(super) fn invalid_document(near: &str, reason: impl Into<String>) -> Invalid
 }
 
 /// Parses the input of `rnacos mcp put` into the parameters of the release request, keyed by name.
-pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object, InvalidDocument> {
+pub(super) fn read(mut given: JsonObject, namespace: &NamespaceId) -> Result<JsonObject, InvalidDocument> {
     let mut parts = take_release_params(&mut given);
     let mut server = match given.remove(SERVER_SPEC_FIELD) {
         Some(Value::Object(mut server)) => {
@@ -102,7 +102,7 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
     Ok(parts)
 }
 
-fn take_release_params(from: &mut Object) -> Object {
+fn take_release_params(from: &mut JsonObject) -> JsonObject {
     let parts = RELEASE_PARAM_FIELDS.map(|(name, sent)| Some((sent.to_owned(), from.remove(name)?)));
     parts
         .into_iter()
@@ -127,7 +127,7 @@ fn is_misspelled_field(name: &str) -> bool {
 }
 
 /// Parses a file that contains only the server specification. Removes the fields that the registry adds to responses.
-fn parse_server_spec(mut server: Object, namespace: &NamespaceId) -> Result<Object, InvalidDocument> {
+fn parse_server_spec(mut server: JsonObject, namespace: &NamespaceId) -> Result<JsonObject, InvalidDocument> {
     let has = |name: &str| server.contains_key(name);
     if let Some(name) = ["mcpServers", "servers"]
         .into_iter()
@@ -166,7 +166,7 @@ fn parse_server_spec(mut server: Object, namespace: &NamespaceId) -> Result<Obje
 
 /// Extends a `server.json` with the protocol and address fields that Nacos clients read. Returns the
 /// `endpointSpecification` if the server has an address without variables.
-fn add_endpoints_from_remotes(server: &mut Object) -> Result<Option<Value>, InvalidDocument> {
+fn add_endpoints_from_remotes(server: &mut JsonObject) -> Result<Option<Value>, InvalidDocument> {
     let mut remotes = Vec::new();
     for remote in array_field(server, "remotes") {
         let protocol = match remote["type"].as_str() {
@@ -209,8 +209,8 @@ fn add_endpoints_from_remotes(server: &mut Object) -> Result<Option<Value>, Inva
 
 /// Rejects a server whose `remotes` contain an address that is missing from its `remoteServerConfig`. The output of
 /// `mcp get` has both fields, and Nacos clients read only the latter.
-fn check_front_endpoints(server: &Object) -> Result<(), InvalidDocument> {
-    let addresses = |server: &Object| -> Option<Vec<(String, Value)>> {
+fn check_front_endpoints(server: &JsonObject) -> Result<(), InvalidDocument> {
+    let addresses = |server: &JsonObject| -> Option<Vec<(String, Value)>> {
         let fronts = server.get("remoteServerConfig")?["frontEndpointConfigList"].as_array()?;
         let address = |front: &Value| {
             let host_port = front["endpointData"].as_str().filter(|data| data.contains(':'))?;

@@ -72,7 +72,7 @@ async fn push_skill(
     let named = match (&pushed.release, &found.version) {
         (Some(version), _) => {
             params.extend([("version", version.as_str()), ("targetVersion", version)]);
-            Version::parse_short(version)
+            Version::parse_lenient(version)
         }
         // The server warns about an invalid version and uses the next version instead.
         (None, version) => version.clone().unwrap_or_default(),

@@ -12,7 +12,7 @@ use super::server::ConnectionArgs;
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct BackupCommand {
     #[command(subcommand)]
-    pub(crate) query: Option<BackupQuery>,
+    pub(crate) query: Option<BackupFileCommand>,
     /// Output file; `-` for standard output. An existing file is replaced once the backup is complete.
     #[arg(value_hint = ValueHint::FilePath, required = true)]
     pub(crate) file: Option<PathBuf>,
@@ -29,7 +29,7 @@ pub(crate) struct BackupCommand {
 
 /// Commands that read a backup file. They do not need a server.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
-pub(crate) enum BackupQuery {
+pub(crate) enum BackupFileCommand {
     /// Verify that a backup is complete and intact, and show its contents.
     Verify {
         /// Backup file.

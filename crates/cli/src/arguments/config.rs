@@ -423,19 +423,19 @@ impl ExcludePatterns {
     pub(crate) fn contains(&self, group: &str, data_id: &str) -> bool {
         self.exclude
             .iter()
-            .any(|pattern| matches_config(pattern, group, data_id))
+            .any(|pattern| pattern_matches_config(pattern, group, data_id))
     }
 
     /// Warns about each `--exclude` pattern that matches none of the given configs, because such a pattern protects no
     /// config from deletion.
-    pub(crate) fn warn_of_unmatched_patterns<'a>(
+    pub(crate) fn warn_about_unmatched_patterns<'a>(
         &self,
         names: impl Iterator<Item = &'a (String, String)> + Clone,
     ) {
         for pattern in &self.exclude {
             if !names
                 .clone()
-                .any(|(group, data_id)| matches_config(pattern, group, data_id))
+                .any(|(group, data_id)| pattern_matches_config(pattern, group, data_id))
             {
                 crate::output::warn(format_args!("--exclude {pattern} matches no config"));
             }
@@ -443,7 +443,7 @@ impl ExcludePatterns {
     }
 }
 
-fn matches_config(text: &str, group: &str, data_id: &str) -> bool {
+fn pattern_matches_config(text: &str, group: &str, data_id: &str) -> bool {
     let pattern = Pattern::blur(text);
     !text.is_empty() && (pattern.matches(data_id) || pattern.matches(&format!("{group}/{data_id}")))
 }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use clap::Command;
 
 /// Command groups in the short help: each heading with its commands.
-pub(super) const GROUPS: [(&str, &[&str]); 6] = [
+pub(super) const HELP_COMMAND_GROUPS: [(&str, &[&str]); 6] = [
     (
         "Configs and services",
         &["config", "service", "machine", "namespace", "changes", "webhook"],
@@ -55,7 +55,7 @@ pub(super) fn short_help(program: &Command) -> String {
         String::new(),
         HEADER.trim_end().to_owned(),
     ];
-    for (title, names) in GROUPS {
+    for (title, names) in HELP_COMMAND_GROUPS {
         lines.push(format!("\n{title}:"));
         let commands = names.iter().filter_map(|name| program.find_subcommand(name));
         lines.extend(
@@ -70,7 +70,7 @@ pub(super) fn short_help(program: &Command) -> String {
 pub fn commands_markdown() -> String {
     let mut table = "| Command | Description |\n|---|---|\n".to_owned();
     let program = super::build_cli();
-    let names = GROUPS.iter().flat_map(|(_, names)| *names);
+    let names = HELP_COMMAND_GROUPS.iter().flat_map(|(_, names)| *names);
     for command in names.filter_map(|name| program.find_subcommand(name)) {
         let name = command.get_name();
         let own = (!command.is_subcommand_required_set()).then(|| (name.to_owned(), command));

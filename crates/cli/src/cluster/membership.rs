@@ -1,6 +1,6 @@
 //! The `rnacos cluster` subcommands that change the cluster: `add`, `remove` and `transfer`.
 
-use raft::{Change, Member, NodeId, Refusal, RoleKind};
+use raft::{Change, Member, NodeId, RejectionReason, RoleKind};
 
 use super::Failure;
 use super::report::lost_majority_advice;
@@ -99,7 +99,7 @@ pub(super) async fn remove(operator: &ClusterAdminClient, id: u64) -> Result<Str
         LeaderResponse::Rejected {
             rejection,
             maybe_done: true,
-        } if rejection.reason == CallRejectionReason::Core(Refusal::UnknownMember(id)) => {}
+        } if rejection.reason == CallRejectionReason::Core(RejectionReason::UnknownMember(id)) => {}
         LeaderResponse::Rejected { rejection, .. } => return Err(rejection_to_error(&rejection)),
     }
     let is_out = |report: &StatusReport| {

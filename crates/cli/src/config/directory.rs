@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use self::metadata::MetadataFile;
 use crate::arguments::config::{DirectoryOptions, ExcludePatterns};
 use crate::arguments::server::ConnectionArgs;
-use crate::config::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_messages};
+use crate::config::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
 use crate::config::text_file::{decode, read_config};
 use crate::config::tree::{
     CaseInsensitiveNames, ConfigDirListing, ConfigFile, is_valid_file_name, write_file,
@@ -87,7 +87,7 @@ pub(super) async fn push(
         release_options,
         yes: options.yes,
     };
-    publish_with_messages(context, &options.namespace, wanted, how, &notes.concat()).await
+    publish_with_notes(context, &options.namespace, wanted, how, &notes.concat()).await
 }
 
 /// Loads a directory into a namespace of `rnacos dev`. Only warnings are printed.
@@ -203,7 +203,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
     };
     if !options.dry_run {
         // Create the directory even for an empty namespace, because `push` reads it.
-        fs::create_dir_all(dir).map_err(Failure::file(dir))?;
+        fs::create_dir_all(dir).map_err(Failure::file_error_mapper(dir))?;
     }
     let mut pulled = PullProgress {
         metadata,
@@ -223,7 +223,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
         if done.is_err() {
             break;
         }
-        progress.step();
+        progress.increment();
     }
     drop(progress);
     // Write the metadata file even after a failure: the configs already pulled need their encrypted data keys.
@@ -234,7 +234,7 @@ pub(super) async fn pull(mut context: Context, dir: &Path, options: &DirectoryOp
     for ((group, data_id), path) in &gone {
         pulled.report.push_str(&format!("- {group}/{data_id}\n"));
         if !options.dry_run {
-            fs::remove_file(path).map_err(Failure::file(path))?;
+            fs::remove_file(path).map_err(Failure::file_error_mapper(path))?;
         }
     }
     pulled.report.push_str(&format!(
@@ -280,7 +280,7 @@ async fn pull_config(
     let here = match fs::read(&path) {
         Ok(here) => Some(here),
         Err(error) if error.kind() == ErrorKind::NotFound => None,
-        Err(error) => return Err(Failure::file(&path)(error)),
+        Err(error) => return Err(Failure::file_error_mapper(&path)(error)),
     };
     let is_equal = here
         .as_ref()
@@ -353,7 +353,7 @@ async fn files_to_prune(
         .collect();
     options
         .excluded
-        .warn_of_unmatched_patterns(names.iter().chain(there));
+        .warn_about_unmatched_patterns(names.iter().chain(there));
     for file in files {
         let name = (file.group, file.data_id);
         if there.contains(&name) || options.excluded.contains(&name.0, &name.1) {

@@ -148,7 +148,7 @@ impl EditorTempFile {
         let dir = std::env::temp_dir().join(format!("rnacos-edit-{}", std::process::id()));
         storage::platform::private_dir_builder()
             .create(&dir)
-            .map_err(Failure::file(&dir))?;
+            .map_err(Failure::file_error_mapper(&dir))?;
         // Editors recognise the format by the file extension.
         let name: String = data_id
             .chars()
@@ -168,7 +168,7 @@ impl EditorTempFile {
     }
 
     fn write(&self, text: &str) -> Result<(), Failure> {
-        fs::write(&self.path, text).map_err(Failure::file(&self.path))
+        fs::write(&self.path, text).map_err(Failure::file_error_mapper(&self.path))
     }
 
     /// Keeps the file after a failure and adds its path to the error, so that no edits are lost.
@@ -188,10 +188,10 @@ impl EditorTempFile {
 /// Opens the editor through a shell, so that values with arguments such as `code --wait` work.
 fn open_editor(path: &Path) -> Result<(), Failure> {
     let editor = profile::editor();
-    match platform::run_with_file(&editor, path) {
+    match platform::run_shell_command_on_file(&editor, path) {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => Err(io::Error::other(format!("editor `{editor}` failed ({status})"))),
         Err(error) => Err(error),
     }
-    .map_err(Failure::file(path))
+    .map_err(Failure::file_error_mapper(path))
 }

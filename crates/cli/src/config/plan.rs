@@ -12,7 +12,7 @@ use crate::progress::{Progress, Unit};
 use crate::release::{local_dry_run_result, release_summary, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure};
 use client::{
-    Attributes, ClientError, Condition, Config, DATA_KEYS_UNSUPPORTED, ListedConfig, NewConfig,
+    Attributes, ClientError, Condition, Config, DATA_KEYS_UNSUPPORTED_REASON, ListedConfig, NewConfig,
     ReleaseOptions, ReleaseResult,
 };
 use domain::ai::mcp;
@@ -111,11 +111,11 @@ impl PublishPlan {
             .map(|it| ((it.group.to_string(), it.data_id.to_string()), it));
         let mut there: BTreeMap<_, _> = there.collect();
         if let Some(excluded) = prune {
-            excluded.warn_of_unmatched_patterns(there.keys());
+            excluded.warn_about_unmatched_patterns(there.keys());
         }
         let firsts: BTreeMap<_, _> = wanted.iter().map(|it| (&it.group, &it.data_id)).collect();
         for (group, data_id) in firsts {
-            crate::typo_hints::warn_of_new_group(
+            crate::typo_hints::warn_about_new_group(
                 group,
                 data_id,
                 there.keys().map(|(group, data_id)| (&**group, &**data_id)),
@@ -132,7 +132,7 @@ impl PublishPlan {
             let listed = there.remove(&(one.group.clone(), one.data_id.clone()));
             if one.attributes.is_encrypted() && !keeps_keys {
                 plan.skipped
-                    .push(format!("{}: {DATA_KEYS_UNSUPPORTED}", one.name()));
+                    .push(format!("{}: {DATA_KEYS_UNSUPPORTED_REASON}", one.name()));
                 continue;
             }
             match listed {
@@ -300,7 +300,7 @@ impl PublishPlan {
             {
                 failed.push(format!("{}: {error}", one.name()));
             }
-            progress.step();
+            progress.increment();
         }
         let may_delete = failed.is_empty();
         for one in self.deleted {
@@ -314,7 +314,7 @@ impl PublishPlan {
             if let Err(error) = done {
                 failed.push(format!("{}/{}: {error}", one.group, one.data_id));
             }
-            progress.step();
+            progress.increment();
         }
         failed
     }
@@ -327,11 +327,11 @@ pub(crate) async fn publish(
     wanted: Vec<DesiredConfig>,
     how: PlanOptions<'_>,
 ) -> CommandResult {
-    publish_with_messages(context, namespace, wanted, how, "").await
+    publish_with_notes(context, namespace, wanted, how, "").await
 }
 
 /// Like [`publish`], but also shows `notes`, which are messages about the source of the configs.
-pub(crate) async fn publish_with_messages(
+pub(crate) async fn publish_with_notes(
     mut context: Context,
     namespace: &str,
     wanted: Vec<DesiredConfig>,

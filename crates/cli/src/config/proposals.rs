@@ -122,7 +122,7 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
             )?;
             review.revision()
         }
-        None => non_interactive_revision(&fetch_proposal(&mut context, id).await?)?,
+        None => revision_for_unattended_use(&fetch_proposal(&mut context, id).await?)?,
     };
     send_proposal_action(
         &mut context,
@@ -136,7 +136,7 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
 
 /// Returns the proposal's current revision for non-interactive use. Fails if another user may have replaced the content
 /// since the current user saw it.
-fn non_interactive_revision(proposal: &Value) -> Result<u64, Failure> {
+fn revision_for_unattended_use(proposal: &Value) -> Result<u64, Failure> {
     let (id, revision) = (&proposal["id"], &proposal["revision"]);
     let is_unchanged = revision == id || proposal["isChangedByOthers"] == false;
     // Without an approval rule, a proposal counts as approved even though no user has reviewed it.

@@ -34,7 +34,7 @@ pub(crate) fn read_text(path: &Path) -> Result<TextFile, Failure> {
     } else {
         std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
     };
-    read.map_err(Failure::file(path))?;
+    read.map_err(Failure::file_error_mapper(path))?;
     let wrong = |reason: String| Failure::Failed(format!("{}: {reason}", path.display()));
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(wrong(format!(

@@ -147,8 +147,8 @@ impl CaseInsensitiveNames {
 /// Returns the directory entries that can be a group or a config.
 fn list_config_entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
     let mut found = Vec::new();
-    for entry in fs::read_dir(dir).map_err(Failure::file(dir))? {
-        let entry = entry.map_err(Failure::file(dir))?;
+    for entry in fs::read_dir(dir).map_err(Failure::file_error_mapper(dir))? {
+        let entry = entry.map_err(Failure::file_error_mapper(dir))?;
         let name = entry.file_name().into_string();
         let name = name.map_err(|name| {
             Failure::Failed(format!(
@@ -166,10 +166,10 @@ fn list_config_entries(dir: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
 /// Writes a file atomically.
 pub(super) fn write_file(path: &Path, content: &str) -> Result<(), Failure> {
     if let Some(dir) = path.parent() {
-        fs::create_dir_all(dir).map_err(Failure::file(dir))?;
+        fs::create_dir_all(dir).map_err(Failure::file_error_mapper(dir))?;
     }
     let write = |file: &mut fs::File| file.write_all(content.as_bytes());
-    engine::atomic_file::replace(path, fs::File::options(), write).map_err(Failure::file(path))
+    engine::atomic_file::replace(path, fs::File::options(), write).map_err(Failure::file_error_mapper(path))
 }
 
 #[cfg(test)]
@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn first_spelling_wins_case_collision() {
+    fn first_name_is_kept_on_case_collision() {
         let mut spellings = CaseInsensitiveNames::default();
         assert_eq!(spellings.reserve_names("shop", "app.yaml"), None);
         assert_eq!(

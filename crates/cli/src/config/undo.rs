@@ -11,7 +11,7 @@ use client::{ListedConfig, UndoResult, UndoTarget, Version};
 use domain::config::message_contains_reason;
 
 /// Maximum gap between two changes of one release, in milliseconds. Older servers write the changes one by one.
-const CHANGE_GAP_MAX_MS: i64 = 2_000;
+const RELEASE_CHANGE_GAP_MAX_MS: i64 = 2_000;
 
 /// A config that a release has changed.
 struct ReleasedConfig {
@@ -188,7 +188,7 @@ async fn last_release(
     }
     released.sort_by_key(|one| std::cmp::Reverse(one.at_ms));
     let mut pairs = released.windows(2);
-    let end = pairs.position(|pair| pair[0].at_ms - pair[1].at_ms > CHANGE_GAP_MAX_MS);
+    let end = pairs.position(|pair| pair[0].at_ms - pair[1].at_ms > RELEASE_CHANGE_GAP_MAX_MS);
     released.truncate(end.map_or(released.len(), |last| last + 1));
     Ok(released)
 }

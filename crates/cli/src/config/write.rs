@@ -311,7 +311,7 @@ async fn try_put(
     }
     check_md5(name, new, known, how.release_options.becomes_proposal())?;
     if known.is_none() {
-        crate::typo_hints::check_group_of_config(&mut context.client, config_key(name)).await;
+        crate::typo_hints::warn_if_config_group_mistyped(&mut context.client, config_key(name)).await;
     }
     if attributes.kind.is_empty() {
         infer_config_type_name(&name.data_id).clone_into(&mut attributes.kind);

@@ -9,11 +9,11 @@ use client::Attributes;
 use domain::access::DirectoryChange;
 use domain::model::ConfigKey;
 use engine::backup::{
-    Backup, BackupError, BackupRow, ConfigHistoryRow, EntryWithAuthor, Gray, Operation, Version,
+    Backup, BackupError, BackupRow, ConfigHistoryRow, EntryWithAuthor, GrayVersion, Operation, Version,
 };
 use migration::item::{
-    self, Config, GrayVersionItem, Item, Name, Namespace, PastChange, Permission, Role, Rule, SourceEvent,
-    User,
+    self, Config, ConfigHistoryEntry, GrayVersionItem, Item, ItemName, Namespace, Permission, Role, Rule,
+    SourceEvent, User,
 };
 use migration::source::{ItemCallback, Result, SourceError};
 
@@ -55,7 +55,7 @@ pub(super) fn read_backup(backup: &Backup, each: ItemCallback<'_>) -> Result<()>
 fn take_config_history(
     config: &EntryWithAuthor,
     history: &mut Peekable<impl Iterator<Item = std::result::Result<BackupRow, BackupError>>>,
-) -> Result<Vec<PastChange>> {
+) -> Result<Vec<ConfigHistoryEntry>> {
     let key = &config.entry.key;
     let mut changes = Vec::new();
     // Config history entries whose content is not known yet, because it is stored in the row of the next change.
@@ -73,7 +73,7 @@ fn take_config_history(
         }
         let change = to_past_change(&row)?;
         for index in open.drain(..) {
-            set_content(&mut changes, index, &change.content);
+            set_past_change_content(&mut changes, index, &change.content);
         }
         if content_follows {
             open.push(changes.len());
@@ -81,19 +81,19 @@ fn take_config_history(
         changes.push(change);
     }
     for index in open {
-        set_content(&mut changes, index, content_as_utf8(&config.entry.content)?);
+        set_past_change_content(&mut changes, index, content_as_utf8(&config.entry.content)?);
     }
     Ok(changes)
 }
 
-fn set_content(changes: &mut [PastChange], index: usize, content: &str) {
+fn set_past_change_content(changes: &mut [ConfigHistoryEntry], index: usize, content: &str) {
     if let Some(change) = changes.get_mut(index) {
         content.clone_into(&mut change.content);
     }
 }
 
-fn to_past_change(row: &ConfigHistoryRow) -> Result<PastChange> {
-    Ok(PastChange {
+fn to_past_change(row: &ConfigHistoryRow) -> Result<ConfigHistoryEntry> {
+    Ok(ConfigHistoryEntry {
         operation: match row.operation {
             Operation::Insert => item::Operation::Insert,
             Operation::Update => item::Operation::Update,
@@ -107,7 +107,7 @@ fn to_past_change(row: &ConfigHistoryRow) -> Result<PastChange> {
     })
 }
 
-fn to_config_item(detail: &EntryWithAuthor, history: Vec<PastChange>) -> Config {
+fn to_config_item(detail: &EntryWithAuthor, history: Vec<ConfigHistoryEntry>) -> Config {
     let entry = &detail.entry;
     Config {
         name: to_config_name(&entry.key),
@@ -118,7 +118,7 @@ fn to_config_item(detail: &EntryWithAuthor, history: Vec<PastChange>) -> Config 
     }
 }
 
-fn to_gray_version(gray: &Gray) -> GrayVersionItem {
+fn to_gray_version(gray: &GrayVersion) -> GrayVersionItem {
     GrayVersionItem {
         variant: gray.name.to_string(),
         rule: Rule {
@@ -160,8 +160,8 @@ fn to_access_item(change: DirectoryChange) -> Option<Item> {
     })
 }
 
-fn to_config_name(key: &ConfigKey) -> Name {
-    Name::new(key.public_namespace(), key.group(), key.data_id())
+fn to_config_name(key: &ConfigKey) -> ItemName {
+    ItemName::new(key.public_namespace(), key.group(), key.data_id())
 }
 
 fn content_as_utf8(content: &[u8]) -> Result<&str> {

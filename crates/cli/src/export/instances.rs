@@ -16,7 +16,7 @@ use migration::live_server::SourceProduct;
 use migration::remote_writes;
 use migration::report::{ItemImportResult, Outcome, Report};
 
-use super::target::decide_outcome;
+use super::target::decide_export_outcome;
 
 /// Number of times the instance lists are polled before a registration is considered ineffective. Nacos refreshes the
 /// lists after 0.5 s.
@@ -44,7 +44,10 @@ impl RegisteredInstances {
         overwrites: bool,
         dry_run: bool,
     ) -> Result<Option<ItemImportResult>, ClientError> {
-        let mut there = client.instances(it.name.key()).await.or_else(none_if_missing)?;
+        let mut there = client
+            .instances(it.name.key())
+            .await
+            .or_else(empty_list_if_missing)?;
         there.retain(|there| has_same_address(there, it));
         let differs = (!there.is_empty()).then(|| !there.iter().any(|there| is_same_instance(there, it)));
         let ours = md5_of_instance(it);
@@ -59,7 +62,7 @@ impl RegisteredInstances {
         if let Some(kept) = drift.result_if_skipped(overwrites) {
             return Ok(Some(kept));
         }
-        let outcome = match decide_outcome(differs, overwrites, INSTANCE_DIFFERS_MESSAGE) {
+        let outcome = match decide_export_outcome(differs, overwrites, INSTANCE_DIFFERS_MESSAGE) {
             Ok(outcome) => drift.add_conflict_reason(outcome.into()),
             Err(done) => return Ok(Some(drift.add_conflict_reason(done))),
         };
@@ -124,7 +127,10 @@ impl RegisteredInstances {
             let mut lists = BTreeMap::new();
             for (it, outcome) in std::mem::take(&mut self.0) {
                 if !lists.contains_key(&it.name) {
-                    let list = client.instances(it.name.key()).await.or_else(none_if_missing)?;
+                    let list = client
+                        .instances(it.name.key())
+                        .await
+                        .or_else(empty_list_if_missing)?;
                     lists.insert(it.name.clone(), list);
                 }
                 let mut there = lists
@@ -148,7 +154,7 @@ impl RegisteredInstances {
     }
 }
 
-fn none_if_missing(error: ClientError) -> Result<Vec<Listed>, ClientError> {
+fn empty_list_if_missing(error: ClientError) -> Result<Vec<Listed>, ClientError> {
     match error {
         ClientError::NotFound(_) | ClientError::Refused(_) => Ok(Vec::new()),
         error => Err(error),

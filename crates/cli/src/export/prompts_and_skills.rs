@@ -48,7 +48,7 @@ pub(super) async fn export_version(
         // clients.
         if overwrites || all.is_empty() {
             let before = all.first().map(|there| there.settings.clone());
-            set_settings(client, it, &before.unwrap_or_default()).await?;
+            update_resource_settings(client, it, &before.unwrap_or_default()).await?;
         }
         set_version_state(client, it, there.map_or(State::Draft, |there| there.state)).await?;
         set_labels(client, it, &all, overwrites).await?;
@@ -88,7 +88,11 @@ fn unsupported_reason(
     })
 }
 
-async fn set_settings(client: &mut Client, it: &ExportedAiVersion, there: &AiResourceSettings) -> Result<()> {
+async fn update_resource_settings(
+    client: &mut Client,
+    it: &ExportedAiVersion,
+    there: &AiResourceSettings,
+) -> Result<()> {
     let wanted = &it.settings;
     // The description of a skill is stored in its files.
     if it.kind == Kind::Prompt && wanted.description != there.description {

@@ -43,7 +43,7 @@ pub(super) async fn export_to_file(
         .filter(|dir| !dir.as_os_str().is_empty())
         .unwrap_or(Path::new("."));
     // The file is readable only by its owner, because it contains password hashes.
-    let written = NamedTempFile::new_in(dir).map_err(Failure::file(dir))?;
+    let written = NamedTempFile::new_in(dir).map_err(Failure::file_error_mapper(dir))?;
     let mut place = file.as_os_str().to_owned();
     place.push(".unfinished");
     let place = PathBuf::from(place);
@@ -64,14 +64,17 @@ pub(super) async fn export_to_file(
     let taking = write_items(receiver, written.as_file());
     let (read, taken) = tokio::join!(Box::pin(reading), Box::pin(taking));
     // If the disk is full, the task that reads the items only sees a closed channel, so this error is checked first.
-    let report = taken.map_err(Failure::file(file))?;
+    let report = taken.map_err(Failure::file_error_mapper(file))?;
     read?;
     drop(unfinished);
     if !how.dry_run {
-        written.as_file().sync_all().map_err(Failure::file(file))?;
+        written
+            .as_file()
+            .sync_all()
+            .map_err(Failure::file_error_mapper(file))?;
         written
             .persist(file)
-            .map_err(|error| Failure::file(file)(error.error))?;
+            .map_err(|error| Failure::file_error_mapper(file)(error.error))?;
         if !how.without_users {
             print_error(format!(
                 "{} contains the password hashes of any exported users; store it securely",
@@ -99,7 +102,7 @@ async fn write_items(mut found: Receiver<SourceEvent>, file: &File) -> io::Resul
                 }
             }
         }
-        progress.step();
+        progress.increment();
     }
     let (mut out, users) = writer.finish()?;
     out.flush()?;

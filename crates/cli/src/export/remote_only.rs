@@ -7,7 +7,7 @@ use client::{Address, Client, ClientError, Version};
 use domain::follow::SyncKey;
 use domain::model::Md5;
 use migration::batcher::ImportFilter;
-use migration::item::{Item, Name, SkippedItem, SourceEvent};
+use migration::item::{Item, ItemName, SkippedItem, SourceEvent};
 use migration::last_synced::{md5_of_instance, sync_key_and_md5};
 use migration::live_server::{self, SourceProduct};
 use migration::report::{ItemImportResult, Outcome, Report};
@@ -166,7 +166,7 @@ impl RemoteOnlyScan<'_> {
 
     async fn deletion_from_history(
         &mut self,
-        name: &Name,
+        name: &ItemName,
         is_variant: bool,
     ) -> Result<DeletionStatus, ClientError> {
         let newest = newest_change(self.source_client, name.key(), is_variant).await?;

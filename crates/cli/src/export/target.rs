@@ -16,7 +16,7 @@ use domain::ai::resource;
 use domain::follow::LastSyncedMd5Pair;
 use domain::model::Md5;
 use migration::item::{
-    Config, GrayVersionItem, Item, Name, Namespace, Service, is_import_message, namespace_or_empty,
+    Config, GrayVersionItem, Item, ItemName, Namespace, Service, is_import_message, namespace_or_empty,
 };
 use migration::last_synced::{Drift, sync_key_and_md5};
 use migration::live_server::SourceProduct;
@@ -38,7 +38,7 @@ pub(super) struct TargetRegistry {
     registered: RegisteredInstances,
     /// The most recent config that was missing in the target. The gray versions of a config are exported right after
     /// it.
-    last_missing_config: Option<Name>,
+    last_missing_config: Option<ItemName>,
 }
 
 /// Number of attempts to set the clusters of a service in Nacos 1.
@@ -59,7 +59,7 @@ fn rejected_result(reason: &str) -> WriteResult {
 }
 
 /// Decides what to do with an item that may exist in the target. `differs` is `None` if it does not exist.
-pub(super) fn decide_outcome(
+pub(super) fn decide_export_outcome(
     differs: Option<bool>,
     overwrites: bool,
     what: &str,
@@ -132,7 +132,8 @@ impl TargetRegistry {
         }
     }
 
-    /// Writes an item, unless this is a dry run. If no result is returned, [`TargetRegistry::report_delayed_results`] reports it later.
+    /// Writes an item, unless this is a dry run. If no result is returned, [`TargetRegistry::report_delayed_results`]
+    /// reports it later.
     pub(super) async fn export_item(
         &mut self,
         item: &Item,
@@ -224,7 +225,7 @@ impl TargetRegistry {
             }
             _ => "the namespace has a different description in the target".to_owned(),
         };
-        let done = match decide_outcome(differs, overwrites && is_nacos, &what) {
+        let done = match decide_export_outcome(differs, overwrites && is_nacos, &what) {
             Ok(done) => done,
             Err(outcome) => return Ok(outcome),
         };
@@ -265,7 +266,7 @@ impl TargetRegistry {
         let differs = there
             .as_ref()
             .map(|there| !has_same_content(there, it) || self.has_different_attributes(there, &attributes));
-        let done = match decide_outcome(differs, overwrites, ALREADY_EXISTS_MESSAGE) {
+        let done = match decide_export_outcome(differs, overwrites, ALREADY_EXISTS_MESSAGE) {
             Ok(done) => done,
             Err(outcome) => return Ok(drift.add_conflict_reason(outcome)),
         };
@@ -370,7 +371,7 @@ impl TargetRegistry {
         let differs = there.map(|there| {
             !has_same_content(&there.config, &it.config) || there.rule["expr"] != it.rule.expression.as_str()
         });
-        let done = match decide_outcome(differs, overwrites, ALREADY_EXISTS_MESSAGE) {
+        let done = match decide_export_outcome(differs, overwrites, ALREADY_EXISTS_MESSAGE) {
             Ok(done) => done,
             Err(outcome) => return Ok(outcome),
         };
@@ -390,9 +391,9 @@ impl TargetRegistry {
         // A service that exists only implicitly, through its instances, has no settings that could be overwritten.
         let set = there
             .as_ref()
-            .filter(|there| !there.is_default() || has_same_settings(there, it));
-        let differs = set.map(|there| !has_same_settings(there, it));
-        let done = match decide_outcome(
+            .filter(|there| !there.is_default() || has_same_service_settings(there, it));
+        let differs = set.map(|there| !has_same_service_settings(there, it));
+        let done = match decide_export_outcome(
             differs,
             overwrites,
             "the service has different settings in the target",
@@ -441,7 +442,7 @@ impl TargetRegistry {
         for _ in 0..SET_CLUSTERS_ATTEMPTS_MAX {
             tokio::time::sleep(SERVICE_APPLY_DELAY).await;
             let there = self.client.service_settings(it.name.key()).await?;
-            if there.is_some_and(|there| has_same_settings(&there, &wanted)) {
+            if there.is_some_and(|there| has_same_service_settings(&there, &wanted)) {
                 return Ok(true);
             }
             remote_writes::write_cluster_settings(&mut self.client, it).await?;
@@ -465,7 +466,7 @@ fn has_same_content(there: &client::Config, it: &Config) -> bool {
 }
 
 /// Whether the remote service has the same settings, as far as the registry returns them.
-fn has_same_settings(there: &ServiceSettings, it: &Service) -> bool {
+fn has_same_service_settings(there: &ServiceSettings, it: &Service) -> bool {
     let is_same = |name: &String| there.clusters.get(name) == it.clusters.get(name);
     there.protect_threshold.total_cmp(&it.protect_threshold).is_eq()
         && there.metadata == it.metadata

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::output::{field_or_empty, format_count, sanitize_line};
 
-const NO_SYNC_BASE_MESSAGE: &str = "There is no last-synced state for the remote registry: no import by version 0.5 \
+const NO_LAST_SYNCED_STATE_MESSAGE: &str = "There is no last-synced state for the remote registry: no import by version 0.5 \
     or later has recorded one. Items that exist on only one side are treated as new, even if the other side deleted \
     them, and every difference is a conflict.\n";
 
@@ -20,7 +20,7 @@ pub(super) fn format_sync_plan(plan: &Value, registry: &str, is_read_only: bool)
     let no_base = if plan["hasBase"] == true {
         ""
     } else {
-        NO_SYNC_BASE_MESSAGE
+        NO_LAST_SYNCED_STATE_MESSAGE
     };
     let copies = format_count(&plan["copiesThere"], "ephemeral instance");
     let there = format_writes_section(registry, &plan["there"]);

@@ -12,7 +12,7 @@ use crate::output::{format_count, sanitize_line};
 const NAMES_SHOWN_MAX: usize = 20;
 
 /// Returns the line marker of an outcome, and its label in the counts.
-fn marker_and_label(outcome: Outcome) -> (char, &'static str) {
+fn outcome_marker_and_label(outcome: Outcome) -> (char, &'static str) {
     match outcome {
         Outcome::Created => ('+', "created"),
         Outcome::Changed => ('~', "changed"),
@@ -42,7 +42,7 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
     };
     let is_news = |(_, it): &&(String, ItemImportResult)| it.outcome != Outcome::Equal || !it.why.is_empty();
     for (item, it) in report.items().iter().filter(is_news) {
-        line(marker_and_label(it.outcome).0, item, &it.why);
+        line(outcome_marker_and_label(it.outcome).0, item, &it.why);
     }
     for SkippedItem { what, why, .. } in report.skipped_items() {
         line('-', what, why);
@@ -50,7 +50,7 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
     for SkippedItem { what, why, .. } in report.target_only_items() {
         line('?', what, why);
     }
-    let counts = Outcome::ALL.map(|outcome| (report.count(outcome), marker_and_label(outcome).1));
+    let counts = Outcome::ALL.map(|outcome| (report.count(outcome), outcome_marker_and_label(outcome).1));
     let mut counts: Vec<_> = counts
         .into_iter()
         .filter(|(count, _)| *count > 0)

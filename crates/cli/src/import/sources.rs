@@ -64,7 +64,7 @@ impl fmt::Display for ImportOrigin {
 impl ImportOrigin {
     pub(super) fn nacos(remote: &RemoteRegistryArgs) -> Result<ImportOrigin, Failure> {
         Ok(ImportOrigin::LiveServer(
-            Box::new(remote_route(remote)?),
+            Box::new(remote_registry_route(remote)?),
             remote_credentials(remote)?,
             SourceProduct::Nacos,
         ))
@@ -110,7 +110,7 @@ impl ImportOrigin {
             );
             return Err(Failure::Failed(reason));
         }
-        let route = Box::new(remote_route(remote)?);
+        let route = Box::new(remote_registry_route(remote)?);
         Ok(match &remote.remote_token {
             Some(token) => ImportOrigin::Backup(route, token.clone()),
             None => ImportOrigin::LiveServer(route, remote_credentials(remote)?, SourceProduct::RNacos),
@@ -182,7 +182,7 @@ impl ImportOrigin {
     }
 }
 
-pub(crate) fn remote_route(remote: &RemoteRegistryArgs) -> Result<Route, Failure> {
+pub(crate) fn remote_registry_route(remote: &RemoteRegistryArgs) -> Result<Route, Failure> {
     let url = client::parse_nacos_url(&remote.at).map_err(ClientError::from)?;
     let files = TlsFiles {
         ca_file: remote.remote_ca_file.clone(),

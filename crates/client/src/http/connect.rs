@@ -28,7 +28,7 @@ pub(super) async fn connect(route: &Route) -> Result<HttpRequestSender> {
 
 /// Opens a connection for gRPC. It bypasses the proxy, because proxies rarely allow ports other than the web ports.
 #[cfg(feature = "grpc")]
-pub(crate) async fn open_for_http2(
+pub(crate) async fn open_http2_stream(
     route: &Route,
 ) -> Result<impl AsyncRead + AsyncWrite + Unpin + Send + use<>> {
     use tokio_util::either::Either;
@@ -90,7 +90,7 @@ async fn connect_without_timeout(route: &Route) -> Result<HttpRequestSender> {
 
 /// Connects to the first allowed address of the server that responds.
 async fn open_tcp_stream(route: &Route) -> Result<TcpStream> {
-    open_with_resolver(route, resolve, connect_tcp).await
+    connect_with_resolver(route, resolve, connect_tcp).await
 }
 
 /// Connects to the first address of a host that responds. The caller applies the timeout.
@@ -113,7 +113,7 @@ async fn connect_tcp(address: SocketAddr) -> io::Result<TcpStream> {
 
 /// Like [`open_tcp_stream`], with custom functions for name resolution and connecting. The name is resolved
 /// once. Each address is checked, and the connection goes to exactly the checked address.
-async fn open_with_resolver<Socket, Resolved, Opened>(
+async fn connect_with_resolver<Socket, Resolved, Opened>(
     route: &Route,
     resolve: impl FnOnce(String, u16) -> Resolved,
     connect: impl Fn(SocketAddr) -> Opened,
@@ -246,7 +246,7 @@ mod tests {
             noted.lock().expect("the list").push(address.ip().to_string());
             async { Err::<(), _>(io::Error::other("noted")) }
         };
-        let error = open_with_resolver(&route, resolve, connect)
+        let error = connect_with_resolver(&route, resolve, connect)
             .await
             .expect_err("no socket");
         (noted.into_inner().expect("the list"), error)

@@ -16,7 +16,7 @@ pub const ADMINISTRATOR_ROLE: &str = "ROLE_ADMIN";
 
 /// Maximum number of users, of role bindings, of permissions and of API tokens. Every change clones the maps
 /// of the user directory (the names are reference-counted), which takes about 1 ms at this size.
-pub const ENTRIES_MAX: usize = 50_000;
+pub const USER_DIRECTORY_ENTRIES_MAX: usize = 50_000;
 
 /// Maximum length in bytes of the name of a user or role, and of a resource.
 pub const NAME_BYTES_MAX: usize = 512;
@@ -284,7 +284,7 @@ impl Directory {
             DirectoryEdit::CreateUser { user, .. } if self.users.contains_key(user.as_ref()) => {
                 Err(DirectoryError::Exists)
             }
-            DirectoryEdit::CreateUser { .. } if self.users.len() >= ENTRIES_MAX => {
+            DirectoryEdit::CreateUser { .. } if self.users.len() >= USER_DIRECTORY_ENTRIES_MAX => {
                 Err(DirectoryError::TooMany)
             }
             DirectoryEdit::CreateUser { user, password } => Ok(vec![DirectoryChange::User(
@@ -362,7 +362,7 @@ impl Directory {
         if !is_mapped && self.users_with_role(role).next().is_none() {
             return Err(DirectoryError::NoRole);
         }
-        if self.permissions().count() >= ENTRIES_MAX {
+        if self.permissions().count() >= USER_DIRECTORY_ENTRIES_MAX {
             return Err(DirectoryError::TooMany);
         }
         Ok(vec![permission_change(
@@ -408,7 +408,7 @@ impl Directory {
         if !has_role {
             return Err(DirectoryError::NoRole);
         }
-        if self.tokens.len() >= ENTRIES_MAX {
+        if self.tokens.len() >= USER_DIRECTORY_ENTRIES_MAX {
             return Err(DirectoryError::TooMany);
         }
         Ok(vec![DirectoryChange::Token(name.into(), Some(token.clone()))])
@@ -451,7 +451,7 @@ impl Directory {
         if self.has_binding(user, role) {
             return Err(DirectoryError::Exists);
         }
-        if self.role_bindings().count() >= ENTRIES_MAX {
+        if self.role_bindings().count() >= USER_DIRECTORY_ENTRIES_MAX {
             return Err(DirectoryError::TooMany);
         }
         Ok(vec![binding_change(role, user, true)])

@@ -9,14 +9,14 @@
 
 use std::sync::Arc;
 
-use super::directory::{Directory, DirectoryChange, DirectoryError, ENTRIES_MAX, User};
+use super::directory::{Directory, DirectoryChange, DirectoryError, USER_DIRECTORY_ENTRIES_MAX, User};
 use super::password::PasswordHash;
 
 /// Maximum number of roles mapped from the groups of an account.
 pub const MAPPED_ROLES_MAX: usize = 1_000;
 
 /// Source name of LDAP accounts. Accounts of an identity provider use the provider's URL.
-pub const LDAP: &str = "ldap";
+pub const LDAP_LOGIN_SOURCE: &str = "ldap";
 
 /// An account in an LDAP directory or at an identity provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,7 +65,7 @@ impl ExternalUser {
 
 impl Directory {
     /// The name of the user who logs in with an account.
-    pub fn user_of_account(&self, source: &str, id: &str) -> Option<&Arc<str>> {
+    pub fn user_for_external_account(&self, source: &str, id: &str) -> Option<&Arc<str>> {
         self.accounts.get(source)?.get(id)
     }
 
@@ -90,14 +90,14 @@ impl Directory {
             return Err(DirectoryError::NotInitialized);
         }
         let account = &login.external.account;
-        let Some(name) = self.user_of_account(&account.source, &account.id) else {
+        let Some(name) = self.user_for_external_account(&account.source, &account.id) else {
             if self
                 .users()
                 .any(|(name, _)| name.eq_ignore_ascii_case(&login.user))
             {
                 return Err(DirectoryError::NameTaken);
             }
-            if self.users().count() >= ENTRIES_MAX {
+            if self.users().count() >= USER_DIRECTORY_ENTRIES_MAX {
                 return Err(DirectoryError::TooMany);
             }
             let user = User {
@@ -134,7 +134,7 @@ impl Directory {
         account: &Account,
         login_ms: Option<i64>,
     ) -> Result<Vec<DirectoryChange>, DirectoryError> {
-        let name = self.user_of_account(&account.source, &account.id);
+        let name = self.user_for_external_account(&account.source, &account.id);
         let (name, before) = name
             .and_then(|name| self.user_with_name(name))
             .ok_or(DirectoryError::NoUser)?;
@@ -156,7 +156,10 @@ impl Directory {
         index: u64,
     ) -> Result<Vec<DirectoryChange>, DirectoryError> {
         let (name, before) = self.user_with_name(user).ok_or(DirectoryError::NoUser)?;
-        if self.user_of_account(&account.source, &account.id).is_some() {
+        if self
+            .user_for_external_account(&account.source, &account.id)
+            .is_some()
+        {
             return Err(DirectoryError::Exists);
         }
         self.ensure_other_administrator(user)?;

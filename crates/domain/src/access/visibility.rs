@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn no_read_permission_yields_none() {
+    fn filter_is_none_without_read_permission() {
         for pattern in ["prod:*:*", "dev:*:naming/*", "dev"] {
             assert!(
                 filter_from_patterns(&[(pattern, Actions::Both)], Some("dev")).is_none(),

@@ -11,7 +11,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Object, array_field, format_utc_timestamp, string_field, summary};
+use super::{JsonObject, array_field, format_utc_timestamp, string_field, summary};
 use crate::model::address;
 
 /// Config group of the agent summaries.
@@ -25,7 +25,7 @@ pub const CARD_TAG: &str = "nacos.internal.config=agent-version";
 /// Group of the services whose instances are the endpoints of an agent version.
 pub const AGENT_ENDPOINT_GROUP: &str = "agent-endpoints";
 /// Maximum length of an agent name, in characters.
-pub const NAME_MAX: usize = 64;
+pub const AGENT_NAME_CHARS_MAX: usize = 64;
 
 /// Prefix of the metadata keys of an endpoint.
 const ENDPOINT_METADATA_PREFIX: &str = "__nacos.agent.endpoint.";
@@ -34,7 +34,7 @@ const ENDPOINT_METADATA_PREFIX: &str = "__nacos.agent.endpoint.";
 const ENCODED_NAME_PREFIX: &str = "____:";
 
 /// Fields shared by all versions of an agent.
-const SHARED_FIELDS: [&str; 7] = [
+const AGENT_SUMMARY_FIELDS: [&str; 7] = [
     "protocolVersion",
     "name",
     "description",
@@ -99,7 +99,7 @@ pub enum InvalidAgentCard {
     #[error("Required parameter 'agentCard.{0}' is not present")]
     Missing(&'static str),
     /// The name is invalid.
-    #[error("agentCard.name must have 1 to {NAME_MAX} printable ASCII characters")]
+    #[error("agentCard.name must have 1 to {AGENT_NAME_CHARS_MAX} printable ASCII characters")]
     Name,
 }
 
@@ -109,7 +109,7 @@ pub enum InvalidAgentCard {
 /// The name is invalid.
 pub fn check_name(name: &str) -> Result<(), InvalidAgentCard> {
     let is_printable = name.bytes().all(|byte| matches!(byte, b' '..=b'~'));
-    if name.trim().is_empty() || name.len() > NAME_MAX || !is_printable {
+    if name.trim().is_empty() || name.len() > AGENT_NAME_CHARS_MAX || !is_printable {
         return Err(InvalidAgentCard::Name);
     }
     Ok(())
@@ -120,7 +120,7 @@ pub fn check_name(name: &str) -> Result<(), InvalidAgentCard> {
 ///
 /// # Errors
 /// A required field is missing.
-pub fn normalize_card(card: Object) -> Result<Object, InvalidAgentCard> {
+pub fn normalize_card(card: JsonObject) -> Result<JsonObject, InvalidAgentCard> {
     let mut card = super::without_nulls(card);
     let name = string_field(&card, "name").ok_or(InvalidAgentCard::Missing("name"))?;
     check_name(name)?;
@@ -142,7 +142,7 @@ pub fn normalize_card(card: Object) -> Result<Object, InvalidAgentCard> {
 }
 
 /// The interfaces of an agent card in A2A 1.0 format, the preferred one first.
-fn card_interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
+fn card_interfaces(card: &JsonObject) -> Result<Vec<Value>, InvalidAgentCard> {
     let supported = array_field(card, "supportedInterfaces")
         .iter()
         .filter_map(Value::as_object);
@@ -193,13 +193,13 @@ fn card_interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
 }
 
 /// Whether an interface has all fields that A2A 1.0 requires.
-fn is_complete_interface(interface: &Object) -> bool {
+fn is_complete_interface(interface: &JsonObject) -> bool {
     let needed = ["url", "protocolBinding", "protocolVersion"];
     needed.iter().all(|name| string_field(interface, name).is_some())
 }
 
 /// Returns the interface with its transport under both field names.
-fn with_both_transport_fields(interface: &Object) -> Object {
+fn with_both_transport_fields(interface: &JsonObject) -> JsonObject {
     let mut interface = super::without_nulls(interface.clone());
     let transport =
         string_field(&interface, "protocolBinding").or_else(|| string_field(&interface, "transport"));
@@ -210,7 +210,7 @@ fn with_both_transport_fields(interface: &Object) -> Object {
     interface
 }
 
-fn set_interfaces(card: &mut Object, interfaces: &[Value]) {
+fn set_interfaces(card: &mut JsonObject, interfaces: &[Value]) {
     let Some((preferred, others)) = interfaces.split_first() else {
         return;
     };
@@ -230,7 +230,7 @@ fn set_interfaces(card: &mut Object, interfaces: &[Value]) {
 
 /// Sets the extended card flag in both card formats, which use different fields for it. The extended card is served to
 /// authenticated clients.
-fn normalize_extended_card_flag(card: &mut Object) {
+fn normalize_extended_card_flag(card: &mut JsonObject) {
     let old = card.get("supportsAuthenticatedExtendedCard").cloned();
     let Some(capabilities) = card.get_mut("capabilities").and_then(Value::as_object_mut) else {
         return;
@@ -259,7 +259,7 @@ pub struct Endpoint {
 
 impl Endpoint {
     /// Builds instance metadata from the endpoint that a client sent, with all fields present.
-    pub fn build_instance_metadata(sent: &Object) -> Vec<(String, String)> {
+    pub fn build_instance_metadata(sent: &JsonObject) -> Vec<(String, String)> {
         let fields = [
             "path",
             "transport",
@@ -309,7 +309,7 @@ impl Endpoint {
         url
     }
 
-    fn to_card_interface(&self, card: &Object) -> Value {
+    fn to_card_interface(&self, card: &JsonObject) -> Value {
         let transport = self
             .metadata_value("transport")
             .or_else(|| string_field(card, "preferredTransport"));
@@ -332,7 +332,7 @@ impl Endpoint {
 /// Replaces the endpoints of an agent card with the registered ones, if there are any. The first endpoint
 /// with the preferred transport becomes the preferred endpoint: clients compare cards every ten seconds, so
 /// the choice must be stable. `endpoints` must be sorted.
-pub fn apply_registered_endpoints(card: &mut Object, endpoints: &[Endpoint]) {
+pub fn apply_registered_endpoints(card: &mut JsonObject, endpoints: &[Endpoint]) {
     let mut all: Vec<_> = endpoints
         .iter()
         .map(|endpoint| endpoint.to_card_interface(card))
@@ -356,7 +356,7 @@ const LATEST_FIELD: &str = "latest";
 
 /// The fields shared by all versions of an agent, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct AgentSummary(pub Object);
+pub struct AgentSummary(pub JsonObject);
 
 impl AgentSummary {
     /// Parses an agent summary. `None` if it is not an object with a name, which can happen after a manual
@@ -387,7 +387,13 @@ impl AgentSummary {
     }
 
     /// Adds or updates an agent version. It becomes the latest if it is the first or if `as_latest` is set.
-    pub fn release_version(&mut self, card: &Object, registration_type: &str, as_latest: bool, now_ms: i64) {
+    pub fn release_version(
+        &mut self,
+        card: &JsonObject,
+        registration_type: &str,
+        as_latest: bool,
+        now_ms: i64,
+    ) {
         let version = string_field(card, "version").unwrap_or_default().to_owned();
         let as_latest = as_latest || self.versions().next().is_none();
         let mut all = array_field(&self.0, "versionDetails").to_vec();
@@ -401,7 +407,7 @@ impl AgentSummary {
         }
         self.0.insert("versionDetails".to_owned(), all.into());
         if as_latest {
-            let common = SHARED_FIELDS
+            let common = AGENT_SUMMARY_FIELDS
                 .iter()
                 .filter_map(|name| Some(((*name).to_owned(), card.get(*name)?.clone())));
             self.0.extend(common);
@@ -438,7 +444,7 @@ impl AgentSummary {
 mod tests {
     use super::*;
 
-    fn json_object(value: Value) -> Object {
+    fn json_object(value: Value) -> JsonObject {
         match value {
             Value::Object(fields) => fields,
             other => panic!("{other}"),

@@ -88,7 +88,7 @@ impl ExportedAiVersion {
     /// # Errors
     /// The reason why this registry cannot store the version.
     pub fn validate(&self) -> Result<(), String> {
-        if Version::parse_short(&self.version).is_none() || self.version.trim() != self.version {
+        if Version::parse_lenient(&self.version).is_none() || self.version.trim() != self.version {
             return Err("the version is not a semantic version such as 1.0.0".to_owned());
         }
         let description = (self.kind == Kind::Prompt).then_some(&*self.settings.description);

@@ -20,7 +20,8 @@ pub use self::specification::{
     InvalidEndpointSpec, add_generated_fields, add_service_reference, direct_address, generated_service,
 };
 use super::{
-    Object, agent, array_field, format_utc_timestamp, name_from_service_name, string_field, summary,
+    JsonObject, agent, array_field, format_utc_timestamp, resource_name_from_service_name, string_field,
+    summary,
 };
 use crate::model::{Md5, NamespaceId, ServiceKey, address, validate};
 
@@ -58,7 +59,7 @@ pub const ENABLED_FIELD: &str = "enabled";
 const SUMMARY_SUFFIX: &str = "-mcp-versions.json";
 
 /// Fields that an MCP server summary copies from the most recently published version.
-const SHARED_FIELDS: [&str; 10] = [
+const MCP_SUMMARY_FIELDS: [&str; 10] = [
     "name",
     "protocol",
     "frontProtocol",
@@ -143,7 +144,7 @@ pub fn is_uuid(text: &str) -> bool {
 }
 
 /// Returns the version of an MCP server specification: `versionDetail.version`, or else `version`.
-pub fn specification_version(server: &Object) -> Option<&str> {
+pub fn specification_version(server: &JsonObject) -> Option<&str> {
     let detail = server.get("versionDetail").and_then(Value::as_object);
     detail
         .and_then(|detail| string_field(detail, "version"))
@@ -151,7 +152,7 @@ pub fn specification_version(server: &Object) -> Option<&str> {
 }
 
 /// Whether an MCP server specification requests that its version become the latest.
-pub fn is_marked_latest(server: &Object) -> bool {
+pub fn is_marked_latest(server: &JsonObject) -> bool {
     let asked = server
         .get("versionDetail")
         .and_then(|detail| detail.get("is_latest"));
@@ -159,7 +160,7 @@ pub fn is_marked_latest(server: &Object) -> bool {
 }
 
 /// Whether clients start the MCP server as a local process, so that it has no address.
-pub fn is_local_process_server(server: &Object) -> bool {
+pub fn is_local_process_server(server: &JsonObject) -> bool {
     string_field(server, "protocol").is_some_and(|protocol| protocol.eq_ignore_ascii_case("stdio"))
 }
 
@@ -221,12 +222,12 @@ fn encode_server_name(name: &str) -> String {
 
 /// Extracts the MCP server name from the name of a service that the registry created.
 fn server_name_from_service(service: &str) -> Option<String> {
-    let name = name_from_service_name(service)?;
+    let name = resource_name_from_service_name(service)?;
     Some(agent::unescape_name(name).unwrap_or_else(|| name.to_owned()))
 }
 
 /// Returns the service in which the backend instances of an MCP server version register.
-pub fn backend_service_ref(server: &Object) -> Option<ServiceRef> {
+pub fn backend_service_ref(server: &JsonObject) -> Option<ServiceRef> {
     let remote = server.get("remoteServerConfig")?.as_object()?;
     // With the protocol `http`, the backend is an application that does not speak MCP. A gateway in front of it serves
     // MCP.
@@ -239,7 +240,7 @@ pub fn backend_service_ref(server: &Object) -> Option<ServiceRef> {
 }
 
 /// All services that an MCP server specification refers to.
-pub fn service_references(server: &Object) -> Vec<ServiceRef> {
+pub fn service_references(server: &JsonObject) -> Vec<ServiceRef> {
     let Some(remote) = server.get("remoteServerConfig").and_then(Value::as_object) else {
         return Vec::new();
     };
@@ -250,7 +251,7 @@ pub fn service_references(server: &Object) -> Vec<ServiceRef> {
 }
 
 /// The service of each front endpoint of the type `REF`; `None` for an incomplete reference.
-fn frontend_service_refs(remote: &Object) -> impl Iterator<Item = Option<ServiceRef>> {
+fn frontend_service_refs(remote: &JsonObject) -> impl Iterator<Item = Option<ServiceRef>> {
     let front = array_field(remote, "frontEndpointConfigList").iter();
     front
         .filter(|one| one.get("endpointType").is_some_and(|kind| kind == "REF"))
@@ -258,7 +259,7 @@ fn frontend_service_refs(remote: &Object) -> impl Iterator<Item = Option<Service
 }
 
 /// Sets the service reference of an MCP server specification.
-pub fn set_service_ref(server: &mut Object, service: &ServiceRef) {
+pub fn set_service_ref(server: &mut JsonObject, service: &ServiceRef) {
     let remote = server.entry("remoteServerConfig").or_insert_with(|| json!({}));
     if !remote.is_object() {
         *remote = json!({});
@@ -274,7 +275,7 @@ pub type Address = (String, u16);
 /// Backend and frontend addresses of an MCP server version. `instances` must return the addresses of a
 /// service in a stable order, because clients compare entire responses.
 pub fn resolve_endpoints(
-    server: &Object,
+    server: &JsonObject,
     instances: impl Fn(&ServiceRef) -> Vec<Address>,
 ) -> (Vec<Value>, Vec<Value>) {
     let Some(remote) = server.get("remoteServerConfig").and_then(Value::as_object) else {
@@ -348,7 +349,7 @@ const IS_LATEST_FIELD: &str = "is_latest";
 
 /// The fields shared by all versions of an MCP server, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct McpServerSummary(pub Object);
+pub struct McpServerSummary(pub JsonObject);
 
 impl McpServerSummary {
     /// Parses an MCP server summary. `None` if it is not an object with a name, which can happen after a
@@ -388,7 +389,7 @@ impl McpServerSummary {
     }
 
     /// Adds a version or records that it was released again. With `as_latest` it becomes the latest.
-    pub fn release_version(&mut self, id: &str, server: &Object, as_latest: bool, now_ms: i64) {
+    pub fn release_version(&mut self, id: &str, server: &JsonObject, as_latest: bool, now_ms: i64) {
         let version = specification_version(server).unwrap_or_default().to_owned();
         self.0.insert("id".to_owned(), id.into());
         let is_first = self.versions().next().is_none();
@@ -411,13 +412,14 @@ impl McpServerSummary {
 
     /// Copies the fields that all versions share from one version into the summary. A disabled MCP server
     /// stays disabled.
-    pub fn copy_shared_fields(&mut self, server: &Object) {
-        let common = SHARED_FIELDS.iter().filter_map(|name| {
+    pub fn copy_shared_fields(&mut self, server: &JsonObject) {
+        let common = MCP_SUMMARY_FIELDS.iter().filter_map(|name| {
             let value = server.get(*name).filter(|value| !value.is_null())?;
             Some(((*name).to_owned(), value.clone()))
         });
         let common: Vec<_> = common.collect();
-        self.0.retain(|name, _| !SHARED_FIELDS.contains(&name.as_str()));
+        self.0
+            .retain(|name, _| !MCP_SUMMARY_FIELDS.contains(&name.as_str()));
         self.0.extend(common);
         if self.0.get(ENABLED_FIELD) != Some(&Value::Bool(false)) {
             let is_enabled = server.get(ENABLED_FIELD) != Some(&Value::Bool(false));
@@ -437,7 +439,13 @@ impl McpServerSummary {
     }
 
     /// Adds the computed response fields to the specification of a version.
-    pub fn add_response_fields(&self, server: &mut Object, id: &str, namespace: &NamespaceId, version: &str) {
+    pub fn add_response_fields(
+        &self,
+        server: &mut JsonObject,
+        id: &str,
+        namespace: &NamespaceId,
+        version: &str,
+    ) {
         let shown = [
             ("id", Some(id.into())),
             ("name", Some(self.name().into())),
@@ -456,7 +464,7 @@ impl McpServerSummary {
     }
 
     /// Converts the MCP server summary into a list item.
-    pub fn into_list_item(mut self) -> Object {
+    pub fn into_list_item(mut self) -> JsonObject {
         if let Some(latest) = self.latest_version().map(str::to_owned) {
             let detail = self.version(&latest).unwrap_or_default();
             self.0.insert("versionDetail".to_owned(), detail);
@@ -476,7 +484,7 @@ impl McpServerSummary {
 mod tests {
     use super::*;
 
-    fn json_object(value: Value) -> Object {
+    fn json_object(value: Value) -> JsonObject {
         match value {
             Value::Object(fields) => fields,
             other => panic!("{other}"),

@@ -5,7 +5,7 @@ use crate::model::Attributes;
 
 /// Returns the name of the MCP server or agent that a config belongs to. The AI registry tags its configs and stores
 /// this name in their application name attribute.
-pub fn owner<'a>(group: &str, attributes: &'a Attributes) -> Option<&'a str> {
+pub fn ai_config_owner<'a>(group: &str, attributes: &'a Attributes) -> Option<&'a str> {
     let tag = match group {
         agent::AGENT_SUMMARY_GROUP => agent::AGENT_TAG,
         agent::AGENT_CARD_GROUP => agent::CARD_TAG,
@@ -19,7 +19,7 @@ pub fn owner<'a>(group: &str, attributes: &'a Attributes) -> Option<&'a str> {
 /// Whether a config is only internal storage for an MCP server or an agent. Users may have their own group named
 /// `agent`.
 pub fn is_internal_ai_config(group: &str, attributes: &Attributes) -> bool {
-    is_mcp_group(group) || owner(group, attributes).is_some()
+    is_mcp_group(group) || ai_config_owner(group, attributes).is_some()
 }
 
 fn is_mcp_group(group: &str) -> bool {

@@ -10,8 +10,8 @@
 //! steps.
 //!
 //! [`Resource`] has one method for each change, which returns the contents to store or remove. The server proposes the
-//! entire changed resource, on the condition that it was not modified in the meantime ([`AiResourceWrite`]), so that the state
-//! machine needs none of these rules.
+//! entire changed resource, on the condition that it was not modified in the meantime ([`AiResourceWrite`]), so that
+//! the state machine needs none of these rules.
 
 use std::collections::BTreeMap;
 
@@ -246,7 +246,7 @@ impl Resource {
     /// The highest online version.
     pub fn latest_version(&self) -> Option<&StoredVersion> {
         self.online_versions()
-            .max_by_key(|stored| Version::parse_short(&stored.version))
+            .max_by_key(|stored| Version::parse_lenient(&stored.version))
     }
 
     /// Selects the version for a client that specifies a version, a label or neither. An unknown label selects the
@@ -352,11 +352,11 @@ impl Resource {
     /// The highest version that was ever published. It may be offline now.
     pub fn highest_published_version(&self) -> Option<&StoredVersion> {
         let published = self.versions.iter().filter(|stored| stored.state != State::Draft);
-        published.max_by_key(|stored| Version::parse_short(&stored.version))
+        published.max_by_key(|stored| Version::parse_lenient(&stored.version))
     }
 
     /// The version that provides a skill's description: the latest or, if none is online, the most recently created.
-    pub fn version_providing_description(&self) -> Option<&StoredVersion> {
+    pub fn description_source_version(&self) -> Option<&StoredVersion> {
         self.latest_version().or(self.versions.last())
     }
 
@@ -365,7 +365,7 @@ impl Resource {
     pub fn choose_upload_version(&self, named: Option<Version>) -> Version {
         let newest = self
             .highest_published_version()
-            .and_then(|stored| Version::parse_short(&stored.version));
+            .and_then(|stored| Version::parse_lenient(&stored.version));
         match (named, newest) {
             (Some(named), Some(newest)) if named <= newest => newest.next_patch(),
             (Some(named), _) => named,
@@ -392,7 +392,7 @@ impl Resource {
     pub fn prune_old_versions(&mut self, kept: usize) -> VersionContentChanges {
         let published = self.versions.iter().filter(|stored| stored.state != State::Draft);
         let mut old: Vec<_> = published.map(|stored| stored.version.clone()).collect();
-        old.sort_by_cached_key(|version| Version::parse_short(version));
+        old.sort_by_cached_key(|version| Version::parse_lenient(version));
         old.truncate(old.len().saturating_sub(kept));
         let labelled = self.labels_with_latest();
         old.retain(|version| labelled.values().all(|used| used != version));
@@ -404,7 +404,7 @@ impl Resource {
     pub fn next_version(&self) -> Version {
         let versions = self.versions.iter();
         let greatest = versions
-            .filter_map(|stored| Version::parse_short(&stored.version))
+            .filter_map(|stored| Version::parse_lenient(&stored.version))
             .max();
         greatest.map_or_else(Version::first, |version| version.next_patch())
     }
@@ -578,7 +578,7 @@ pub fn check_tags(tags: &[Box<str>]) -> Result<(), AiResourceError> {
 /// Truncates client input for an error message.
 fn truncate_for_message(text: &str) -> Box<str> {
     text.chars()
-        .take(super::version::LENGTH_MAX)
+        .take(super::version::VERSION_LENGTH_MAX)
         .collect::<String>()
         .into()
 }

@@ -15,7 +15,7 @@ use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipArchive, ZipWriter};
 
 use super::version::Version;
-use super::{Object, string_field};
+use super::{JsonObject, string_field};
 use crate::archive::paths;
 
 /// Maximum size of a zip file, in bytes.
@@ -25,9 +25,9 @@ pub const UNPACKED_BYTES_MAX: usize = 50 << 20;
 /// Maximum number of files of an upload.
 pub const FILES_MAX: usize = 500;
 /// Maximum length of a skill's name.
-pub const NAME_MAX: usize = 64;
+pub const SKILL_NAME_LENGTH_MAX: usize = 64;
 /// Maximum length of a file's path, in bytes.
-const PATH_MAX: usize = 512;
+const SKILL_PATH_BYTES_MAX: usize = 512;
 /// Maximum number of central directory header signatures in a zip file. The count can exceed the number of entries,
 /// because nested zip files contain signatures too. A zip index of this size takes a few MiB.
 const ZIP_ENTRY_SIGNATURES_MAX: usize = 5_000;
@@ -114,7 +114,9 @@ pub enum InvalidSkill {
         version: String,
     },
     /// The name is invalid.
-    #[error("the name {0:?} must have 1 to {NAME_MAX} lower-case letters, digits and single hyphens")]
+    #[error(
+        "the name {0:?} must have 1 to {SKILL_NAME_LENGTH_MAX} lower-case letters, digits and single hyphens"
+    )]
     Name(String),
 }
 
@@ -141,10 +143,12 @@ pub fn check_name(name: &str) -> Result<(), InvalidSkill> {
         let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
         !part.is_empty() && part.bytes().all(is_plain)
     };
-    if name.len() <= NAME_MAX && name.split('-').all(is_part) {
+    if name.len() <= SKILL_NAME_LENGTH_MAX && name.split('-').all(is_part) {
         return Ok(());
     }
-    Err(InvalidSkill::Name(name.chars().take(NAME_MAX).collect()))
+    Err(InvalidSkill::Name(
+        name.chars().take(SKILL_NAME_LENGTH_MAX).collect(),
+    ))
 }
 
 /// Unpacks a zip file within the limits. Metadata files added by macOS are skipped.
@@ -167,7 +171,7 @@ pub fn unpack(packed: &[u8]) -> Result<Files, InvalidSkill> {
     for place in 0..zip.len() {
         let entry = zip.by_index(place).map_err(|error| no_zip(&error))?;
         let name = entry.name().map_err(|error| no_zip(&error))?;
-        let unknown = || InvalidSkill::PathEncoding(name.chars().take(PATH_MAX).collect());
+        let unknown = || InvalidSkill::PathEncoding(name.chars().take(SKILL_PATH_BYTES_MAX).collect());
         let path =
             paths::normalize_path(&paths::decode_entry_name(entry.name_raw(), &name).ok_or_else(unknown)?);
         // The entry `./` is the root directory.
@@ -175,7 +179,9 @@ pub fn unpack(packed: &[u8]) -> Result<Files, InvalidSkill> {
             continue;
         }
         if entry.is_symlink() || !is_safe_path(&path) {
-            return Err(InvalidSkill::Path(path.chars().take(PATH_MAX).collect()));
+            return Err(InvalidSkill::Path(
+                path.chars().take(SKILL_PATH_BYTES_MAX).collect(),
+            ));
         }
         if path.ends_with('/') || is_macos_metadata(&path) {
             continue;
@@ -210,7 +216,7 @@ pub fn is_safe_path(path: &str) -> bool {
     let is_name = |part: &str| !matches!(part, "" | "." | "..");
     let whole = path.strip_suffix('/').unwrap_or(path);
     let is_plain = |character: char| !character.is_control() && !matches!(character, '\\' | ':');
-    path.len() <= PATH_MAX && whole.chars().all(is_plain) && whole.split('/').all(is_name)
+    path.len() <= SKILL_PATH_BYTES_MAX && whole.chars().all(is_plain) && whole.split('/').all(is_name)
 }
 
 fn is_macos_metadata(path: &str) -> bool {
@@ -272,7 +278,7 @@ fn declared_version(fields: &front_matter::Fields, files: &Files) -> Result<Opti
     });
     let beside = || {
         let json = &files.get(META_FILE_NAME)?.content[..];
-        let meta: Object =
+        let meta: JsonObject =
             serde_json::from_slice(json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json)).ok()?;
         Some((
             META_FILE_NAME.to_owned(),
@@ -282,16 +288,17 @@ fn declared_version(fields: &front_matter::Fields, files: &Files) -> Result<Opti
     let Some((place, version)) = in_main.or_else(beside) else {
         return Ok(None);
     };
-    Version::parse_short(&version)
+    Version::parse_lenient(&version)
         .map(Some)
         .ok_or_else(|| InvalidSkill::Version {
             place,
-            version: version.chars().take(NAME_MAX).collect(),
+            version: version.chars().take(SKILL_NAME_LENGTH_MAX).collect(),
         })
 }
 
 impl Skill {
-    /// Reads the skill in these files. It may be in a subdirectory; [`paths_outside_skills`] lists the files outside it.
+    /// Reads the skill in these files. It may be in a subdirectory; [`paths_outside_skills`] lists the files outside
+    /// it.
     ///
     /// # Errors
     /// See [`InvalidSkill`].
@@ -372,7 +379,7 @@ impl Skill {
     ///
     /// # Errors
     /// See [`InvalidSkill`].
-    pub fn from_skill_card_json(card: &Object) -> Result<Skill, InvalidSkill> {
+    pub fn from_skill_card_json(card: &JsonObject) -> Result<Skill, InvalidSkill> {
         let main = string_field(card, "skillMd").ok_or(InvalidSkill::MissingSkillMd)?;
         let mut files = Files::from([(SKILL_MD_FILE_NAME.to_owned(), File::non_executable(main))]);
         let mut bytes = main.len();
@@ -406,7 +413,8 @@ impl Skill {
         Ok(skill)
     }
 
-    /// Serializes the skill in the format that [`Skill::from_skill_card_json`] reads. The content of binary files is omitted.
+    /// Serializes the skill in the format that [`Skill::from_skill_card_json`] reads. The content of binary files is
+    /// omitted.
     pub fn to_skill_card_json(&self) -> Value {
         let others = self.files.iter().filter(|(path, _)| *path != SKILL_MD_FILE_NAME);
         let resource = others.map(|(path, file)| {

@@ -2,34 +2,34 @@
 
 use serde_json::Value;
 
-use super::{Object, array_field, string_field, version};
+use super::{JsonObject, array_field, string_field, version};
 
 const VERSION_DETAILS_FIELD: &str = "versionDetails";
 const LATEST_VERSION_FIELD: &str = "latestPublishedVersion";
 
 /// Parses a summary. `None` if it is not an object with a name, which can happen after a manual edit.
-pub(super) fn parse_summary(content: &[u8]) -> Option<Object> {
-    let summary: Object = serde_json::from_slice(content).ok()?;
+pub(super) fn parse_summary(content: &[u8]) -> Option<JsonObject> {
+    let summary: JsonObject = serde_json::from_slice(content).ok()?;
     string_field(&summary, "name")?;
     Some(summary)
 }
 
 /// The versions in the order in which they were released.
-pub(super) fn versions(summary: &Object) -> impl Iterator<Item = &str> {
+pub(super) fn versions(summary: &JsonObject) -> impl Iterator<Item = &str> {
     let versions = array_field(summary, VERSION_DETAILS_FIELD).iter();
     versions.filter_map(|detail| string_field(detail.as_object()?, "version"))
 }
 
 /// The version served when a client does not request one. Falls back to the highest version if none is marked
 /// as latest.
-pub(super) fn latest_version(summary: &Object) -> Option<&str> {
+pub(super) fn latest_version(summary: &JsonObject) -> Option<&str> {
     let published = string_field(summary, LATEST_VERSION_FIELD);
     published.or_else(|| versions(summary).max_by(|one, other| version::compare(one, other)))
 }
 
 /// Returns the details of all versions. Each gets a boolean field, named by `mark`, that is true for the latest
 /// version.
-pub(super) fn version_details_with_latest_flag(summary: &Object, mark: &str) -> Value {
+pub(super) fn version_details_with_latest_flag(summary: &JsonObject, mark: &str) -> Value {
     let latest = latest_version(summary);
     let mut all = array_field(summary, VERSION_DETAILS_FIELD).to_vec();
     for detail in all.iter_mut().filter_map(Value::as_object_mut) {
@@ -41,7 +41,7 @@ pub(super) fn version_details_with_latest_flag(summary: &Object, mark: &str) -> 
 
 /// Removes a version. If it was the latest, the highest remaining one becomes the latest. Returns whether any version
 /// remains.
-pub(super) fn remove_version(summary: &mut Object, version: &str, mark: &str) -> bool {
+pub(super) fn remove_version(summary: &mut JsonObject, version: &str, mark: &str) -> bool {
     let mut all = array_field(summary, VERSION_DETAILS_FIELD).to_vec();
     all.retain(|detail| detail.get("version").is_some_and(|found| found != version));
     summary.insert(VERSION_DETAILS_FIELD.to_owned(), all.into());

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::fmt;
 
 /// Maximum length of a version.
-pub const LENGTH_MAX: usize = 64;
+pub const VERSION_LENGTH_MAX: usize = 64;
 
 /// A version: three numbers and an optional pre-release, such as `1.4.0-beta.2`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -29,12 +29,12 @@ impl Version {
     }
 
     /// Like [`Version::parse`], but missing numbers default to 0, so `1.0` and `v1` are `1.0.0`.
-    pub fn parse_short(text: &str) -> Option<Version> {
+    pub fn parse_lenient(text: &str) -> Option<Version> {
         Version::parse_components(text.trim().trim_start_matches(['v', 'V']), true)
     }
 
     fn parse_components(text: &str, may_be_short: bool) -> Option<Version> {
-        if text.len() > LENGTH_MAX {
+        if text.len() > VERSION_LENGTH_MAX {
             return None;
         }
         let (numbers, pre_release) = match text.split_once('-') {
@@ -131,7 +131,7 @@ fn pre_release_sort_keys(pre_release: &str) -> impl Iterator<Item = (bool, u64, 
 
 /// Compares two strings as versions. Invalid versions sort before valid ones.
 pub fn compare(one: &str, other: &str) -> Ordering {
-    let versions = (Version::parse_short(one), Version::parse_short(other));
+    let versions = (Version::parse_lenient(one), Version::parse_lenient(other));
     versions.0.cmp(&versions.1).then_with(|| one.cmp(other))
 }
 
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn invalid_versions_are_rejected() {
-        let long = format!("1.0.{}", "1".repeat(LENGTH_MAX));
+        let long = format!("1.0.{}", "1".repeat(VERSION_LENGTH_MAX));
         for wrong in [
             "",
             "1",
@@ -183,9 +183,9 @@ mod tests {
         ] {
             assert_eq!(Version::parse(wrong), None, "{wrong}");
         }
-        assert_eq!(Version::parse_short("1.0"), Version::parse("1.0.0"));
-        assert_eq!(Version::parse_short("v2"), Version::parse("2.0.0"));
-        assert_eq!(Version::parse_short(""), None);
+        assert_eq!(Version::parse_lenient("1.0"), Version::parse("1.0.0"));
+        assert_eq!(Version::parse_lenient("v2"), Version::parse("2.0.0"));
+        assert_eq!(Version::parse_lenient(""), None);
     }
 
     #[test]

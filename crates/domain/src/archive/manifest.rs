@@ -100,7 +100,8 @@ impl ManifestFormat {
                     ),
                     (
                         "file",
-                        Some(path).filter(|path| *path != paths::standard_path(&about.group, &about.data_id)),
+                        Some(path)
+                            .filter(|path| *path != paths::standard_entry_path(&about.group, &about.data_id)),
                     ),
                     ("group", Some(&*about.group)),
                     ("schema", schema.as_deref()),
@@ -315,7 +316,7 @@ fn parse_row(mut row: BTreeMap<String, String>) -> Option<(String, ConfigDescrip
     let mut text = |name: &str| row.remove(name).map(String::into_boxed_str);
     let named = |text: Option<Box<str>>| text.filter(|text| !text.trim().is_empty()).map(String::from);
     let (group, data_id) = (named(text("group"))?, named(text("dataId"))?);
-    let path = text("file").map_or_else(|| paths::standard_path(&group, &data_id), String::from);
+    let path = text("file").map_or_else(|| paths::standard_entry_path(&group, &data_id), String::from);
     let attributes = Attributes {
         kind: parse_config_type(&text("type").unwrap_or_default(), &data_id),
         app_name: text("appName").unwrap_or_default(),

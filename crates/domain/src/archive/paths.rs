@@ -3,13 +3,13 @@
 use std::borrow::Cow;
 
 /// Standard path of a config's entry, as used by all servers.
-pub(super) fn standard_path(group: &str, data_id: &str) -> String {
+pub(super) fn standard_entry_path(group: &str, data_id: &str) -> String {
     format!("{group}/{data_id}")
 }
 
 /// Path of a config's entry. It differs from the standard path for names that have a special meaning in a path.
 pub(super) fn entry_path(group: &str, data_id: &str) -> String {
-    standard_path(&escape_path_segment(group), &escape_path_segment(data_id))
+    standard_entry_path(&escape_path_segment(group), &escape_path_segment(data_id))
 }
 
 /// Escapes path separators in a name, and the special names `.` and `..`.

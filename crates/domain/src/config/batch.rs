@@ -11,16 +11,16 @@ use crate::model::{ConfigKey, Md5};
 
 /// One config change of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
+pub struct BatchStep {
     /// The publish or removal to apply.
-    pub change: StepChange,
+    pub change: BatchStepOperation,
     /// Precondition of the config change.
-    pub expected: StepPrecondition,
+    pub expected: BatchStepPrecondition,
 }
 
 /// The operation that a batch step performs on a config version.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum StepChange {
+pub enum BatchStepOperation {
     /// Publishes the version. [`Publish::precondition`] and [`Publish::imported_history`] are not used in a batch.
     Publish(Box<Publish>),
     /// Removes the version. A missing version is not an error, unless the batch step expects one.
@@ -30,7 +30,7 @@ pub enum StepChange {
 /// Precondition on the version that a batch step changes. This is stricter than
 /// [`PublishPrecondition`](super::PublishPrecondition), which accepts a missing version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum StepPrecondition {
+pub enum BatchStepPrecondition {
     /// No precondition.
     #[default]
     Any,
@@ -62,7 +62,7 @@ pub struct StoredConfigVersions {
 
 /// A validated step with its result.
 #[derive(Debug)]
-pub struct ValidatedStep<'a> {
+pub struct ValidatedBatchStep<'a> {
     /// The versions before the batch step.
     pub before: StoredConfigVersions,
     /// Result of the batch step.
@@ -71,24 +71,24 @@ pub struct ValidatedStep<'a> {
     pub authorship: &'a Authorship,
 }
 
-impl Step {
+impl BatchStep {
     /// Whether the batch step removes a gray version.
     pub fn removes_gray_version(&self) -> bool {
-        matches!(&self.change, StepChange::Remove(removal) if removal.gray_name.is_some())
+        matches!(&self.change, BatchStepOperation::Remove(removal) if removal.gray_name.is_some())
     }
 
     /// Creates a batch step that publishes a config version.
-    pub fn publish(publish: Publish, expected: StepPrecondition) -> Step {
-        Step {
-            change: StepChange::Publish(Box::new(publish)),
+    pub fn publish(publish: Publish, expected: BatchStepPrecondition) -> BatchStep {
+        BatchStep {
+            change: BatchStepOperation::Publish(Box::new(publish)),
             expected,
         }
     }
 
     /// Creates a batch step that removes a config version.
-    pub fn remove(removal: Removal, expected: StepPrecondition) -> Step {
-        Step {
-            change: StepChange::Remove(removal),
+    pub fn remove(removal: Removal, expected: BatchStepPrecondition) -> BatchStep {
+        BatchStep {
+            change: BatchStepOperation::Remove(removal),
             expected,
         }
     }
@@ -96,34 +96,34 @@ impl Step {
     /// The config that the batch step changes.
     pub fn key(&self) -> &ConfigKey {
         match &self.change {
-            StepChange::Publish(publish) => &publish.key,
-            StepChange::Remove(removal) => &removal.key,
+            BatchStepOperation::Publish(publish) => &publish.key,
+            BatchStepOperation::Remove(removal) => &removal.key,
         }
     }
 
     fn authorship(&self) -> &Authorship {
         match &self.change {
-            StepChange::Publish(publish) => &publish.authorship,
-            StepChange::Remove(removal) => &removal.authorship,
+            BatchStepOperation::Publish(publish) => &publish.authorship,
+            BatchStepOperation::Remove(removal) => &removal.authorship,
         }
     }
 
     /// Author, time, address and reason of the batch step.
     pub fn authorship_mut(&mut self) -> &mut Authorship {
         match &mut self.change {
-            StepChange::Publish(publish) => &mut publish.authorship,
-            StepChange::Remove(removal) => &mut removal.authorship,
+            BatchStepOperation::Publish(publish) => &mut publish.authorship,
+            BatchStepOperation::Remove(removal) => &mut removal.authorship,
         }
     }
 
     /// Name of the gray version that the batch step changes; `None` for the stable version.
     pub fn gray_name(&self) -> Option<&str> {
         match &self.change {
-            StepChange::Publish(publish) => match &publish.version {
+            BatchStepOperation::Publish(publish) => match &publish.version {
                 VersionSelector::Formal => None,
                 VersionSelector::Gray { name, .. } => Some(name),
             },
-            StepChange::Remove(removal) => removal.gray_name.as_deref(),
+            BatchStepOperation::Remove(removal) => removal.gray_name.as_deref(),
         }
     }
 
@@ -138,9 +138,9 @@ impl Step {
     fn meets_precondition(&self, stored: &StoredConfigVersions) -> bool {
         let found = self.current_md5(stored);
         match self.expected {
-            StepPrecondition::Any => true,
-            StepPrecondition::Absent => found.is_none(),
-            StepPrecondition::Content(md5) => found == Some(md5),
+            BatchStepPrecondition::Any => true,
+            BatchStepPrecondition::Absent => found.is_none(),
+            BatchStepPrecondition::Content(md5) => found == Some(md5),
         }
     }
 
@@ -156,8 +156,8 @@ impl Step {
             stores_all_attributes: true,
         };
         match &self.change {
-            StepChange::Remove(removal) => Ok(change::remove(before, removal, numbers)),
-            StepChange::Publish(publish) => match change::publish(before, publish, numbers) {
+            BatchStepOperation::Remove(removal) => Ok(change::remove(before, removal, numbers)),
+            BatchStepOperation::Publish(publish) => match change::publish(before, publish, numbers) {
                 Ok(edit) => Ok(Some(edit)),
                 Err(PublishRejection::CasMismatch) => Err(BatchStepError::PreconditionFailed),
                 Err(PublishRejection::Gray(error)) => Err(BatchStepError::Gray(error)),
@@ -173,10 +173,10 @@ impl Step {
 /// # Errors
 /// The position of the rejected step, and the reason. No change may be applied in that case.
 pub fn evaluate_batch(
-    steps: &[Step],
+    steps: &[BatchStep],
     stored: impl Fn(&ConfigKey) -> StoredConfigVersions,
     numbers: impl Fn(usize) -> ConfigAndHistoryIds,
-) -> Result<Vec<ValidatedStep<'_>>, (usize, BatchStepError)> {
+) -> Result<Vec<ValidatedBatchStep<'_>>, (usize, BatchStepError)> {
     let mut seen: HashMap<&ConfigKey, StoredConfigVersions> = HashMap::new();
     let mut decided = Vec::with_capacity(steps.len());
     for (position, step) in steps.iter().enumerate() {
@@ -196,7 +196,7 @@ pub fn evaluate_batch(
                 now.grays = all.clone()
             }
         }
-        decided.push(ValidatedStep {
+        decided.push(ValidatedBatchStep {
             before,
             edit,
             authorship: step.authorship(),

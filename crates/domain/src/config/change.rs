@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::gray::{GRAY_VERSIONS_MAX, NAME_MAX};
+use super::gray::{GRAY_NAME_BYTES_MAX, GRAY_VERSIONS_MAX};
 use super::{
-    ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, GrayError, GrayRule, GrayVersions, HistoryId,
-    Operation, PackedHistoryRange,
+    ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, GrayError, GrayRule, GrayVersion, GrayVersions,
+    HistoryId, Operation, PackedHistoryRange,
 };
 use crate::model::{Attributes, ConfigKey, ConfigType, HttpDate, Md5};
 
@@ -276,7 +276,7 @@ pub enum VersionsAfterChange {
     /// The stable version is removed.
     NoFormal,
     /// The new gray version, and all gray versions including it.
-    Gray(Arc<Gray>, GrayVersions),
+    Gray(Arc<GrayVersion>, GrayVersions),
     /// The name of the removed gray version, and the remaining ones.
     NoGray(Box<str>, GrayVersions),
 }
@@ -385,7 +385,7 @@ fn publish_gray(
     numbers: ConfigAndHistoryIds,
 ) -> Result<ConfigChangeResult, PublishRejection> {
     rule.check()?;
-    if name.is_empty() || name.len() > NAME_MAX || name.contains(ConfigKey::SEPARATOR) {
+    if name.is_empty() || name.len() > GRAY_NAME_BYTES_MAX || name.contains(ConfigKey::SEPARATOR) {
         return Err(GrayError::RuleFormat.into());
     }
     let old = before.grays.by_name(name);
@@ -403,7 +403,7 @@ fn publish_gray(
             ..Attributes::default()
         };
     }
-    let gray = Arc::new(Gray {
+    let gray = Arc::new(GrayVersion {
         key: publish.key.clone(),
         name: name.into(),
         rule: rule.clone(),
@@ -465,7 +465,7 @@ fn stable_history_row(
 }
 
 fn gray_history_row(
-    gray: &Gray,
+    gray: &GrayVersion,
     operation: Operation,
     authorship: &Authorship,
     numbers: ConfigAndHistoryIds,

@@ -22,9 +22,9 @@ pub const TAG_PREFIX: &str = "tag_";
 /// Format version of all gray rules, except those of [`RuleKind::LabelTerms`].
 pub const RULE_VERSION: &str = "1.0.0";
 /// Maximum length of a gray version's name, in bytes. Names of beta and tag versions are always shorter.
-pub const NAME_MAX: usize = 128;
+pub const GRAY_NAME_BYTES_MAX: usize = 128;
 /// Maximum length of a gray rule's expression in bytes.
-pub const EXPRESSION_MAX: usize = 32 << 10;
+pub const GRAY_EXPRESSION_BYTES_MAX: usize = 32 << 10;
 
 const BETA_PRIORITY: i32 = i32::MAX;
 const TAG_PRIORITY: i32 = i32::MAX - 1;
@@ -35,7 +35,7 @@ const APP_LABEL_PREFIX: &str = "app_";
 
 /// A gray version of a config.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Gray {
+pub struct GrayVersion {
     /// The config that this version belongs to.
     pub key: ConfigKey,
     /// Name of the gray version, unique within the config.
@@ -165,7 +165,7 @@ impl GrayRule {
         if let RuleKind::Other(_) = self.kind {
             return Err(GrayError::RuleKind);
         }
-        let is_long = self.expression.len() > EXPRESSION_MAX;
+        let is_long = self.expression.len() > GRAY_EXPRESSION_BYTES_MAX;
         if self.kind == RuleKind::LabelTerms {
             label_expression::check(&self.version, &self.expression)?;
             return if is_long {
@@ -262,11 +262,11 @@ impl Client<'_> {
 
 /// The gray versions of a config, in the order in which their rules are evaluated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct GrayVersions(Arc<[Arc<Gray>]>);
+pub struct GrayVersions(Arc<[Arc<GrayVersion>]>);
 
 impl GrayVersions {
     /// Sorts the gray versions into evaluation order.
-    pub fn new(mut variants: Vec<Arc<Gray>>) -> GrayVersions {
+    pub fn new(mut variants: Vec<Arc<GrayVersion>>) -> GrayVersions {
         variants.sort_by(|a, b| {
             b.rule
                 .priority
@@ -277,7 +277,7 @@ impl GrayVersions {
     }
 
     /// The gray versions in evaluation order.
-    pub fn as_slice(&self) -> &[Arc<Gray>] {
+    pub fn as_slice(&self) -> &[Arc<GrayVersion>] {
         &self.0
     }
 
@@ -287,17 +287,17 @@ impl GrayVersions {
     }
 
     /// The gray version with this name.
-    pub fn by_name(&self, name: &str) -> Option<&Arc<Gray>> {
+    pub fn by_name(&self, name: &str) -> Option<&Arc<GrayVersion>> {
         self.0.iter().find(|gray| &*gray.name == name)
     }
 
     /// The gray version that this client sees, if any.
-    pub fn select_for_client(&self, client: &Client<'_>) -> Option<&Arc<Gray>> {
+    pub fn select_for_client(&self, client: &Client<'_>) -> Option<&Arc<GrayVersion>> {
         self.0.iter().find(|gray| gray.rule.matches(client))
     }
 
     /// Returns a copy in which the named gray version is replaced by `gray`, or removed if that is `None`.
-    pub(super) fn with_version_replaced(&self, name: &str, gray: Option<Arc<Gray>>) -> GrayVersions {
+    pub(super) fn with_version_replaced(&self, name: &str, gray: Option<Arc<GrayVersion>>) -> GrayVersions {
         let others = self.0.iter().filter(|other| &*other.name != name).cloned();
         GrayVersions::new(others.chain(gray).collect())
     }
@@ -372,7 +372,7 @@ mod tests {
             !terms("env=blue&&zone=b").matches(&client) && !terms("env=blue").matches(&Client::default())
         );
         assert_eq!(terms("env=blue,zone=a").check(), Err(GrayError::RuleFormat));
-        let long = format!("env={}", "b".repeat(EXPRESSION_MAX));
+        let long = format!("env={}", "b".repeat(GRAY_EXPRESSION_BYTES_MAX));
         assert_eq!(terms(&long).check(), Err(GrayError::RuleFormat));
         assert_eq!(rule("env").check(), Err(GrayError::RuleFormat));
         assert_eq!(rule("=x").check(), Err(GrayError::RuleFormat));

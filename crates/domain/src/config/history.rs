@@ -14,12 +14,12 @@ pub struct HistoryId(pub u64);
 
 /// Number of low ID bits that distinguish the config changes within one log entry. The high bits are the log
 /// index.
-pub(crate) const POSITION_BITS: u32 = 12;
+pub(crate) const CHANGE_POSITION_BITS: u32 = 12;
 
 impl HistoryId {
     /// Log index of the entry that applied the config change.
     pub fn log_index(self) -> u64 {
-        self.0 >> POSITION_BITS
+        self.0 >> CHANGE_POSITION_BITS
     }
 }
 

@@ -11,7 +11,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use storage::RandomSeedHashBuilder;
 
 use super::index::{Index, IndexedConfigName, NameMatcher};
-use super::{Client, ConfigId, Entry, Gray, GrayVersions, Pattern, Query};
+use super::{Client, ConfigId, Entry, GrayVersion, GrayVersions, Pattern, Query};
 use crate::access::{Resource, VisibilityFilter};
 use crate::model::{ConfigKey, NamespaceId, Page, PageRequest};
 
@@ -77,7 +77,7 @@ pub enum SelectedVersion {
     /// The stable version.
     Formal(Arc<Entry>),
     /// A gray version.
-    Gray(Arc<Gray>),
+    Gray(Arc<GrayVersion>),
 }
 
 impl Default for Store {
@@ -342,7 +342,7 @@ impl Store {
     }
 
     /// Makes a new stable version, or its removal, visible to readers. Only called by the single writer.
-    pub(crate) fn publish(&self, key: &ConfigKey, entry: Option<Arc<Entry>>) {
+    pub(crate) fn set_stable_version(&self, key: &ConfigKey, entry: Option<Arc<Entry>>) {
         let new = entry.as_ref().map(|entry| entry.id);
         let bytes_of = |entry: &Entry| CONFIG_OVERHEAD_BYTES + entry.content.len();
         let added = entry.as_deref().map_or(0, bytes_of);
@@ -378,7 +378,7 @@ impl Store {
     }
 
     /// Makes the gray versions of a config visible to readers. Only called by the single writer.
-    pub(crate) fn publish_gray_versions(&self, key: &ConfigKey, versions: GrayVersions) {
+    pub(crate) fn set_gray_versions(&self, key: &ConfigKey, versions: GrayVersions) {
         let mut grays = write_lock(&self.grays);
         let bytes_of = |versions: &GrayVersions| -> usize {
             let all = versions.as_slice().iter();
@@ -455,7 +455,7 @@ mod tests {
             (Some(short), CONFIG_OVERHEAD_BYTES + 5),
             (None, 0),
         ] {
-            store.publish(&key, entry);
+            store.set_stable_version(&key, entry);
             assert_eq!(store.memory_bytes(), bytes);
         }
     }
@@ -465,10 +465,10 @@ mod tests {
         let store = Store::default();
         for id in 0..3_000 {
             let entry = entry("dev", &format!("d{id}"), &format!("content {id}"), 10_000 - id);
-            store.publish(&entry.key.clone(), Some(entry));
+            store.set_stable_version(&entry.key.clone(), Some(entry));
         }
         let other = entry("", "d1", "other", 1);
-        store.publish(&other.key.clone(), Some(other.clone()));
+        store.set_stable_version(&other.key.clone(), Some(other.clone()));
         let query = Query::all(NamespaceId::new("dev"));
         let found = store.search(&query, &VisibilityFilter::allow_all(), page(2, 1_000));
         assert_eq!(
@@ -521,7 +521,7 @@ mod tests {
             entry.key = key.clone();
             if store.get(&key).is_none() {
                 all.push(Arc::new(entry));
-                store.publish(&key, all.last().cloned());
+                store.set_stable_version(&key, all.last().cloned());
             }
         }
         let patterns = [
@@ -583,13 +583,13 @@ mod tests {
     fn removed_config_leaves_all_indexes() {
         let store = Store::default();
         let entry = entry("dev", "d", "x", 5);
-        store.publish(&entry.key, Some(entry.clone()));
+        store.set_stable_version(&entry.key, Some(entry.clone()));
         assert_eq!(store.by_id(ConfigId(5)), Some(entry.clone()));
         assert_eq!(
             (store.len(), store.count_in_namespace(&NamespaceId::new("dev"))),
             (1, 1)
         );
-        store.publish(&entry.key, None);
+        store.set_stable_version(&entry.key, None);
         assert_eq!(store.get(&entry.key), None);
         assert_eq!(store.by_id(ConfigId(5)), None);
         assert!(store.is_empty());

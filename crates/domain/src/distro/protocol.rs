@@ -33,7 +33,7 @@ const HEARTBEAT_INTERVAL_MS: u64 = 1_000;
 const PEER_TIMEOUT_MS: u64 = 5_000;
 /// Step by which the loading phase is extended while a peer is still sending its instance records, in
 /// milliseconds.
-const LOAD_EXTENSION_MS: u64 = 1_000;
+const LOADING_EXTENSION_STEP_MS: u64 = 1_000;
 /// How long the records of a node are kept after it becomes unreachable for all other nodes, in milliseconds.
 ///
 /// Clients need up to 14 s to notice that their connection is dead, then back off and register again. The Python SDK
@@ -43,7 +43,7 @@ const LOAD_EXTENSION_MS: u64 = 1_000;
 pub const GRACE_PERIOD_MS: u64 = 45_000;
 /// Delay until a node takes over a failed node's instances whose clients are reconnecting, in milliseconds.
 /// This is shortly before the grace period ends.
-const ADOPT_AFTER_MS: u64 = GRACE_PERIOD_MS - 15_000;
+const INSTANCE_TAKEOVER_DELAY_MS: u64 = GRACE_PERIOD_MS - 15_000;
 /// Initial value of a node's monotonic clock, in milliseconds. It is not 0, because peers may report that a node became
 /// unreachable before this node started.
 pub const CLOCK_START_MS: u64 = 24 * 3_600 * 1_000;
@@ -52,7 +52,7 @@ const LOAD_TIMEOUT_MS: u64 = 5_000;
 /// How long reads are blocked after startup if no other node has sent its instance records, in milliseconds.
 /// By then the clients of nearly all SDKs have noticed the restart and registered again (nacos-protocol.md,
 /// "Failure handling"; the Rust SDK takes 13 s).
-pub const CLIENT_REDO_WAIT_MS: u64 = 15_000;
+pub const REREGISTRATION_WAIT_MS: u64 = 15_000;
 
 /// A message to send.
 #[derive(Clone, Debug, PartialEq)]
@@ -461,8 +461,8 @@ impl Distro {
         room
     }
 
-    /// Sends a peer the changes that it is missing. `created` caches the batches built in this call of [`Distro::poll`]:
-    /// peers that need the same changes share one batch.
+    /// Sends a peer the changes that it is missing. `created` caches the batches built in this call of
+    /// [`Distro::poll`]: peers that need the same changes share one batch.
     fn send_changes(&mut self, now_ms: u64, registry: &Registry, to: u64, created: &mut Vec<Arc<Batch>>) {
         loop {
             let Some(peer) = self.peers.get_mut(&to) else {
@@ -607,7 +607,7 @@ impl Distro {
             let heard_ms = self.last_contact_ms.get(&origin).copied();
             let since = *self.absent.entry(origin).or_insert(heard_ms.unwrap_or(now_ms));
             let since = since.max(heard_ms.unwrap_or_default());
-            if now_ms >= since + ADOPT_AFTER_MS && may_drop {
+            if now_ms >= since + INSTANCE_TAKEOVER_DELAY_MS && may_drop {
                 registry.adopt_failed_node_instances(now_ms, origin, heard_ms.unwrap_or_default());
             }
             let grace_ms = if is_bug_enabled(Bug::NoGrace) {
@@ -664,8 +664,9 @@ impl Distro {
                 self.loaded_from_peer = self.peers.values().filter(knows).any(has_sent_all);
                 // A peer that has started sending its data is allowed to finish.
                 if self.peers.values().any(|peer| knows(&peer)) {
-                    self.client_wait_deadline_ms =
-                        self.client_wait_deadline_ms.max(now_ms + LOAD_EXTENSION_MS);
+                    self.client_wait_deadline_ms = self
+                        .client_wait_deadline_ms
+                        .max(now_ms + LOADING_EXTENSION_STEP_MS);
                 }
             }
             return;
@@ -685,7 +686,7 @@ impl Distro {
                     .map(|lacks| lacks.remaining_wait_ms)
                     .max()
                     .unwrap_or_default();
-                let alone_until_ms = if all { 0 } else { since + CLIENT_REDO_WAIT_MS };
+                let alone_until_ms = if all { 0 } else { since + REREGISTRATION_WAIT_MS };
                 self.client_wait_deadline_ms = alone_until_ms.max(now_ms + longest_ms);
             }
         }

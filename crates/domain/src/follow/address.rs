@@ -5,9 +5,9 @@ use std::borrow::Cow;
 use crate::model::without_credentials;
 
 /// Prefix of the history message of a config synced from a remote registry. The registry's address follows.
-pub const COPIED_REASON_PREFIX: &str = "copied from ";
+pub const SYNCED_CONFIG_MESSAGE_PREFIX: &str = "copied from ";
 /// Prefix of the history reason for remote content that lost a conflict. The address is appended.
-pub const CONFLICT_REASON_PREFIX: &str = "lost against the config here; from ";
+pub const CONFLICT_MESSAGE_PREFIX: &str = "lost against the config here; from ";
 
 /// An address whose credentials cannot be separated from its host unambiguously.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -34,7 +34,7 @@ pub fn normalize_registry_address(typed: &str) -> Result<String, AmbiguousAddres
 /// Strips the credentials of the remote registry from a change reason. rnacos 0.3 stored the address
 /// verbatim.
 pub fn reason_without_credentials(reason: &str) -> Cow<'_, str> {
-    let begin = [COPIED_REASON_PREFIX, CONFLICT_REASON_PREFIX]
+    let begin = [SYNCED_CONFIG_MESSAGE_PREFIX, CONFLICT_MESSAGE_PREFIX]
         .iter()
         .find_map(|words| Some(reason.find(words)? + words.len()));
     let Some((before, rest)) = begin.map(|begin| reason.split_at(begin)) else {

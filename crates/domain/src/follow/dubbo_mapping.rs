@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 /// The config group of Dubbo's mappings.
-pub const GROUP: &str = "mapping";
+pub const DUBBO_MAPPING_GROUP: &str = "mapping";
 
 /// Returns the union of both lists, sorted so that the result is the same in both registries.
 pub fn merge_application_lists(theirs: &str, ours: &str) -> String {

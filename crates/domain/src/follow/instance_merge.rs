@@ -15,7 +15,7 @@ use crate::naming::{Instance, Metadata, MetadataPatch, OverridePatch};
 
 /// If the remote registry does not list a registration within this many milliseconds, an operator edit is
 /// assumed to override it.
-const FIRST_RETRY_MS: u64 = 2_000;
+const FIRST_WRITE_RETRY_MS: u64 = 2_000;
 /// Interval between subsequent retries of a write, in milliseconds.
 const WRITE_RETRY_MS: u64 = 10_000;
 /// How long after a write the remote instance list may still show earlier writes, in milliseconds.
@@ -182,7 +182,7 @@ impl InstanceMergeState {
                         < if self.is_repeated {
                             WRITE_RETRY_MS
                         } else {
-                            FIRST_RETRY_MS
+                            FIRST_WRITE_RETRY_MS
                         }
                 {
                     return None;
@@ -213,7 +213,7 @@ impl InstanceMergeState {
 
     /// Whether a recent write is expected to appear in the next remote instance list.
     pub(super) fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
-        !self.sent.is_empty() && now_ms < self.sent_ms + STALE_WRITE_WINDOW_MS + FIRST_RETRY_MS
+        !self.sent.is_empty() && now_ms < self.sent_ms + STALE_WRITE_WINDOW_MS + FIRST_WRITE_RETRY_MS
     }
 }
 

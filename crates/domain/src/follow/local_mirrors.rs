@@ -13,7 +13,7 @@ use super::{Registered, RemovalEffect};
 use crate::model::Endpoint;
 
 /// How long Nacos keeps an instance disabled after it disappears, in milliseconds.
-const DISABLED_RETENTION_MS: u64 = 60_000;
+const DISABLED_STATE_RETENTION_MS: u64 = 60_000;
 
 /// Sync state of the local mirrors of remote instances, in addition to the data in the registry.
 #[derive(Clone, Debug, Default)]
@@ -68,7 +68,7 @@ impl LocalInstanceMirrors {
             // Operator changes are applied before the local mirrors of remote instances are removed.
             if can_hold
                 && !created.is_listed_remotely(endpoint)
-                && sides.now_ms < since_ms + DISABLED_RETENTION_MS
+                && sides.now_ms < since_ms + DISABLED_STATE_RETENTION_MS
             {
                 self.held.insert(endpoint.clone(), since_ms);
             } else if has_moved || can_hold {

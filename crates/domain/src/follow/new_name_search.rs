@@ -63,8 +63,8 @@ impl<'a, K: Ord> NewNameSearch<'a, K> {
         })
     }
 
-    /// Processes the row at [`NewNameSearch::next_row_position`]. Returns false if the search failed because the list is unsorted or
-    /// changed concurrently.
+    /// Processes the row at [`NewNameSearch::next_row_position`]. Returns false if the search failed because the list
+    /// is unsorted or changed concurrently.
     pub fn process_row(&mut self, name: K) -> bool {
         let (Some(at), Some(part)) = (self.next_row_position(), self.parts.pop()) else {
             return false;
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn new_names_are_found_with_few_rows() {
+    fn new_names_are_found_by_reading_few_rows() {
         let known: Vec<u32> = (0..100_000).map(|number| number * 2).collect();
         for new in [
             vec![],

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::instance_merge::{InstanceMergeState, WriteAttempt};
 use super::plan::{ServiceSyncSnapshot, SyncPlan, WriteOperation, WriteTarget, md5, merge_base_from_record};
 use super::{
-    LOCAL_ONLY_REASON, LastSyncedMd5Pair, Registered, RemovalEffect, Side, SyncRecord, SyncStep, compare,
+    LOCAL_ONLY_REASON, LastSyncedMd5Pair, Registered, RemovalEffect, SyncRecord, SyncSide, SyncStep, compare,
     compare_read_only, is_conflict,
 };
 use crate::model::Endpoint;
@@ -142,9 +142,10 @@ impl PersistentInstanceSync {
         plan: &mut SyncPlan,
     ) {
         let is_ours = self.merge_state.unconfirmed_writes().contains(&there.instance);
-        if is_ours || self.next_sync_step(sides, Some(there), None) == SyncStep::RemoveFrom(Side::Remote) {
+        if is_ours || self.next_sync_step(sides, Some(there), None) == SyncStep::RemoveFrom(SyncSide::Remote)
+        {
             plan.removed
-                .push((Side::Remote, endpoint.clone(), RemovalEffect::LeavesOthers));
+                .push((SyncSide::Remote, endpoint.clone(), RemovalEffect::LeavesOthers));
             return;
         }
         self.detect_conflict(sides, Some(&there.instance), None);
@@ -169,7 +170,7 @@ impl PersistentInstanceSync {
             SyncStep::LocalOnly => plan.skip_reason = Some(LOCAL_ONLY_REASON),
             SyncStep::RemoveFrom(_) if !is_new => {
                 plan.removed
-                    .push((Side::Local, endpoint.clone(), RemovalEffect::LeavesOthers));
+                    .push((SyncSide::Local, endpoint.clone(), RemovalEffect::LeavesOthers));
             }
             _ => {
                 if !is_new {
@@ -213,8 +214,8 @@ impl PersistentInstanceSync {
                 (Some(base), ..) => base,
                 (None, Some(note), _) => merge_base_from_record(note, &shown, &there.instance),
                 // An override that an operator set locally since the import counts as a local change.
-                (None, None, Side::Remote) => Arc::clone(&here.instance),
-                (None, None, Side::Local) => Arc::clone(&there.instance),
+                (None, None, SyncSide::Remote) => Arc::clone(&here.instance),
+                (None, None, SyncSide::Local) => Arc::clone(&there.instance),
             },
         );
         self.has_conflict |= self.merge_state.is_conflict(&shown, &there.instance);

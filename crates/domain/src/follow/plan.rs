@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::instance_merge::diff_as_patches;
-use super::{LastSyncedMd5Pair, Registered, RemovalEffect, Side, SyncRecord};
+use super::{LastSyncedMd5Pair, Registered, RemovalEffect, SyncRecord, SyncSide};
 use crate::model::{Endpoint, Md5};
 use crate::naming::{Instance, LocalInstances, OverridePatch};
 
@@ -57,7 +57,7 @@ pub struct SyncRules {
     /// Whether writes to the remote registry are disabled.
     pub is_read_only: bool,
     /// The registry that wins if a persistent instance initially exists in both registries.
-    pub conflict_winner: Side,
+    pub conflict_winner: SyncSide,
     /// Whether the remote registry stores operator edits separately from registrations, as Nacos 2 and 3 do.
     pub keeps_edits: bool,
     /// Whether persistent instances take their health from the remote registry instead of local health checks.
@@ -130,7 +130,7 @@ pub struct SyncPlan {
     /// Local mirrors of remote instances to remove, subject to the mass-removal safeguards.
     pub stale_copies: Vec<(Endpoint, RemovalEffect)>,
     /// Persistent instances to remove from the given registry, subject to the mass-removal safeguards.
-    pub removed: Vec<(Side, Endpoint, RemovalEffect)>,
+    pub removed: Vec<(SyncSide, Endpoint, RemovalEffect)>,
     /// Write requests to the remote registry.
     pub writes: Vec<RemoteWrite>,
     /// Mirrored instances in the remote registry that are no longer tracked once the writes are done.

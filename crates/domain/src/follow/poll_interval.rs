@@ -4,14 +4,14 @@ use std::time::Duration;
 
 /// Minimum pause between comparisons. If an application registers remotely at the address of its mirrored
 /// instance, Nacos 2 lists the address twice until the next comparison.
-const PAUSE_MIN: Duration = Duration::from_millis(500);
+const COMPARISON_PAUSE_MIN: Duration = Duration::from_millis(500);
 
 /// Returns the delay before the next comparison of the two registries. Listing takes longer with more data, so the
 /// delay is the `listing` duration multiplied by `times`, capped at `max`. The `copying` duration is subtracted: after
 /// a long copy, only the minimum delay remains.
 pub fn pause_after_comparison(listing: Duration, copying: Duration, times: u32, max: Duration) -> Duration {
     let pause = (listing * times).min(max);
-    pause.saturating_sub(copying).max(PAUSE_MIN)
+    pause.saturating_sub(copying).max(COMPARISON_PAUSE_MIN)
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ const STALE_LISTING_MS: u64 = 5_000;
 const DEREGISTER_RETRY_MS: u64 = 2_000;
 /// Nacos drops an operator's instance override 60 to 65 s after any deregistration at its address, even if
 /// another client has registered that address. This is the window in which that can happen, in milliseconds.
-const EDIT_EXPIRY_WINDOW_MS: std::ops::Range<u64> = 58_000..70_000;
+const OVERRIDE_EXPIRY_WINDOW_MS: std::ops::Range<u64> = 58_000..70_000;
 
 /// IP address and port.
 pub(super) type Address<'a> = (&'a str, u16);
@@ -66,9 +66,9 @@ pub(super) struct RemoteInstanceMirrors(BTreeMap<Endpoint, MirroredInstance>);
 
 /// Metadata keys with which an application overrides its heartbeat interval and timeouts.
 pub const HEARTBEAT_METADATA_KEYS: [&str; 3] = [
-    preserved::HEARTBEAT_INTERVAL,
-    preserved::HEARTBEAT_TIMEOUT,
-    preserved::DELETE_TIMEOUT,
+    preserved::HEARTBEAT_INTERVAL_KEY,
+    preserved::HEARTBEAT_TIMEOUT_KEY,
+    preserved::DELETE_TIMEOUT_KEY,
 ];
 
 /// Strips the heartbeat settings from an instance. The registry sync worker sends a heartbeat every 5 s, so
@@ -177,7 +177,7 @@ impl RemoteInstanceMirrors {
             .get(endpoint)
             .filter(|copy| copy.was_dual_registered)
             .and_then(|copy| copy.deregistered_ms);
-        ended_ms.is_some_and(|ms| EDIT_EXPIRY_WINDOW_MS.contains(&now_ms.saturating_sub(ms)))
+        ended_ms.is_some_and(|ms| OVERRIDE_EXPIRY_WINDOW_MS.contains(&now_ms.saturating_sub(ms)))
     }
 
     pub(super) fn has_pending_work(&self) -> bool {
@@ -340,7 +340,7 @@ impl MirroredInstance {
     ) -> bool {
         let ended_for_ms = self.deregistered_ms.map(|ms| sides.now_ms.saturating_sub(ms));
         if self.record.is_none() {
-            return ended_for_ms.is_some_and(|ms| ms < EDIT_EXPIRY_WINDOW_MS.end + STALE_LISTING_MS);
+            return ended_for_ms.is_some_and(|ms| ms < OVERRIDE_EXPIRY_WINDOW_MS.end + STALE_LISTING_MS);
         }
         if ended_for_ms.is_some_and(|ms| ms < DEREGISTER_RETRY_MS) {
             return true;

@@ -6,7 +6,7 @@ use super::local_mirrors::LocalInstanceMirrors;
 use super::persistent_instances::PersistentSyncStates;
 use super::plan::{ServiceSyncSnapshot, SyncPlan, WriteTarget};
 use super::remote_mirrors::RemoteInstanceMirrors;
-use super::{Registered, RemovalEffect, Side, SyncRecord};
+use super::{Registered, RemovalEffect, SyncRecord, SyncSide};
 use crate::model::Endpoint;
 
 /// Reason reported for a service that is not synced because its instance types differ.
@@ -61,7 +61,10 @@ impl ServiceSyncState {
             .stale_copies
             .iter_mut()
             .map(|(endpoint, effect)| (endpoint, effect));
-        let persistent = plan.removed.iter_mut().filter(|(side, ..)| *side == Side::Local);
+        let persistent = plan
+            .removed
+            .iter_mut()
+            .filter(|(side, ..)| *side == SyncSide::Local);
         let before = std::mem::take(&mut self.missing_at_session_start);
         for (endpoint, effect) in copies.chain(persistent.map(|(_, endpoint, effect)| (endpoint, effect))) {
             match is_unbroken && !before.contains(endpoint) {

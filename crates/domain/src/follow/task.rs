@@ -1,10 +1,10 @@
 //! The replicated state of a sync with a remote registry, which lets any node resume the sync.
 
-use super::{LastSyncedMd5Pair, Registered, RegistryId, Side, SyncStep, compare, compare_read_only};
+use super::{LastSyncedMd5Pair, Registered, RegistryId, SyncSide, SyncStep, compare, compare_read_only};
 use crate::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey, without_credentials};
 
 /// Maximum length in bytes of each option of a registry sync task, and of its progress report.
-pub const SYNC_STRING_BYTES_MAX: usize = 64 << 10;
+pub const SYNC_TASK_FIELD_BYTES_MAX: usize = 64 << 10;
 
 /// A registry sync task: the remote registry and the sync options.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub struct SyncTask {
     /// Password of the user. Backups without secrets do not contain it.
     pub password: Box<str>,
     /// The registry that wins if both have changed a config.
-    pub conflict_winner: Side,
+    pub conflict_winner: SyncSide,
     /// The namespaces to sync; empty for all.
     pub namespaces: Vec<NamespaceId>,
     /// Whether this cluster mirrors another rnacos site: remote configs and persistent instances are copied and are

@@ -39,12 +39,12 @@ fn sync_task_update_cannot_change_remote_registry() {
         conflict_winner,
         ..SyncTask::default()
     };
-    let before = task("http://10.0.0.1:8848", Side::Remote);
+    let before = task("http://10.0.0.1:8848", SyncSide::Remote);
     assert_eq!(
-        before.check_replacement(&task("http://10.0.0.1:8848", Side::Local), false),
+        before.check_replacement(&task("http://10.0.0.1:8848", SyncSide::Local), false),
         Ok(())
     );
-    let other = task("http://10.0.0.2:8848", Side::Remote);
+    let other = task("http://10.0.0.2:8848", SyncSide::Remote);
     assert_eq!(
         before.check_replacement(&other, false),
         Err(SyncEditRejection::Busy)

@@ -11,7 +11,7 @@ pub const LOCAL_ONLY_REASON: &str = "this config or instance exists only in the 
 
 /// One of the two registries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Side {
+pub enum SyncSide {
     /// The remote registry.
     #[default]
     Remote,
@@ -39,15 +39,15 @@ pub enum SyncStep {
     /// Delete the sync state record: the entry is gone in both registries.
     DeleteRecord,
     /// Copy the entry to the given registry.
-    CopyTo(Side),
+    CopyTo(SyncSide),
     /// Remove the entry from the given registry, subject to the mass-removal safeguards.
-    RemoveFrom(Side),
+    RemoveFrom(SyncSide),
     /// The entry exists only locally and was never copied from the remote registry. It is kept and reported to
     /// operators.
     LocalOnly,
     /// Both registries have changed the entry. The given registry's content overwrites the other's. The overwritten
     /// content is kept in this cluster's history.
-    ResolveConflict(Side),
+    ResolveConflict(SyncSide),
 }
 
 /// Three-way comparison of one entry in both registries. An MD5 of `None` means that the entry does not exist on that
@@ -56,7 +56,7 @@ pub fn compare(
     remote: Option<Md5>,
     local: Option<Md5>,
     agreed: Option<LastSyncedMd5Pair>,
-    decides: Side,
+    decides: SyncSide,
 ) -> SyncStep {
     let has_changed_there = remote != agreed.map(|agreed| agreed.remote);
     let has_changed_here = local != agreed.map(|agreed| agreed.local);
@@ -68,15 +68,15 @@ pub fn compare(
         }
         (Some(_), Some(_)) => match (has_changed_there, has_changed_here) {
             (true, true) => SyncStep::ResolveConflict(decides),
-            (true, false) => SyncStep::CopyTo(Side::Local),
-            _ => SyncStep::CopyTo(Side::Remote),
+            (true, false) => SyncStep::CopyTo(SyncSide::Local),
+            _ => SyncStep::CopyTo(SyncSide::Remote),
         },
         // If one side changed an entry that the other removed, the change wins, because the entry can easily
         // be removed again.
-        (Some(_), None) if has_changed_there => SyncStep::CopyTo(Side::Local),
-        (Some(_), None) => SyncStep::RemoveFrom(Side::Remote),
-        (None, Some(_)) if has_changed_here => SyncStep::CopyTo(Side::Remote),
-        (None, Some(_)) => SyncStep::RemoveFrom(Side::Local),
+        (Some(_), None) if has_changed_there => SyncStep::CopyTo(SyncSide::Local),
+        (Some(_), None) => SyncStep::RemoveFrom(SyncSide::Remote),
+        (None, Some(_)) if has_changed_here => SyncStep::CopyTo(SyncSide::Remote),
+        (None, Some(_)) => SyncStep::RemoveFrom(SyncSide::Local),
     }
 }
 
@@ -90,8 +90,8 @@ pub fn is_conflict(
 ) -> bool {
     match (step, agreed) {
         (SyncStep::ResolveConflict(_), _) => true,
-        (SyncStep::CopyTo(Side::Local), Some(agreed)) => ours.is_none() && theirs != Some(agreed.remote),
-        (SyncStep::CopyTo(Side::Remote), Some(_)) => theirs.is_none(),
+        (SyncStep::CopyTo(SyncSide::Local), Some(agreed)) => ours.is_none() && theirs != Some(agreed.remote),
+        (SyncStep::CopyTo(SyncSide::Remote), Some(_)) => theirs.is_none(),
         _ => false,
     }
 }
@@ -103,10 +103,10 @@ pub fn compare_read_only(
     ours: Option<Md5>,
     agreed: Option<LastSyncedMd5Pair>,
 ) -> SyncStep {
-    match compare(theirs, ours, agreed, Side::Remote) {
-        SyncStep::CopyTo(Side::Remote) if theirs.is_some() => SyncStep::ResolveConflict(Side::Remote),
-        SyncStep::CopyTo(Side::Remote) => SyncStep::LocalOnly,
-        SyncStep::RemoveFrom(Side::Remote) => SyncStep::CopyTo(Side::Local),
+    match compare(theirs, ours, agreed, SyncSide::Remote) {
+        SyncStep::CopyTo(SyncSide::Remote) if theirs.is_some() => SyncStep::ResolveConflict(SyncSide::Remote),
+        SyncStep::CopyTo(SyncSide::Remote) => SyncStep::LocalOnly,
+        SyncStep::RemoveFrom(SyncSide::Remote) => SyncStep::CopyTo(SyncSide::Local),
         step => step,
     }
 }
@@ -126,30 +126,30 @@ mod tests {
 
     #[test]
     fn changed_side_is_copied() {
-        let of = |theirs, ours, known| compare(theirs, ours, known, Side::Remote);
-        assert_eq!(of(MD5_A, None, None), SyncStep::CopyTo(Side::Local));
-        assert_eq!(of(None, MD5_A, None), SyncStep::CopyTo(Side::Remote));
+        let of = |theirs, ours, known| compare(theirs, ours, known, SyncSide::Remote);
+        assert_eq!(of(MD5_A, None, None), SyncStep::CopyTo(SyncSide::Local));
+        assert_eq!(of(None, MD5_A, None), SyncStep::CopyTo(SyncSide::Remote));
         assert_eq!(
             of(MD5_B, MD5_A, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::CopyTo(Side::Local)
+            SyncStep::CopyTo(SyncSide::Local)
         );
         assert_eq!(
             of(MD5_A, MD5_B, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::CopyTo(Side::Remote)
+            SyncStep::CopyTo(SyncSide::Remote)
         );
         assert_eq!(
             of(None, MD5_A, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::RemoveFrom(Side::Local)
+            SyncStep::RemoveFrom(SyncSide::Local)
         );
         assert_eq!(
             of(MD5_A, None, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::RemoveFrom(Side::Remote)
+            SyncStep::RemoveFrom(SyncSide::Remote)
         );
     }
 
     #[test]
     fn equal_content_is_marked_in_sync_once() {
-        let of = |theirs, ours, known| compare(theirs, ours, known, Side::Remote);
+        let of = |theirs, ours, known| compare(theirs, ours, known, SyncSide::Remote);
         let both = last_synced_md5s(MD5_A, MD5_A).expect("both are there");
         assert_eq!(of(MD5_A, MD5_A, None), SyncStep::MarkInSync(both));
         assert_eq!(
@@ -172,13 +172,13 @@ mod tests {
         );
         assert_eq!(
             of(MD5_C, MD5_A, last_synced_md5s(MD5_B, MD5_A)),
-            SyncStep::CopyTo(Side::Local)
+            SyncStep::CopyTo(SyncSide::Local)
         );
     }
 
     #[test]
     fn preferred_side_wins_conflict() {
-        for decides in [Side::Remote, Side::Local] {
+        for decides in [SyncSide::Remote, SyncSide::Local] {
             assert_eq!(
                 compare(MD5_A, MD5_B, None, decides),
                 SyncStep::ResolveConflict(decides)
@@ -190,11 +190,11 @@ mod tests {
             // A change wins over a removal in either registry.
             assert_eq!(
                 compare(None, MD5_B, last_synced_md5s(MD5_C, MD5_C), decides),
-                SyncStep::CopyTo(Side::Remote)
+                SyncStep::CopyTo(SyncSide::Remote)
             );
             assert_eq!(
                 compare(MD5_B, None, last_synced_md5s(MD5_C, MD5_C), decides),
-                SyncStep::CopyTo(Side::Local)
+                SyncStep::CopyTo(SyncSide::Local)
             );
         }
     }
@@ -202,7 +202,12 @@ mod tests {
     #[test]
     fn change_and_removal_conflict() {
         let of = |theirs, ours, known| {
-            is_conflict(compare(theirs, ours, known, Side::Remote), theirs, ours, known)
+            is_conflict(
+                compare(theirs, ours, known, SyncSide::Remote),
+                theirs,
+                ours,
+                known,
+            )
         };
         assert!(
             of(MD5_A, MD5_B, last_synced_md5s(MD5_C, MD5_C))
@@ -228,9 +233,9 @@ mod tests {
                     let step = compare_read_only(theirs, ours, known);
                     let writes_there = matches!(
                         step,
-                        SyncStep::CopyTo(Side::Remote)
-                            | SyncStep::RemoveFrom(Side::Remote)
-                            | SyncStep::ResolveConflict(Side::Local)
+                        SyncStep::CopyTo(SyncSide::Remote)
+                            | SyncStep::RemoveFrom(SyncSide::Remote)
+                            | SyncStep::ResolveConflict(SyncSide::Local)
                     );
                     assert!(!writes_there, "{theirs:?} {ours:?} {known:?}: {step:?}");
                 }
@@ -238,15 +243,15 @@ mod tests {
         }
         assert_eq!(
             compare_read_only(MD5_A, MD5_B, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::ResolveConflict(Side::Remote)
+            SyncStep::ResolveConflict(SyncSide::Remote)
         );
         assert_eq!(
             compare_read_only(MD5_A, None, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::CopyTo(Side::Local)
+            SyncStep::CopyTo(SyncSide::Local)
         );
         assert_eq!(
             compare_read_only(None, MD5_A, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::RemoveFrom(Side::Local)
+            SyncStep::RemoveFrom(SyncSide::Local)
         );
         assert_eq!(compare_read_only(None, MD5_A, None), SyncStep::LocalOnly);
         assert_eq!(

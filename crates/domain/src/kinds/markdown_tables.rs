@@ -7,7 +7,7 @@ use super::{
 
 /// Renders a table of where each object kind is stored, who may change it, and how backups and copy
 /// operations handle it.
-pub fn kinds_markdown() -> String {
+pub fn object_kinds_markdown() -> String {
     let mut text =
         "| kind | tables | changed by | in backups | secret | copied by |\n|---|---|---|---|---|---|\n"
             .to_owned();

@@ -22,7 +22,7 @@ pub(crate) const HISTORY_RANGES: Table = Table(8);
 /// History rows.
 pub(crate) const HISTORY: Table = Table(9);
 /// Index from a day to the configs that have history rows on that day.
-pub(crate) const HISTORY_DAYS: Table = Table(10);
+pub(crate) const HISTORY_DAY_INDEX: Table = Table(10);
 /// Settings of services.
 pub(crate) const SERVICES: Table = Table(11);
 /// Settings of the clusters of services.
@@ -66,4 +66,4 @@ pub(crate) const PROPOSAL_CONTENTS: Table = Table(49);
 /// Approval rules by namespace, as JSON.
 pub(crate) const APPROVAL_RULES: Table = Table(50);
 /// For each user, the log index at which the password or external account was last set.
-pub(crate) const CREDENTIAL_INDEXES: Table = Table(51);
+pub(crate) const CREDENTIAL_CHANGE_INDEXES: Table = Table(51);

@@ -37,16 +37,16 @@ fn every_table_has_kind_and_kinds_do_not_overlap() {
             }
         };
         for &table in tables {
-            assert_eq!(StoredKind::from_row(table, key.as_bytes()), Some(kind));
+            assert_eq!(StoredKind::for_row(table, key.as_bytes()), Some(kind));
             claimed.push(table.0);
         }
     }
     claimed.sort_unstable();
     claimed.dedup();
     assert_eq!(claimed, numbers);
-    assert_eq!(StoredKind::from_row(Table(200), b""), None);
+    assert_eq!(StoredKind::for_row(Table(200), b""), None);
     assert_eq!(
-        StoredKind::from_row(tables::AUTH_SETTINGS, b"secrets"),
+        StoredKind::for_row(tables::AUTH_SETTINGS, b"secrets"),
         Some(StoredKind::SigningSecret)
     );
 }

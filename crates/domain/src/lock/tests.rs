@@ -115,7 +115,7 @@ fn any_client_can_release_plain_lock() {
 /// Property: under any sequence of edits, fencing tokens increase, a free lock with waiting clients is offered, and the
 /// first of them gets it.
 #[test]
-fn invariants_hold_under_random_edits() {
+fn invariants_hold_under_random_operations() {
     let mut random = 0x5eed_u64;
     let mut next = |end: u64| {
         random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);

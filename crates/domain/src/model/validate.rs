@@ -36,7 +36,7 @@ pub struct AttributeLimits {
 }
 
 /// The limits that Nacos applies to a publish.
-pub const PUBLISH_LIMITS: AttributeLimits = AttributeLimits {
+pub const PUBLISH_ATTRIBUTE_LIMITS: AttributeLimits = AttributeLimits {
     tags: 5,
     tag: 64,
     description: 128,
@@ -49,7 +49,7 @@ pub const PUBLISH_LIMITS: AttributeLimits = AttributeLimits {
 
 /// Attribute limits for copied or imported configs. Nacos does not validate imports, so its configs can have any value
 /// that fits into its tables.
-pub const COPY_LIMITS: AttributeLimits = AttributeLimits {
+pub const IMPORT_ATTRIBUTE_LIMITS: AttributeLimits = AttributeLimits {
     tags: 1_024,
     tag: 128,
     description: 256,
@@ -67,21 +67,21 @@ pub const SERVICE_NAME_MAX: usize = 512;
 /// Maximum length of a cluster name.
 pub const CLUSTER_NAME_MAX: usize = 64;
 /// Maximum length of an IP address or host name.
-pub const IP_MAX: usize = 128;
+pub const HOST_LENGTH_MAX: usize = 128;
 /// Default limit for the metadata of an instance or service: characters of all names and values together.
 pub const METADATA_MAX: usize = 1_024;
 /// Maximum length of a config's content: `maxContent` in Nacos.
 pub const CONTENT_MAX: usize = 10 << 20;
 
 /// Set to false by [`allow_any_characters`].
-static CHARACTERS_ARE_CHECKED: AtomicBool = AtomicBool::new(true);
+static CHARACTER_CHECK_ENABLED: AtomicBool = AtomicBool::new(true);
 
 /// Allows any visible character in the names of namespaces, groups and services, as in a Nacos with
 /// `nacos.core.param.check.enabled=false`. The switch applies to the whole process and cannot be undone, because names
 /// are checked in places that have no access to the settings. The rules for configs, clusters and hosts do not change,
 /// as in Nacos.
 pub fn allow_any_characters() {
-    CHARACTERS_ARE_CHECKED.store(false, Relaxed);
+    CHARACTER_CHECK_ENABLED.store(false, Relaxed);
 }
 
 /// Reason why a value is invalid, with the message of the Java server. `name` is the parameter name that
@@ -210,7 +210,7 @@ pub fn clusters(text: &str) -> Result<(), ValidationError> {
 /// # Errors
 /// The reason why the address is invalid.
 pub fn ip(text: &str) -> Result<(), ValidationError> {
-    check_name_length("ip", text, IP_MAX)?;
+    check_name_length("ip", text, HOST_LENGTH_MAX)?;
     check_characters("ip", text, is_visible_character)
 }
 
@@ -395,7 +395,7 @@ fn check_characters_if_enabled(
     text: &str,
     allowed: impl Fn(char) -> bool,
 ) -> Result<(), ValidationError> {
-    if CHARACTERS_ARE_CHECKED.load(Relaxed) {
+    if CHARACTER_CHECK_ENABLED.load(Relaxed) {
         check_characters(name, text, allowed)
     } else {
         check_characters(name, text, |character| !character.is_control())
@@ -451,7 +451,7 @@ mod tests {
                         description: &"d".repeat(129),
                         ..Attributes::default()
                     },
-                    &PUBLISH_LIMITS,
+                    &PUBLISH_ATTRIBUTE_LIMITS,
                 ),
                 "too long desc, over 128",
             ),
@@ -461,7 +461,7 @@ mod tests {
                         config_tags: "a,b,c,d,e,f",
                         ..Attributes::default()
                     },
-                    &PUBLISH_LIMITS,
+                    &PUBLISH_ATTRIBUTE_LIMITS,
                 ),
                 "too much config_tags, over 5",
             ),
@@ -471,7 +471,7 @@ mod tests {
                         config_tags: &"t".repeat(65),
                         ..Attributes::default()
                     },
-                    &PUBLISH_LIMITS,
+                    &PUBLISH_ATTRIBUTE_LIMITS,
                 ),
                 "too long tag, over 64",
             ),
@@ -552,14 +552,14 @@ mod tests {
             data_id("中文"),
             Err(ValidationError::IllegalCharacters { name: "dataId" })
         );
-        let description = "é".repeat(PUBLISH_LIMITS.description);
+        let description = "é".repeat(PUBLISH_ATTRIBUTE_LIMITS.description);
         assert_eq!(
             attributes(
                 &Attributes {
                     description: &description,
                     ..Attributes::default()
                 },
-                &PUBLISH_LIMITS
+                &PUBLISH_ATTRIBUTE_LIMITS
             ),
             Ok(())
         );

@@ -12,8 +12,8 @@ use crate::model::Endpoint;
 use super::changes::bucket_index;
 use super::record::{Origin, Record, RecordKey, Revision};
 use super::registry::Registry;
-use super::replica::{BatchRejected, Delta};
-use super::service::{Entry, Service};
+use super::replica::{BatchRejected, RecordDelta};
+use super::service::{InstanceEntry, Service};
 
 /// Maximum number of instance records in a page. With the longest names and the largest allowed metadata, a
 /// page takes about 3 MiB, so a service bucket of any size can be transferred.
@@ -35,7 +35,7 @@ pub struct BucketPage {
     /// True if the service bucket has more records after the last one of this page.
     pub more: bool,
     /// The instance records, in the order of their keys.
-    pub deltas: Vec<Delta>,
+    pub deltas: Vec<RecordDelta>,
 }
 
 impl BucketPage {
@@ -135,7 +135,7 @@ impl Registry {
         for service in services {
             let after = after.filter(|after| after.service == service.key);
             for (endpoint, entry) in
-                entries_starting_at_key(&service.entries, after.map(|after| &after.endpoint))
+                entries_from_endpoint(&service.entries, after.map(|after| &after.endpoint))
             {
                 let records = entry.records.iter().filter(|record| record.origin == origin);
                 let mut records: Vec<&Record> = records.collect();
@@ -156,10 +156,10 @@ impl Registry {
     }
 }
 
-fn entries_starting_at_key<'a>(
-    entries: &'a BTreeMap<Endpoint, Entry>,
+fn entries_from_endpoint<'a>(
+    entries: &'a BTreeMap<Endpoint, InstanceEntry>,
     from: Option<&Endpoint>,
-) -> impl Iterator<Item = (&'a Endpoint, &'a Entry)> {
+) -> impl Iterator<Item = (&'a Endpoint, &'a InstanceEntry)> {
     let from = from.map_or(Bound::Unbounded, Bound::Included);
     entries.range::<Endpoint, _>((from, Bound::Unbounded))
 }

@@ -8,21 +8,26 @@
 use crate::model::{Endpoint, ServiceKey, address};
 
 use super::record::{Owner, Record};
-use super::registry::{HEARTBEAT_HOLDOFF_MS, Kind, Registry, RegistryEvent};
-use super::service::Entry;
+use super::registry::{HEARTBEAT_HOLDOFF_MS, InstanceKind, Registry, RegistryEvent};
+use super::service::InstanceEntry;
 
 impl Registry {
     /// Finds the instances at an address when the client did not specify a cluster: the instance at the endpoint
     /// `there` if it exists, otherwise those in the other clusters of the service. Only instances of the given kind
     /// match, and ephemeral ones only if they are kept alive by heartbeats. Returns `there` if nothing matches, so the
     /// result is never empty.
-    pub fn find_in_any_cluster(&self, service: &ServiceKey, there: &Endpoint, kind: Kind) -> Vec<Endpoint> {
-        let is_of_kind = |entry: &Entry| match kind {
-            Kind::Ephemeral => {
+    pub fn find_in_any_cluster(
+        &self,
+        service: &ServiceKey,
+        there: &Endpoint,
+        kind: InstanceKind,
+    ) -> Vec<Endpoint> {
+        let is_of_kind = |entry: &InstanceEntry| match kind {
+            InstanceKind::Ephemeral => {
                 let beats = |record: &Record| record.is_live() && record.owner == Owner::Heartbeats;
                 entry.winning_record().is_some_and(Record::is_live) && entry.records.iter().any(beats)
             }
-            Kind::Persistent => entry.persistent.is_some(),
+            InstanceKind::Persistent => entry.persistent.is_some(),
         };
         if self.instance_entry(service, there).is_some_and(is_of_kind) {
             return vec![there.clone()];
@@ -54,17 +59,17 @@ impl Registry {
     /// specifies. Recently deregistered instances also match, so that a late heartbeat does not recreate them. Returns
     /// `there` if nothing matches.
     pub fn heartbeat_target(&self, now_ms: u64, service: &ServiceKey, there: &Endpoint) -> Endpoint {
-        let is_live = |entry: &Entry| entry.winning_record().is_some_and(Record::is_live);
+        let is_live = |entry: &InstanceEntry| entry.winning_record().is_some_and(Record::is_live);
         if self.instance_entry(service, there).is_some_and(is_live) {
             return there.clone();
         }
         let found = self
-            .find_in_any_cluster(service, there, Kind::Ephemeral)
+            .find_in_any_cluster(service, there, InstanceKind::Ephemeral)
             .swap_remove(0);
         if found != *there || self.instance_entry(service, there).is_some() {
             return found;
         }
-        let has_left = |entry: &Entry| {
+        let has_left = |entry: &InstanceEntry| {
             let winner = entry.winning_record().filter(|winner| !winner.is_live());
             winner.is_some_and(|tombstone| now_ms < tombstone.last_activity_ms + HEARTBEAT_HOLDOFF_MS)
         };
@@ -88,7 +93,7 @@ impl Registry {
     /// connections are kept (nacos-protocol.md, "Failure handling"). If a tombstone must be written, it also
     /// hides the gRPC registrations; each affected connection, on any node, is then probed to confirm that
     /// its client is alive ([`RegistryEvent::HiddenByTombstone`]).
-    pub fn deregister_http(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
+    pub fn deregister_via_http(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
         let me = self.local_origin;
         let records = self
             .instance_entry(service, endpoint)
@@ -119,7 +124,7 @@ impl Registry {
     /// After an HTTP client has registered at the endpoint `here`, removes its instances in other clusters of the
     /// service. Instances that a gRPC connection keeps alive are not removed.
     pub fn remove_from_other_clusters(&mut self, now_ms: u64, service: &ServiceKey, here: &Endpoint) {
-        let beats_alone = |entry: &Entry| {
+        let beats_alone = |entry: &InstanceEntry| {
             let mut live = entry.records.iter().filter(|record| record.is_live());
             entry.winning_record().is_some_and(Record::is_live)
                 && live.all(|record| record.owner == Owner::Heartbeats)
@@ -139,9 +144,9 @@ impl Registry {
         &'a self,
         service: &ServiceKey,
         here: &'a Endpoint,
-    ) -> impl Iterator<Item = (&'a Endpoint, &'a Entry)> {
+    ) -> impl Iterator<Item = (&'a Endpoint, &'a InstanceEntry)> {
         use std::ops::Bound::{Excluded, Unbounded};
-        let same = |place: &(&Endpoint, &Entry)| place.0.ip == here.ip && place.0.port == here.port;
+        let same = |place: &(&Endpoint, &InstanceEntry)| place.0.ip == here.ip && place.0.port == here.port;
         let entries = self.services.get(service).map(|service| &service.entries);
         entries.into_iter().flat_map(move |entries| {
             let below = entries.range::<Endpoint, _>((Unbounded, Excluded(here)));

@@ -31,7 +31,7 @@ const DEFAULT_GROUP_ALIAS: &str = "default-group";
 
 /// The result of resolving a DNS name.
 #[derive(Clone, Debug)]
-pub enum DnsEntry {
+pub enum DnsLookupResult {
     /// The name of a service. It has addresses and SRV records.
     Service(Arc<DnsService>),
     /// An SRV name: `_http._tcp.` followed by the service name. It has only SRV records.
@@ -78,55 +78,55 @@ impl Registry {
     }
 
     /// Resolves a DNS name. Only the first query after a change iterates over the instances of a service.
-    pub fn dns_entry(&mut self, name: &str) -> DnsEntry {
+    pub fn dns_entry(&mut self, name: &str) -> DnsLookupResult {
         if let Some(rest) = name.strip_prefix(SRV_SERVICE_PREFIX)
-            && let DnsEntry::Service(service) = self.resolve_with_group_alias(rest)
+            && let DnsLookupResult::Service(service) = self.resolve_with_group_alias(rest)
         {
-            return DnsEntry::Srv(service);
+            return DnsLookupResult::Srv(service);
         }
         match (
             self.resolve_with_group_alias(name),
             name.strip_prefix(SRV_PROTOCOL_PREFIX),
         ) {
-            (DnsEntry::Missing, Some(rest))
-                if matches!(self.resolve_with_group_alias(rest), DnsEntry::Service(_)) =>
+            (DnsLookupResult::Missing, Some(rest))
+                if matches!(self.resolve_with_group_alias(rest), DnsLookupResult::Service(_)) =>
             {
-                DnsEntry::EmptyNonTerminal
+                DnsLookupResult::EmptyNonTerminal
             }
             (entry, _) => entry,
         }
     }
 
-    fn resolve_with_group_alias(&mut self, name: &str) -> DnsEntry {
+    fn resolve_with_group_alias(&mut self, name: &str) -> DnsLookupResult {
         let entry = self.resolve_literal_name(name);
-        if matches!(entry, DnsEntry::Service(_)) {
+        if matches!(entry, DnsLookupResult::Service(_)) {
             return entry;
         }
         match expand_group_alias(name).map(|name| self.resolve_literal_name(&name)) {
-            None | Some(DnsEntry::Missing) => entry,
+            None | Some(DnsLookupResult::Missing) => entry,
             Some(aliased) => aliased,
         }
     }
 
-    fn resolve_literal_name(&mut self, name: &str) -> DnsEntry {
+    fn resolve_literal_name(&mut self, name: &str) -> DnsLookupResult {
         let (services, index) = (&self.services, self.index.dns.as_deref_mut());
         let Some(index) = index.filter(|_| dns::strip_address_suffix(name).is_none()) else {
-            return DnsEntry::Missing;
+            return DnsLookupResult::Missing;
         };
         let (mut is_above, mut is_disputed) = (false, false);
         for form in DnsNameFormat::ALL {
             let (meaning, has_below) = index.resolve(name, form, services);
             is_above |= has_below;
             match meaning {
-                Resolution::Service(service) if !is_disputed => return DnsEntry::Service(service),
+                Resolution::Service(service) if !is_disputed => return DnsLookupResult::Service(service),
                 Resolution::Ambiguous => is_disputed = true,
                 Resolution::Service(_) | Resolution::NotFound => {}
             }
         }
         if is_above {
-            DnsEntry::EmptyNonTerminal
+            DnsLookupResult::EmptyNonTerminal
         } else {
-            DnsEntry::Missing
+            DnsLookupResult::Missing
         }
     }
 

@@ -4,11 +4,11 @@ use super::changes::BUCKET_COUNT;
 use super::injected_bugs::{Bug, is_bug_enabled};
 use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer};
-use super::service::Entry;
+use super::service::InstanceEntry;
 
 /// Maximum duration of an expiry timer, in milliseconds. A longer timer could stay scheduled long after its instance
 /// record was removed.
-pub(super) const TIMER_MAX_MS: u64 = 60_000;
+pub(super) const TIMER_DELAY_MAX_MS: u64 = 60_000;
 /// How long an implicitly created service may have no instances before it is removed, in milliseconds.
 const EMPTY_SERVICE_TTL_MS: u64 = 60_000;
 /// Interval for rechecking a tombstone that not every member has acknowledged, in milliseconds.
@@ -16,7 +16,7 @@ const TOMBSTONE_RECHECK_MS: u64 = 5_000;
 /// Maximum number of expired timers processed per tick. Each takes about 3 µs if it changes its instance record.
 const DEADLINES_PER_TICK: usize = 1_000;
 /// Maximum lifetime of a tombstone, even if a member has not acknowledged it, in milliseconds.
-pub(super) const TOMBSTONE_MAX_MS: u64 = 3_600_000;
+pub(super) const TOMBSTONE_LIFETIME_MAX_MS: u64 = 3_600_000;
 
 impl Record {
     /// Returns the delay between the last activity of a heartbeat-based record or tombstone and its next
@@ -61,8 +61,8 @@ impl Registry {
     }
 
     /// Removes all expired empty services and releases memory left over from a burst. This visits every service. A
-    /// caller that must not block that long should call [`Registry::sweep_empty_services_in_bucket`] for each bucket and then
-    /// [`Registry::shrink_to_fit`].
+    /// caller that must not block that long should call [`Registry::sweep_empty_services_in_bucket`] for each bucket
+    /// and then [`Registry::shrink_to_fit`].
     pub fn sweep_empty_services(&mut self, now_ms: u64) {
         for bucket in 0..BUCKET_COUNT {
             self.sweep_empty_services_in_bucket(now_ms, bucket);
@@ -88,7 +88,7 @@ impl Registry {
 
     /// Returns the start time for the deadlines of an instance record: its last activity, or the last
     /// [`Registry::renew_heartbeat_deadlines`].
-    fn deadline_start_ms(&self, entry: &Entry, record: &Record) -> u64 {
+    fn deadline_start_ms(&self, entry: &InstanceEntry, record: &Record) -> u64 {
         let renewed = record.is_live() && entry.winning_record().is_some_and(Record::is_live);
         match renewed {
             true => record.last_activity_ms.max(self.renewed_ms),
@@ -142,7 +142,7 @@ impl Registry {
             .get_mut(&service)
             .and_then(|service| service.entries.get_mut(&endpoint));
         if let Some(record) = entry.and_then(|entry| entry.record_mut(me, &Owner::Heartbeats)) {
-            let again_ms = again_ms.min(now_ms + TIMER_MAX_MS);
+            let again_ms = again_ms.min(now_ms + TIMER_DELAY_MAX_MS);
             record.timer_ms = again_ms;
             let timer = Timer {
                 record: id,
@@ -166,7 +166,7 @@ impl Registry {
             RecordBody::Live { .. } => ExpiryAction::Remove,
             RecordBody::Tombstone { .. }
                 if record.revision > self.confirmed_by_all
-                    && now_ms < record.last_activity_ms + TOMBSTONE_MAX_MS
+                    && now_ms < record.last_activity_ms + TOMBSTONE_LIFETIME_MAX_MS
                     && !is_bug_enabled(Bug::TombstoneForgotten) =>
             {
                 ExpiryAction::Reschedule(now_ms + TOMBSTONE_RECHECK_MS)

@@ -15,13 +15,14 @@ impl Registry {
     /// "Failure handling"). Therefore:
     ///
     /// 1. Registrations by other connections to this node are kept. Those connections are probed to confirm that their
-    ///    client is alive ([`RegistryEvent::HiddenByTombstone`]), because an old connection of the same client may be half-open.
+    ///    client is alive ([`RegistryEvent::HiddenByTombstone`]), because an old connection of the same client may be
+    ///    half-open.
     /// 2. A record of another node is kept if it is newer than that of this connection, because the client has moved to
     ///    that node.
     /// 3. Otherwise a tombstone hides the record, whether or not this node has received it. Such a record belongs to an
     ///    old connection of the same client on a node that may be lost or paused, and a deregistered instance must not
     ///    reappear. If that connection is in fact alive, it proves this to its own node.
-    pub fn deregister_grpc(
+    pub fn deregister_via_grpc(
         &mut self,
         now_ms: u64,
         connection: &Arc<str>,
@@ -57,7 +58,10 @@ impl Registry {
     }
 
     /// Connections of this node that keep an instance alive.
-    pub(super) fn local_connections_of_instance(&self, entry: &super::service::Entry) -> Vec<Arc<str>> {
+    pub(super) fn local_connections_of_instance(
+        &self,
+        entry: &super::service::InstanceEntry,
+    ) -> Vec<Arc<str>> {
         let own = entry
             .records
             .iter()

@@ -7,7 +7,7 @@ use crate::model::{Endpoint, ServiceKey};
 use super::local_record_keys::RecordId;
 use super::record::{Owner, Record};
 use super::registry::Registry;
-use super::service::{Entry, InstanceView};
+use super::service::{InstanceEntry, InstanceView};
 
 /// Health details of an instance as known to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +48,7 @@ impl Registry {
     }
 }
 
-impl Entry {
+impl InstanceEntry {
     /// Records the time if an update changed the health of the instance.
     pub(super) fn record_health_change(
         &mut self,

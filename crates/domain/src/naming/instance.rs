@@ -15,13 +15,13 @@ const CLIENT_TIMEOUT_MAX_MS: u64 = 24 * 3_600 * 1_000;
 /// Metadata keys that change the behaviour of the server (contract of Nacos 1.x to 3.x).
 pub mod preserved {
     /// Heartbeat interval of the client, in milliseconds.
-    pub const HEARTBEAT_INTERVAL: &str = "preserved.heart.beat.interval";
+    pub const HEARTBEAT_INTERVAL_KEY: &str = "preserved.heart.beat.interval";
     /// Time without heartbeats after which the instance is unhealthy, in milliseconds.
-    pub const HEARTBEAT_TIMEOUT: &str = "preserved.heart.beat.timeout";
+    pub const HEARTBEAT_TIMEOUT_KEY: &str = "preserved.heart.beat.timeout";
     /// Time without heartbeats after which the instance is removed, in milliseconds.
-    pub const DELETE_TIMEOUT: &str = "preserved.ip.delete.timeout";
+    pub const DELETE_TIMEOUT_KEY: &str = "preserved.ip.delete.timeout";
     /// How the instance ID is generated: `simple` or `snowflake`.
-    pub const ID_GENERATOR: &str = "preserved.instance.id.generator";
+    pub const ID_GENERATOR_KEY: &str = "preserved.instance.id.generator";
 }
 
 /// Metadata of an instance, a cluster or a service, sorted by unique key. Empty metadata does not allocate, and clones
@@ -109,18 +109,18 @@ impl Instance {
 
     /// The heartbeat interval requested by the client, in milliseconds; `None` for the server default.
     pub fn heartbeat_interval_ms(&self) -> Option<u64> {
-        self.metadata.get_duration_ms(preserved::HEARTBEAT_INTERVAL)
+        self.metadata.get_duration_ms(preserved::HEARTBEAT_INTERVAL_KEY)
     }
 
     /// Time without heartbeats after which the instance is unhealthy, in milliseconds.
     pub fn heartbeat_timeout_ms(&self) -> u64 {
-        let asked = self.metadata.get_duration_ms(preserved::HEARTBEAT_TIMEOUT);
+        let asked = self.metadata.get_duration_ms(preserved::HEARTBEAT_TIMEOUT_KEY);
         asked.unwrap_or(HEARTBEAT_TIMEOUT_MS)
     }
 
     /// Time without heartbeats after which the instance is removed, in milliseconds.
     pub fn delete_timeout_ms(&self) -> u64 {
-        let asked = self.metadata.get_duration_ms(preserved::DELETE_TIMEOUT);
+        let asked = self.metadata.get_duration_ms(preserved::DELETE_TIMEOUT_KEY);
         asked.unwrap_or(DELETE_TIMEOUT_MS)
     }
 }
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn preserved_timeouts_apply_only_if_valid() {
+    fn metadata_timeouts_apply_only_if_valid() {
         let with = |pairs: &[(&str, &str)]| Instance {
             metadata: pairs.iter().copied().collect(),
             ..Instance::default()
@@ -156,22 +156,22 @@ mod tests {
             (15_000, 30_000, None)
         );
         let asked = with(&[
-            (preserved::HEARTBEAT_TIMEOUT, "3000"),
-            (preserved::DELETE_TIMEOUT, " 6000 "),
+            (preserved::HEARTBEAT_TIMEOUT_KEY, "3000"),
+            (preserved::DELETE_TIMEOUT_KEY, " 6000 "),
         ]);
         assert_eq!(
             (asked.heartbeat_timeout_ms(), asked.delete_timeout_ms()),
             (3_000, 6_000)
         );
         let wrong = with(&[
-            (preserved::HEARTBEAT_TIMEOUT, "-1"),
-            (preserved::DELETE_TIMEOUT, "soon"),
+            (preserved::HEARTBEAT_TIMEOUT_KEY, "-1"),
+            (preserved::DELETE_TIMEOUT_KEY, "soon"),
         ]);
         assert_eq!(
             (wrong.heartbeat_timeout_ms(), wrong.delete_timeout_ms()),
             (15_000, 30_000)
         );
-        let for_ever = with(&[(preserved::DELETE_TIMEOUT, "99999999999999")]);
+        let for_ever = with(&[(preserved::DELETE_TIMEOUT_KEY, "99999999999999")]);
         assert_eq!(for_ever.delete_timeout_ms(), CLIENT_TIMEOUT_MAX_MS);
     }
 }

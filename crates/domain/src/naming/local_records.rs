@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::changes::bucket_index;
-use super::expiry::TIMER_MAX_MS;
+use super::expiry::TIMER_DELAY_MAX_MS;
 use super::injected_bugs::{Bug, is_bug_enabled};
 use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer, ViewUpdater};
@@ -124,7 +124,7 @@ impl Registry {
             clock: &mut self.clocks.lists,
             restamped: (!self.is_single_node).then_some(&mut self.restamped),
         };
-        shown.edit_entry(now_ms, service, endpoint, stamp, |entry| {
+        shown.update_instance_entry(now_ms, service, endpoint, stamp, |entry| {
             entry.upsert_record(record)
         });
         self.supersede_retained_record(now_ms, key, endpoint);
@@ -156,7 +156,7 @@ impl Registry {
             kept.remove(&record.id);
         }
         let me = self.local_origin;
-        self.edit_entry(now_ms, service, endpoint, Timestamp::default(), |entry| {
+        self.update_instance_entry(now_ms, service, endpoint, Timestamp::default(), |entry| {
             entry.records.retain(|record| {
                 record.origin != me || (record.owner != *owner && !is_bug_enabled(Bug::DisconnectTakesAll))
             });
@@ -166,7 +166,7 @@ impl Registry {
 
 /// Sets a timer for the instance record's next deadline, unless an earlier one is set already.
 fn arm_timer(timers: &mut TimerWheel<Timer>, now_ms: u64, record: &mut Record) {
-    let at_ms = (record.last_activity_ms + record.expiry_check_delay_ms()).min(now_ms + TIMER_MAX_MS);
+    let at_ms = (record.last_activity_ms + record.expiry_check_delay_ms()).min(now_ms + TIMER_DELAY_MAX_MS);
     if at_ms < record.timer_ms {
         record.timer_ms = at_ms;
         let record = record.id;

@@ -6,7 +6,7 @@
 use super::instance::Instance;
 use super::record::RecordBody;
 use super::registry::Registry;
-use super::service::Entry;
+use super::service::InstanceEntry;
 
 /// Memory of a record, a persistent instance or a mirrored instance, without metadata, in bytes.
 const RECORD_BYTES: usize = 480;
@@ -39,7 +39,7 @@ impl Registry {
     }
 }
 
-impl Entry {
+impl InstanceEntry {
     /// Approximate memory usage of this instance entry, in bytes.
     pub(super) fn memory_bytes(&self) -> usize {
         let records = self.records.iter().map(|record| match &record.body {

@@ -69,7 +69,7 @@ impl Registry {
         copy: Option<StoredInstance>,
     ) {
         if copy.is_some() || self.services.contains_key(service) {
-            self.edit_entry(now_ms, service, endpoint, Timestamp::default(), |entry| {
+            self.update_instance_entry(now_ms, service, endpoint, Timestamp::default(), |entry| {
                 entry.copy = copy.map(Box::new);
             });
         }
@@ -121,7 +121,7 @@ impl Registry {
 mod tests {
     use super::*;
     use crate::model::NamespaceId;
-    use crate::naming::{Filter, Kind, Origin, Owner, RegistryEvent, TimestampClock};
+    use crate::naming::{Filter, InstanceKind, Origin, Owner, RegistryEvent, TimestampClock};
 
     #[test]
     fn replacing_synced_instance_with_registration_emits_event() {
@@ -165,7 +165,7 @@ mod tests {
         };
         registry.set_mirrored_instance(1, &service, &endpoint, Some(copy(2.0)));
         assert_eq!(seen(&registry), [(2.0, true)]);
-        assert_eq!(registry.service_kind(&service), Some(Kind::Ephemeral));
+        assert_eq!(registry.service_kind(&service), Some(InstanceKind::Ephemeral));
         let output = registry.register(2, &Owner::Heartbeats, &service, &endpoint, weighing(3.0), true);
         assert_eq!(output, Ok(()));
         registry.set_mirrored_instance(3, &service, &endpoint, Some(copy(4.0)));

@@ -7,19 +7,19 @@
 //!
 //! 1. *Matching.* A record identifies its client by a connection ID, `<ms>_<address>_<port>`. Only the address survives
 //!    a reconnect, so the records of all clients at an address are kept while any of them is reconnecting.
-//! 2. *Reconnect window.* A client counts as reconnecting for [`RECONNECT_WINDOW_MS`] after it connects. Each subscription or
-//!    registration shows that it is still restoring its state, and extends the window to at least [`RESTORE_GAP_MAX_MS`] from
-//!    then.
+//! 2. *Reconnect window.* A client counts as reconnecting for [`RECONNECT_WINDOW_MS`] after it connects. Each
+//!    subscription or registration shows that it is still restoring its state, and extends the window to at least
+//!    [`RESUBSCRIBE_GAP_MAX_MS`] from then.
 //! 3. *Adoption.* Shortly before the grace period ends, the node copies the failed node's records of
 //!    reconnecting clients into its own records, which are replicated as usual. Adopted records keep their
 //!    timestamps, so readers see no change, and any later report from the client has a higher timestamp and
 //!    overrides them.
 //! 4. *Release.* An adopted record is dropped after any node reports a newer record of the instance, usually because
 //!    the client re-registered it. All adopted records for an address are dropped when no client at that address is
-//!    reconnecting, and at the latest after [`ADOPTION_MAX_MS`].
+//!    reconnecting, and at the latest after [`RECONNECT_RETENTION_MAX_MS`].
 //!
-//! The node can also [hold](Registry::retain_connection_instances) the records of one of its own closed connections. Newer records replace
-//! them in the same way, but the caller decides when to release them.
+//! The node can also [hold](Registry::retain_connection_instances) the records of one of its own closed connections.
+//! Newer records replace them in the same way, but the caller decides when to release them.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -30,7 +30,7 @@ use super::changes::BUCKET_COUNT;
 use super::injected_bugs::{Bug, is_bug_enabled};
 use super::record::{Origin, Owner, Record, RecordBody};
 use super::registry::Registry;
-use super::service::Entry;
+use super::service::InstanceEntry;
 use super::timestamp::Timestamp;
 
 /// How long a client counts as reconnecting after it connects, in milliseconds. SDKs check for state to restore every 3
@@ -38,13 +38,13 @@ use super::timestamp::Timestamp;
 const RECONNECT_WINDOW_MS: u64 = 45_000;
 /// Maximum expected interval between two requests of a client that is restoring its subscriptions, in
 /// milliseconds.
-const RESTORE_GAP_MAX_MS: u64 = 15_000;
+const RESUBSCRIBE_GAP_MAX_MS: u64 = 15_000;
 /// Maximum time for which records are kept for reconnecting clients, in milliseconds. Together with the preceding grace
 /// period, this is three minutes, as in Nacos.
-const ADOPTION_MAX_MS: u64 = 150_000;
+const RECONNECT_RETENTION_MAX_MS: u64 = 150_000;
 /// A client also counts as reconnecting if it connected up to this many milliseconds before its previous node
 /// was last seen. A node that shuts down disconnects its clients first.
-const EARLY_RECONNECT_MS: u64 = 10_000;
+const EARLY_RECONNECT_WINDOW_MS: u64 = 10_000;
 /// How long an adopted record is kept after another node reports a newer one, in milliseconds. Otherwise peers could
 /// receive the removal before the newer record, and show no instance in between.
 const SUPERSEDED_GRACE_MS: u64 = 2_000;
@@ -56,7 +56,7 @@ const SCAN_BATCH_SIZE: usize = 20_000;
 const ADOPTION_BATCH_SIZE: usize = 1_000;
 /// When the registry is at its memory limit, a node that owns this many instance records adopts no more, to
 /// leave space for its own clients.
-const OWN_RECORDS_MAX: usize = 500_000;
+const ADOPTION_LOCAL_RECORDS_MAX: usize = 500_000;
 /// Time that a recovered node needs to resend its instance records after it was considered lost, in
 /// milliseconds.
 const RECOVERY_RESYNC_MS: u64 = 10_000;
@@ -133,7 +133,7 @@ impl Registry {
         if let Some(known) =
             address_from_connection_id(connection).and_then(|address| addresses.get_mut(address))
         {
-            known.until_ms = known.until_ms.max(now_ms + RESTORE_GAP_MAX_MS);
+            known.until_ms = known.until_ms.max(now_ms + RESUBSCRIBE_GAP_MAX_MS);
         }
     }
 
@@ -173,7 +173,7 @@ impl Registry {
     pub fn is_instance_retained(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         let winner = self
             .instance_entry(service, endpoint)
-            .and_then(Entry::winning_record);
+            .and_then(InstanceEntry::winning_record);
         winner.is_some_and(
             |record| matches!(&record.owner, Owner::Connection(id) if self.reconnecting.retained.contains(id)),
         )
@@ -217,10 +217,10 @@ impl Registry {
         if let Some(scan) = self.reconnecting.scans.get_mut(&lost) {
             scan.bucket = bucket;
         }
-        let room = self.remaining_capacity(OWN_RECORDS_MAX);
+        let room = self.remaining_capacity(ADOPTION_LOCAL_RECORDS_MAX);
         for (service, endpoint, record) in found.into_iter().take(room) {
             if let Owner::Connection(id) = &record.owner {
-                let until_ms = now_ms + ADOPTION_MAX_MS;
+                let until_ms = now_ms + RECONNECT_RETENTION_MAX_MS;
                 let kept = AdoptedConnection { lost, until_ms };
                 self.reconnecting.adopted.entry(Arc::clone(id)).or_insert(kept);
             }
@@ -250,14 +250,15 @@ impl Registry {
         now_ms: u64,
         lost: Origin,
         heard_ms: u64,
-        entry: &'a Entry,
+        entry: &'a InstanceEntry,
     ) -> Option<&'a Record> {
         let record = entry.winning_record().filter(|record| record.origin == lost)?;
         let (Owner::Connection(id), RecordBody::Live { .. }) = (&record.owner, &record.body) else {
             return None;
         };
         let address = self.reconnecting.addresses.get(address_from_connection_id(id)?)?;
-        let comes_back = address.until_ms > now_ms && address.connected_ms + EARLY_RECONNECT_MS >= heard_ms;
+        let comes_back =
+            address.until_ms > now_ms && address.connected_ms + EARLY_RECONNECT_WINDOW_MS >= heard_ms;
         let is_new = entry.record(self.local_origin, &record.owner).is_none();
         (comes_back && is_new).then_some(record)
     }

@@ -12,20 +12,20 @@ use std::sync::Arc;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::changes::{Digest, RecordChangelog};
-use super::expiry::TOMBSTONE_MAX_MS;
+use super::expiry::TOMBSTONE_LIFETIME_MAX_MS;
 use super::injected_bugs::{Bug, is_bug_enabled};
 use super::instance::{DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, Instance};
 use super::local_record_keys::{LocalRecordKeys, RecordId};
 use super::reconnecting_clients::ReconnectTracker;
 use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::replica::ReplicaState;
-use super::service::Entry;
+use super::service::InstanceEntry;
 use super::service_table::{SeededHashBuilder, ServiceTable};
 use super::timer_wheel::TimerWheel;
-use super::timestamp::{Clocks, Timestamp};
+use super::timestamp::{RegistryClocks, Timestamp};
 
 /// How long a tombstone is kept beyond the delete timeout of the instance that it hides, in milliseconds.
-const TOMBSTONE_EXTRA_MS: u64 = 60_000;
+const TOMBSTONE_TTL_MARGIN_MS: u64 = 60_000;
 /// Above this number of tombstones, deregistering an unknown instance writes no tombstone. Otherwise a client could
 /// exhaust memory by deregistering arbitrary names.
 const UNKNOWN_INSTANCE_TOMBSTONES_MAX: usize = 10_000;
@@ -64,31 +64,31 @@ pub enum RegistryEvent {
 
 /// The kind of instances in a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum InstanceKind {
     /// Kept alive by their clients.
     Ephemeral,
     /// Stored in the replicated state.
     Persistent,
 }
 
-impl Kind {
+impl InstanceKind {
     /// Converts the `ephemeral` flag of the API.
-    pub fn from_ephemeral(ephemeral: bool) -> Kind {
+    pub fn from_ephemeral(ephemeral: bool) -> InstanceKind {
         match ephemeral {
-            true => Kind::Ephemeral,
-            false => Kind::Persistent,
+            true => InstanceKind::Ephemeral,
+            false => InstanceKind::Persistent,
         }
     }
 }
 
 /// Error for an ephemeral registration in a persistent service, or the reverse.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("service {service} has {} instances", match .holds { Kind::Ephemeral => "ephemeral", Kind::Persistent => "persistent" })]
+#[error("service {service} has {} instances", match .holds { InstanceKind::Ephemeral => "ephemeral", InstanceKind::Persistent => "persistent" })]
 pub struct InstanceKindMismatch {
     /// Key of the service that rejected the registration.
     pub service: ServiceKey,
     /// The kind of instances that the service contains.
-    pub holds: Kind,
+    pub holds: InstanceKind,
 }
 
 /// A timer for a heartbeat-based record, or for the tombstone that replaced it.
@@ -117,7 +117,7 @@ pub enum HeartbeatResult {
 #[derive(Debug)]
 pub struct Registry {
     pub(super) local_origin: Origin,
-    pub(super) clocks: Clocks,
+    pub(super) clocks: RegistryClocks,
     pub(super) services: ServiceTable,
     /// Services that appear in lists.
     pub(super) index: service_index::ServiceIndex,
@@ -171,7 +171,7 @@ impl Registration {
 
 impl Registry {
     /// An empty registry.
-    pub fn new(local_origin: Origin, clocks: impl Into<Clocks>) -> Registry {
+    pub fn new(local_origin: Origin, clocks: impl Into<RegistryClocks>) -> Registry {
         Registry {
             local_origin,
             clocks: clocks.into(),
@@ -242,12 +242,12 @@ impl Registry {
         registration: Registration,
     ) -> Result<(), InstanceKindMismatch> {
         self.check_accepts_ephemeral(service, std::iter::once(endpoint))?;
-        self.register_after_kind_check(now_ms, owner, service, endpoint, registration);
+        self.register_unchecked(now_ms, owner, service, endpoint, registration);
         Ok(())
     }
 
     /// Registers an instance after the kind of the service has been checked.
-    fn register_after_kind_check(
+    fn register_unchecked(
         &mut self,
         now_ms: u64,
         owner: &Owner,
@@ -264,12 +264,12 @@ impl Registry {
             healthy,
         };
         let entry = self.instance_entry(service, endpoint);
-        let highest = entry.map(Entry::highest_timestamp).unwrap_or_default();
+        let highest = entry.map(InstanceEntry::highest_timestamp).unwrap_or_default();
         let wins = |record: &&Record| record.origin == self.local_origin && record.owner == *owner;
-        let winner = entry.and_then(Entry::winning_record).filter(wins);
+        let winner = entry.and_then(InstanceEntry::winning_record).filter(wins);
         if winner.is_some_and(|record| record.body == body && record.stamp >= highest_known_timestamp) {
             // The registration is unchanged, so only update the time of the last activity.
-            return self.record_activity(now_ms, service, endpoint, owner);
+            return self.record_client_activity(now_ms, service, endpoint, owner);
         }
         self.clocks
             .records
@@ -296,12 +296,12 @@ impl Registry {
             gone.retain(|before| !kept.contains(before));
         }
         for endpoint in gone {
-            self.deregister_grpc(now_ms, connection, service, &endpoint);
+            self.deregister_via_grpc(now_ms, connection, service, &endpoint);
         }
         let owner = Owner::Connection(Arc::clone(connection));
         for (endpoint, instance, healthy) in set {
             let registration = Registration::new(instance, healthy);
-            self.register_after_kind_check(now_ms, &owner, service, &endpoint, registration);
+            self.register_unchecked(now_ms, &owner, service, &endpoint, registration);
         }
         Ok(())
     }
@@ -341,11 +341,11 @@ impl Registry {
             RecordBody::Live { instance, .. } => Some(instance.delete_timeout_ms()),
             RecordBody::Tombstone { .. } => None,
         });
-        let keep_ms = longest.max().unwrap_or(DELETE_TIMEOUT_MS) + TOMBSTONE_EXTRA_MS;
+        let keep_ms = longest.max().unwrap_or(DELETE_TIMEOUT_MS) + TOMBSTONE_TTL_MARGIN_MS;
         // On a single node, the tombstone only has to block heartbeats that are already in flight.
         let keep_ms = match self.is_single_node {
             true => HEARTBEAT_HOLDOFF_MS,
-            false => keep_ms.min(TOMBSTONE_MAX_MS),
+            false => keep_ms.min(TOMBSTONE_LIFETIME_MAX_MS),
         };
         if is_bug_enabled(Bug::NoTombstone) {
             self.remove_local_record(now_ms, service, endpoint, &Owner::Heartbeats);
@@ -371,7 +371,7 @@ impl Registry {
     ) -> HeartbeatResult {
         let winner = self
             .instance_entry(service, endpoint)
-            .and_then(Entry::winning_record);
+            .and_then(InstanceEntry::winning_record);
         let (instance, fresh) = match winner {
             Some(Record {
                 origin,
@@ -403,7 +403,7 @@ impl Registry {
         };
         let response = accepted_heartbeat_result(&instance);
         if fresh {
-            self.record_activity(now_ms, service, endpoint, &Owner::Heartbeats);
+            self.record_client_activity(now_ms, service, endpoint, &Owner::Heartbeats);
         } else {
             let body = RecordBody::Live {
                 instance,
@@ -454,7 +454,7 @@ impl Registry {
             };
             let winner = self
                 .instance_entry(&service, &endpoint)
-                .and_then(Entry::winning_record);
+                .and_then(InstanceEntry::winning_record);
             if winner.is_some_and(Record::is_live) {
                 continue;
             }

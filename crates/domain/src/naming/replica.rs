@@ -50,7 +50,7 @@ const DROP_BATCH_SIZE: usize = 1_000;
 
 /// One change of an instance record, as sent to peers.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Delta {
+pub struct RecordDelta {
     /// Key of the changed record.
     pub key: RecordKey,
     /// Revision of the change.
@@ -72,7 +72,7 @@ pub struct Batch {
     /// Inclusive upper bound of the revisions.
     pub through: Revision,
     /// The instance record changes, sorted by revision.
-    pub deltas: Vec<Delta>,
+    pub deltas: Vec<RecordDelta>,
 }
 
 /// The reason why a batch was rejected.
@@ -136,8 +136,8 @@ impl Registry {
     }
 
     /// Returns at most `count_max` records that this node last wrote after `from` and up to `through`. Used for the
-    /// initial sync of a peer, which then gets concurrent changes and removals from [`Registry::change_batch`], starting at
-    /// `through`.
+    /// initial sync of a peer, which then gets concurrent changes and removals from [`Registry::change_batch`],
+    /// starting at `through`.
     pub fn initial_sync_batch(&self, from: Revision, mut through: Revision, count_max: usize) -> Batch {
         let mut deltas = preallocate_deltas(from, through, count_max);
         for (revision, id) in self.changes.records_in_revision_range(from, through) {
@@ -157,14 +157,19 @@ impl Registry {
     }
 
     /// Returns the current content of an instance record owned by this node.
-    fn local_record_delta(&self, key: &RecordKey, revision: Revision) -> Delta {
+    fn local_record_delta(&self, key: &RecordKey, revision: Revision) -> RecordDelta {
         let service = self.services.get(&key.service);
         let entry = service.and_then(|service| service.entries.get(&key.endpoint));
         let record = entry.and_then(|entry| entry.record(self.local_origin, &key.owner));
         record_to_delta(key.clone(), revision, service, record)
     }
 
-    pub(super) fn record_delta(&self, key: RecordKey, revision: Revision, record: Option<&Record>) -> Delta {
+    pub(super) fn record_delta(
+        &self,
+        key: RecordKey,
+        revision: Revision,
+        record: Option<&Record>,
+    ) -> RecordDelta {
         let service = self.services.get(&key.service);
         record_to_delta(key, revision, service, record)
     }
@@ -227,7 +232,7 @@ impl Registry {
 
     /// Returns this node's record or tombstone for a heartbeat-based instance. It is sent in response to a forwarded
     /// operation, so that the forwarding node can show the result to its client before regular replication delivers it.
-    pub fn heartbeat_record_delta(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Delta> {
+    pub fn heartbeat_record_delta(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<RecordDelta> {
         let record = self.local_record(service, endpoint, &Owner::Heartbeats)?;
         let key = RecordKey {
             service: service.clone(),
@@ -241,7 +246,7 @@ impl Registry {
     /// known. The same change arrives again in a batch. Until then, it is offered to other nodes as an out-of-order
     /// change ([`Registry::newest_origin_revision`]), so that replicas do not diverge if the origin node fails before
     /// sending the batch.
-    pub fn apply_record(&mut self, now_ms: u64, origin: Origin, record: Delta) {
+    pub fn apply_record(&mut self, now_ms: u64, origin: Origin, record: RecordDelta) {
         let Some(copies) = self
             .replicas
             .get(&origin)
@@ -307,7 +312,7 @@ impl Registry {
         let keys = self.record_keys_in_bucket(origin, bucket);
         let count = keys.len();
         for key in keys {
-            if !self.hides_live_record(origin, &key) {
+            if !self.tombstone_hides_live_record(origin, &key) {
                 self.remove_replica(now_ms, origin, &key);
             }
         }
@@ -341,7 +346,7 @@ impl Registry {
     }
 
     /// True for a tombstone that hides a live record.
-    fn hides_live_record(&self, origin: Origin, key: &RecordKey) -> bool {
+    fn tombstone_hides_live_record(&self, origin: Origin, key: &RecordKey) -> bool {
         let Some(entry) = self.instance_entry(&key.service, &key.endpoint) else {
             return false;
         };
@@ -370,10 +375,10 @@ impl Registry {
         &mut self,
         now_ms: u64,
         origin: Origin,
-        delta: Delta,
+        delta: RecordDelta,
         is_news: impl FnOnce(Option<Revision>, Revision) -> bool,
     ) {
-        let Delta {
+        let RecordDelta {
             key,
             revision,
             written,
@@ -410,7 +415,7 @@ impl Registry {
             Some(before) => copies.digest.toggle_record(bucket, before),
             None => copies.records += 1,
         }
-        self.edit_entry(now_ms, &key.service, &key.endpoint, service_stamp, |entry| {
+        self.update_instance_entry(now_ms, &key.service, &key.endpoint, service_stamp, |entry| {
             entry.upsert_record(record)
         });
         self.supersede_retained_record(now_ms, &key.service, &key.endpoint);
@@ -429,7 +434,7 @@ impl Registry {
             copies.digest.toggle_record(bucket_index(&key.service), before);
             copies.records -= 1;
         }
-        self.edit_entry(
+        self.update_instance_entry(
             now_ms,
             &key.service,
             &key.endpoint,
@@ -462,8 +467,8 @@ fn record_to_delta(
     revision: Revision,
     service: Option<&Service>,
     record: Option<&Record>,
-) -> Delta {
-    Delta {
+) -> RecordDelta {
+    RecordDelta {
         key,
         revision,
         written: record.map(|record| (record.stamp, record.body.clone())),
@@ -475,7 +480,7 @@ fn record_to_delta(
 const PREALLOCATED_DELTAS_MAX: usize = 256;
 
 /// Preallocates space for the changes between two revisions, to avoid repeated reallocation.
-fn preallocate_deltas(from: Revision, through: Revision, count_max: usize) -> Vec<Delta> {
+fn preallocate_deltas(from: Revision, through: Revision, count_max: usize) -> Vec<RecordDelta> {
     let max = usize::try_from(through.0.saturating_sub(from.0)).unwrap_or(PREALLOCATED_DELTAS_MAX);
     Vec::with_capacity(max.min(count_max).min(PREALLOCATED_DELTAS_MAX))
 }

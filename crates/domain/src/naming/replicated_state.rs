@@ -92,7 +92,7 @@ impl Registry {
         persistent: Option<StoredInstance>,
     ) {
         if persistent.is_some() || self.services.contains_key(service) {
-            self.edit_entry(now_ms, service, endpoint, Timestamp::default(), |entry| {
+            self.update_instance_entry(now_ms, service, endpoint, Timestamp::default(), |entry| {
                 entry.persistent = persistent;
             });
         }

@@ -10,7 +10,7 @@ use super::instance::Instance;
 use super::mirrored_instances::merge_with_mirrored_instance;
 use super::operator_settings::OperatorSettings;
 use super::record::{Origin, Owner, Record, RecordBody};
-use super::registry::Kind;
+use super::registry::InstanceKind;
 use super::timestamp::Timestamp;
 
 /// An instance as readers see it.
@@ -37,7 +37,7 @@ pub struct StoredInstance {
 
 /// All records of one instance.
 #[derive(Debug, Default)]
-pub(crate) struct Entry {
+pub(crate) struct InstanceEntry {
     /// Records of all origin nodes. There is nearly always exactly one.
     pub(super) records: Vec<Record>,
     pub(super) persistent: Option<StoredInstance>,
@@ -49,7 +49,7 @@ pub(crate) struct Entry {
     pub(super) health_since_ms: Option<NonZeroU64>,
 }
 
-impl Entry {
+impl InstanceEntry {
     /// Returns the winning record: the one with the highest rank.
     pub(super) fn winning_record(&self) -> Option<&Record> {
         self.records.iter().max_by_key(|record| record.precedence_key())
@@ -91,7 +91,7 @@ impl Entry {
 
 /// The visible effect of a change to an instance entry.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct EditOutcome {
+pub(super) struct InstanceChangeEffect {
     /// True if readers see a difference.
     pub(super) is_changed: bool,
     /// True if the instance was deregistered; false if its heartbeats stopped or its connection closed. Meaningless
@@ -113,7 +113,7 @@ pub(super) struct Service {
     /// True if the service is queued for
     /// [`Registry::take_changed_timestamps`](super::registry::Registry::take_changed_timestamps).
     pub(super) is_restamped: bool,
-    pub(super) entries: BTreeMap<Endpoint, Entry>,
+    pub(super) entries: BTreeMap<Endpoint, InstanceEntry>,
     /// Number of entries with an instance that readers may see, as opposed to only a tombstone.
     pub(super) live: usize,
     /// Number of entries with a persistent instance.
@@ -122,7 +122,7 @@ pub(super) struct Service {
     /// Monotonic time since which the service has had no instances, in milliseconds; `None` while it has any.
     pub(super) empty_since: Option<u64>,
     /// The kind of the last instance, if it was removed recently. As in Nacos, the service stays listed for a while.
-    pub(super) last_kind: Option<Kind>,
+    pub(super) last_kind: Option<InstanceKind>,
 }
 
 impl Service {
@@ -142,13 +142,13 @@ impl Service {
     }
 
     /// Changes the entry of an instance.
-    pub(super) fn edit_entry(
+    pub(super) fn update_instance_entry(
         &mut self,
         endpoint: &Endpoint,
         now_ms: u64,
-        edit: impl FnOnce(&mut Entry),
-    ) -> EditOutcome {
-        let held = self.is_ephemeral().map(Kind::from_ephemeral);
+        edit: impl FnOnce(&mut InstanceEntry),
+    ) -> InstanceChangeEffect {
+        let held = self.is_ephemeral().map(InstanceKind::from_ephemeral);
         let Service { entries, overlay, .. } = self;
         let (stood, stands);
         let mut is_deregistered = false;
@@ -170,7 +170,7 @@ impl Service {
                 (before, after)
             }
             None => {
-                let mut entry = Entry::default();
+                let mut entry = InstanceEntry::default();
                 edit(&mut entry);
                 (stood, stands) = (false, entry.persistent.is_some());
                 let after = build_instance_view(overlay, endpoint, &entry);
@@ -199,7 +199,7 @@ impl Service {
                 ..seen
             })
         };
-        EditOutcome {
+        InstanceChangeEffect {
             is_changed: shown(before) != shown(after),
             is_deregistered,
             is_replaced,
@@ -241,7 +241,7 @@ impl Service {
 fn build_instance_view(
     overlay: &OperatorSettings,
     endpoint: &Endpoint,
-    entry: &Entry,
+    entry: &InstanceEntry,
 ) -> Option<InstanceView> {
     let (instance, healthy, ephemeral, is_copy) = match entry.winning_record().map(|record| &record.body) {
         Some(RecordBody::Live { instance, healthy }) => (

@@ -185,7 +185,7 @@ fn every_node_knows_if_last_instance_was_deregistered() {
     let beats = both(0, &mut |one| register(one, 0, &Owner::Heartbeats, "s", 1));
     assert_eq!(beats, none);
     assert_eq!(
-        both(1, &mut |one| one.deregister_http(
+        both(1, &mut |one| one.deregister_via_http(
             1,
             &service("s"),
             &endpoint_with_port(1)
@@ -200,7 +200,7 @@ fn every_node_knows_if_last_instance_was_deregistered() {
 
     both(31_001, &mut |one| register(one, 31_001, &connected, "u", 1));
     let withdrawn = both(31_002, &mut |one| {
-        one.deregister_grpc(31_002, &id, &service("u"), &endpoint_with_port(1))
+        one.deregister_via_grpc(31_002, &id, &service("u"), &endpoint_with_port(1))
     });
     assert_eq!(withdrawn, reported);
     // The tombstone of the deregistration still exists when the connection closes.
@@ -209,7 +209,7 @@ fn every_node_knows_if_last_instance_was_deregistered() {
 }
 
 /// Returns the timestamp of the instance list that readers of a service get.
-fn stamp(registry: &Registry, name: &str) -> Timestamp {
+fn instance_list_timestamp(registry: &Registry, name: &str) -> Timestamp {
     let version = registry.service_timestamps(&service(name));
     version.expect("a service that is known").1
 }
@@ -220,7 +220,7 @@ fn service_timestamp_increases_with_every_change() {
     let mut last = Timestamp::default();
     for round in 0..50 {
         register(&mut registry, 0, &Owner::Heartbeats, "s", round);
-        let stamp = stamp(&registry, "s");
+        let stamp = instance_list_timestamp(&registry, "s");
         assert!(stamp > last, "{stamp:?} after {last:?} in the same millisecond");
         last = stamp;
     }
@@ -235,7 +235,7 @@ fn receiver_of_change_has_higher_timestamp_than_sender() {
     replicate_changes(9, &a, &mut b);
     assert_ne!(visible_instances(&a, "s"), visible_instances(&b, "s"));
     assert!(
-        stamp(&b, "s") > stamp(&a, "s"),
+        instance_list_timestamp(&b, "s") > instance_list_timestamp(&a, "s"),
         "a client that comes from there must not take this for older"
     );
 }
@@ -273,7 +273,7 @@ fn delayed_record_does_not_restore_grpc_deregistered_instance() {
     let (mut other, mut registry) = (registry(PEER_ORIGIN), registry(LOCAL_ORIGIN));
     register(&mut other, 0, &connection("old"), "s", 1);
     register(&mut registry, 10, &connection("new"), "s", 1);
-    registry.deregister_grpc(20, &Arc::from("new"), &service("s"), &endpoint_with_port(1));
+    registry.deregister_via_grpc(20, &Arc::from("new"), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&registry, "s"), []);
     replicate_changes(30, &other, &mut registry);
     assert_eq!(visible_instances(&registry, "s"), []);
@@ -287,12 +287,12 @@ fn grpc_deregistration_affects_own_connection_and_probes_others() {
     register(&mut registry, 0, &connection("old"), "s", 1);
     register(&mut registry, 5, &connection("new"), "s", 1);
     registry.take_events();
-    registry.deregister_grpc(10, &"new".into(), &service("s"), &endpoint_with_port(1));
+    registry.deregister_via_grpc(10, &"new".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&registry, "s"), [(1, true)]);
     assert_eq!(connections_hidden_by_tombstone(&mut registry), ["old"]);
     // The connection has already deregistered its only instance, so nothing changes.
-    registry.deregister_grpc(11, &"new".into(), &service("s"), &endpoint_with_port(2));
-    registry.deregister_grpc(11, &"old".into(), &service("s"), &endpoint_with_port(1));
+    registry.deregister_via_grpc(11, &"new".into(), &service("s"), &endpoint_with_port(2));
+    registry.deregister_via_grpc(11, &"old".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(
         (
             visible_instances(&registry, "s"),
@@ -318,12 +318,12 @@ fn grpc_deregistration_hides_only_older_remote_connections() {
     let mut c = registry(Origin { node: 3, boot: 1 });
     replicate_changes(3, &a, &mut c);
     replicate_changes(3, &b, &mut c);
-    a.deregister_grpc(4, &"first".into(), &service("s"), &endpoint_with_port(1));
+    a.deregister_via_grpc(4, &"first".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&a, "s"), [(1, true)]);
     assert_eq!(a.local_record_count(), 0);
     // The client has moved to another node, but its first node was killed before it could send a change, so
     // its replicated record must be hidden.
-    b.deregister_grpc(5, &"second".into(), &service("s"), &endpoint_with_port(1));
+    b.deregister_via_grpc(5, &"second".into(), &service("s"), &endpoint_with_port(1));
     replicate_changes(6, &b, &mut c);
     assert_eq!(
         (visible_instances(&b, "s"), visible_instances(&c, "s")),
@@ -336,7 +336,7 @@ fn new_connection_can_deregister_instance_of_lost_connection() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register(&mut a, 0, &connection("lost"), "s", 1);
     replicate_changes(1, &a, &mut b);
-    b.deregister_grpc(2, &"fresh".into(), &service("s"), &endpoint_with_port(1));
+    b.deregister_via_grpc(2, &"fresh".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&b, "s"), []);
     a.take_events();
     replicate_changes(3, &b, &mut a);
@@ -642,12 +642,15 @@ fn service_accepts_one_instance_kind() {
         instance(1.0),
         true,
     );
-    assert_eq!(rejected.unwrap_err().holds, Kind::Persistent);
+    assert_eq!(rejected.unwrap_err().holds, InstanceKind::Persistent);
     assert_eq!(visible_instances(&registry, "p"), [(1, true)]);
     registry.set_persistent_instance(2, &service("p"), &endpoint_with_port(1), None);
     assert_eq!(registry.service_kind(&service("p")), None);
     register(&mut registry, 3, &Owner::Heartbeats, "p", 2);
-    assert_eq!(registry.service_kind(&service("p")), Some(Kind::Ephemeral));
+    assert_eq!(
+        registry.service_kind(&service("p")),
+        Some(InstanceKind::Ephemeral)
+    );
 }
 
 /// A registration is validated only against the local state of its node, so two nodes may accept different kinds
@@ -677,7 +680,7 @@ fn service_with_both_kinds_is_persistent_and_keeps_all_instances() {
     replicate_changes(1, &a, &mut b);
     for node in [&mut a, &mut b] {
         assert_eq!(visible_instances(node, "s"), [(1, true), (5, true), (9, true)]);
-        assert_eq!(node.service_kind(&service("s")), Some(Kind::Persistent));
+        assert_eq!(node.service_kind(&service("s")), Some(InstanceKind::Persistent));
         // An existing instance may be updated on any node, but no new one is accepted.
         for (port, may) in [(5, true), (6, false), (1, false)] {
             let done = node.register(

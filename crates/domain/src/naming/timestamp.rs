@@ -57,7 +57,7 @@ impl TimestampClock {
 
 /// The two logical clocks of a registry: one for instance lists and one for client operations.
 #[derive(Clone, Debug)]
-pub struct Clocks {
+pub struct RegistryClocks {
     /// Timestamps of services, which readers and subscribers receive.
     pub lists: TimestampClock,
     /// Timestamps of records, which order the operations on an instance.
@@ -65,16 +65,16 @@ pub struct Clocks {
 }
 
 /// Starts both logical clocks (for instance lists and for client operations) at the same time.
-impl From<TimestampClock> for Clocks {
-    fn from(clock: TimestampClock) -> Clocks {
-        Clocks {
+impl From<TimestampClock> for RegistryClocks {
+    fn from(clock: TimestampClock) -> RegistryClocks {
+        RegistryClocks {
             lists: clock.clone(),
             records: clock,
         }
     }
 }
 
-impl Clocks {
+impl RegistryClocks {
     /// Returns the current time of the logical clocks for instance lists and client operations.
     pub fn now(&self, now_ms: u64) -> LogicalTimes {
         LogicalTimes {

@@ -16,12 +16,12 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use super::rate_limiter::GcraLimiter;
-use super::{CLIENTS_MAX, Client, Request, WAIT_MAX, request_cost};
+use super::{Client, RATE_LIMIT_TRACKED_CLIENTS_MAX, Request, THROTTLE_DELAY_MAX, request_cost};
 
 /// Minimum per-client quota, in cost units per second. A read costs one unit.
 pub(super) const QUOTA_MIN: f64 = 500.0;
 /// Burst allowance of a fair-share quota: a client may send this duration's worth of requests without delay.
-const BURST: Duration = Duration::from_millis(250);
+const QUOTA_BURST_DURATION: Duration = Duration::from_millis(250);
 /// How long a node must be overloaded before throttling starts.
 const PRESSURE_START_DELAY: Duration = Duration::from_millis(100);
 /// How long a node must run without overload or delayed requests before throttling ends.
@@ -103,7 +103,8 @@ impl FairShareThrottle {
             let busy = self.usage.values_mut();
             busy.filter(|account| account.used > share * self.seconds)
                 .for_each(|account| {
-                    account.rate_limiter = GcraLimiter::with_theoretical_arrival_time(now + BURST)
+                    account.rate_limiter =
+                        GcraLimiter::with_theoretical_arrival_time(now + QUOTA_BURST_DURATION)
                 });
         }
         self.quota = share;
@@ -134,7 +135,7 @@ impl FairShareThrottle {
     fn decay_usage(&mut self, now: Duration, factor: f64) {
         // If the usage table is full, raise the eviction threshold to free space for a busy client that is not tracked
         // yet.
-        let forgotten_below = match self.usage.len() >= CLIENTS_MAX {
+        let forgotten_below = match self.usage.len() >= RATE_LIMIT_TRACKED_CLIENTS_MAX {
             true => QUOTA_MIN / 10.0 * self.seconds * factor,
             false => EVICTION_THRESHOLD,
         };
@@ -142,7 +143,10 @@ impl FairShareThrottle {
         self.usage.retain(|_, account| {
             account.used *= factor;
             account.used >= forgotten_below
-                || account.rate_limiter.required_delay(now, 0, QUOTA_MIN, BURST) > Duration::ZERO
+                || account
+                    .rate_limiter
+                    .required_delay(now, 0, QUOTA_MIN, QUOTA_BURST_DURATION)
+                    > Duration::ZERO
         });
     }
 
@@ -159,9 +163,10 @@ impl FairShareThrottle {
                 return Duration::ZERO;
             }
         }
-        let wait = account
-            .rate_limiter
-            .required_delay(now, request_cost(request), share, BURST);
+        let wait =
+            account
+                .rate_limiter
+                .required_delay(now, request_cost(request), share, QUOTA_BURST_DURATION);
         if !wait.is_zero() {
             self.last_pressure = Some(now);
         }
@@ -169,7 +174,7 @@ impl FairShareThrottle {
     }
 
     pub(super) fn charge(&mut self, client: Client, cost: u32, now: Duration) {
-        let is_full = self.usage.len() >= CLIENTS_MAX && !self.usage.contains_key(&client);
+        let is_full = self.usage.len() >= RATE_LIMIT_TRACKED_CLIENTS_MAX && !self.usage.contains_key(&client);
         if !self.is_under_pressure() || is_full {
             return;
         }
@@ -178,7 +183,9 @@ impl FairShareThrottle {
         if let Some(share) = self.quota {
             account.rate_limiter.charge(now, cost, share);
             // One large response must not block its client for long.
-            account.rate_limiter.cap_backlog(now + BURST + WAIT_MAX);
+            account
+                .rate_limiter
+                .cap_backlog(now + QUOTA_BURST_DURATION + THROTTLE_DELAY_MAX);
         }
     }
 

@@ -1,8 +1,8 @@
 //! Distinguishes a proxy restart from the shutdown of the applications behind it.
 //!
-//! Both close connections without a deregistration. So the instances of such a connection are held for [`FAILURE_DETECTION_WINDOW`]. If
-//! more than half of the proxy's connections close within that time, the proxy has failed, and the instances are
-//! retained for [`INSTANCE_RETENTION`].
+//! Both close connections without a deregistration. So the instances of such a connection are held for
+//! [`FAILURE_DETECTION_WINDOW`]. If more than half of the proxy's connections close within that time, the proxy has
+//! failed, and the instances are retained for [`INSTANCE_RETENTION`].
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
@@ -81,7 +81,7 @@ impl ProxyFailureDetector {
     }
 
     /// Stops retaining instances. Returns the connections whose instances must be removed now.
-    pub fn release_all(&mut self) -> Vec<Arc<str>> {
+    pub fn release_retained_connections(&mut self) -> Vec<Arc<str>> {
         let kept = self
             .proxies
             .values_mut()

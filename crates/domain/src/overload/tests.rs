@@ -79,7 +79,7 @@ fn simulate_clients(
 }
 
 #[test]
-fn slow_machine_never_delays_single_or_equal_clients() {
+fn overload_does_not_throttle_clients_with_similar_rates() {
     for rates in [&[8_000][..], &[3_000, 3_000, 3_000], &[2_000, 3_000], &[20, 480]] {
         let mut gate = AdmissionController::default();
         let (delayed, _) = simulate_clients(&mut gate, 0, 5, rates, |_| LoadLevel::Overloaded);
@@ -107,7 +107,7 @@ fn only_flooding_client_is_throttled() {
 /// takes one step, and half a step more if it was delayed.
 #[test]
 fn queue_drains_and_stays_short_during_flood() {
-    const STEP: Duration = Duration::from_micros(66);
+    const REQUEST_SERVICE_TIME: Duration = Duration::from_micros(66);
     let mut gate = AdmissionController::default();
     let mut ready: BinaryHeap<_> = (0..2_000).map(|_| Reverse((ms(0), false))).collect();
     let (mut now, mut due, mut worked, mut served) = (ms(0), TICK, ms(0), 0);
@@ -129,7 +129,11 @@ fn queue_drains_and_stays_short_during_flood() {
             );
             (due, worked) = (now + TICK, ms(0));
         }
-        let takes = if has_waited { STEP / 2 } else { STEP };
+        let takes = if has_waited {
+            REQUEST_SERVICE_TIME / 2
+        } else {
+            REQUEST_SERVICE_TIME
+        };
         (now, worked) = (now + takes, worked + takes);
         let verdict = (!has_waited).then(|| gate.admit_request(&read_request(1), now));
         ready.push(Reverse(match verdict {
@@ -192,7 +196,7 @@ fn gateway_completes_ten_thousand_subscriptions() {
 fn tracked_clients_are_bounded() {
     let mut gate = controller_with_limit(network_limit(10));
     simulate_clients(&mut gate, 0, 1, &[], |_| LoadLevel::Overloaded);
-    for number in 0..2 * CLIENTS_MAX as u32 {
+    for number in 0..2 * RATE_LIMIT_TRACKED_CLIENTS_MAX as u32 {
         assert_eq!(
             gate.admit_request(&read_request(number), ms(1_000)),
             AdmissionDecision::Admit
@@ -200,7 +204,7 @@ fn tracked_clients_are_bounded() {
     }
     assert_eq!(
         (gate.fair_share.client_count(), gate.rate_limiters.len()),
-        (CLIENTS_MAX, CLIENTS_MAX)
+        (RATE_LIMIT_TRACKED_CLIENTS_MAX, RATE_LIMIT_TRACKED_CLIENTS_MAX)
     );
     gate.tick(ms(1_100), LoadLevel::Overloaded);
     assert_eq!((gate.fair_share.client_count(), gate.rate_limiters.len()), (0, 0));
@@ -336,7 +340,7 @@ fn no_client_starves() {
                         AdmissionDecision::Reject(reason),
                         "seed {seed}"
                     );
-                    WAIT_MAX
+                    THROTTLE_DELAY_MAX
                 }
                 verdict => {
                     served[number as usize] = now;
@@ -348,9 +352,9 @@ fn no_client_starves() {
                     }
                 }
             };
-            assert!(wait <= WAIT_MAX, "seed {seed}");
+            assert!(wait <= THROTTLE_DELAY_MAX, "seed {seed}");
             assert!(
-                now < served[number as usize] + 3 * WAIT_MAX,
+                now < served[number as usize] + 3 * THROTTLE_DELAY_MAX,
                 "seed {seed}: {number} starves"
             );
             next.push(Reverse((now + wait + ms(pauses[number as usize]), number)));
@@ -396,7 +400,12 @@ fn instances_are_retained_only_on_mass_proxy_disconnect() {
     );
     assert_eq!(count_removed_connections(&mut proxies, 1), 51);
     assert_eq!(proxies.failed_proxies().count(), 0);
-    assert_eq!(detector_after_disconnects(60, 60, 0).release_all().len(), 60);
+    assert_eq!(
+        detector_after_disconnects(60, 60, 0)
+            .release_retained_connections()
+            .len(),
+        60
+    );
     assert_eq!(
         detector_after_disconnects(2, 2, 0).retained_connections().count(),
         2,

@@ -95,7 +95,7 @@ impl Proposal {
     }
 
     /// Whether the user who scheduled the proposal may publish it.
-    pub fn scheduling_user_may_publish(&self, people: ApprovalContext<'_>) -> bool {
+    pub fn is_scheduling_user_authorized(&self, people: ApprovalContext<'_>) -> bool {
         let guarded = self.schedule.as_ref().filter(|schedule| schedule.time.is_guarded);
         guarded.is_none_or(|schedule| {
             people.is_same_account(&schedule.user, schedule.account, self.revision)

@@ -7,7 +7,7 @@ use super::attributes::{self, AttributeValues};
 use super::{Proposal, Rules, is_default};
 use crate::access::Resource;
 use crate::ai::resource::{AiResourceWrite, Key, Kind};
-use crate::config::batch::{Step, StepChange, StepPrecondition, StoredConfigVersions};
+use crate::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition, StoredConfigVersions};
 use crate::model::{Attributes, ConfigKey, Md5, NamespaceId};
 
 /// A proposed change of a config, prompt or skill.
@@ -85,7 +85,7 @@ impl PublishedVersion {
 
 impl ProposedChange {
     /// Describes the proposed change of a config.
-    pub fn from_batch_step(step: &Step) -> ProposedChange {
+    pub fn from_batch_step(step: &BatchStep) -> ProposedChange {
         let key = step.key();
         ProposedChange {
             namespace_id: key.public_namespace().to_owned(),
@@ -93,12 +93,12 @@ impl ProposedChange {
             data_id: key.data_id().to_owned(),
             gray_name: step.gray_name().unwrap_or_default().to_owned(),
             old_md5: match step.expected {
-                StepPrecondition::Content(md5) => md5.to_string(),
-                StepPrecondition::Any | StepPrecondition::Absent => String::new(),
+                BatchStepPrecondition::Content(md5) => md5.to_string(),
+                BatchStepPrecondition::Any | BatchStepPrecondition::Absent => String::new(),
             },
             new_md5: match &step.change {
-                StepChange::Publish(publish) => publish.md5.to_string(),
-                StepChange::Remove(_) => String::new(),
+                BatchStepOperation::Publish(publish) => publish.md5.to_string(),
+                BatchStepOperation::Remove(_) => String::new(),
             },
             ..ProposedChange::default()
         }

@@ -16,7 +16,7 @@ use crate::model::Md5;
 const VERSIONS_SHOWN_MAX: usize = 4;
 /// Maximum total size of the files shown for one version of a skill, in bytes. The remaining files are represented by
 /// their MD5.
-const FILES_SHOWN_BYTES_MAX: usize = 1 << 20;
+const SHOWN_FILE_BYTES_MAX: usize = 1 << 20;
 
 /// A prompt or a skill before or after a proposed change. The fields are those of [`Resource`].
 #[derive(Clone, Debug, Serialize)]
@@ -151,7 +151,7 @@ impl Content {
 
 fn skill_file_views(packed: &[u8]) -> Result<Vec<SkillFileView>, String> {
     let files = skill::unpack(packed).map_err(|error| error.to_string())?;
-    let mut room = FILES_SHOWN_BYTES_MAX;
+    let mut room = SHOWN_FILE_BYTES_MAX;
     let shown = files.iter().map(|(path, file)| {
         let text = std::str::from_utf8(&file.content)
             .ok()

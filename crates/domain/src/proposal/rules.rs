@@ -221,7 +221,7 @@ impl Rules {
     }
 
     /// Whether `wanted` is at least as strict as the current rules of a namespace.
-    pub fn are_new_rules_at_least_as_strict(&self, namespace: &NamespaceId, wanted: &[Rule]) -> bool {
+    pub fn is_at_least_as_strict(&self, namespace: &NamespaceId, wanted: &[Rule]) -> bool {
         self.required_approvals_for_rule_change(namespace, wanted) == 0
     }
 

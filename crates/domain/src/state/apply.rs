@@ -14,10 +14,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use proposal::{
-    Approval, NEW_ADMINISTRATOR_REASON, add_proposal_to_audit_row, creates_administrator, emergency_reason,
-    record_credential_change,
+    ApprovalRequirement, NEW_ADMINISTRATOR_REASON, add_proposal_to_audit_row, creates_administrator,
+    emergency_reason, record_credential_change,
 };
-use raft::{Configuration, ConfigurationError, Entry as LogEntry, EntryKind, Index, LogBase};
+use raft::{Configuration, ConfigurationError, Entry as LogEntry, EntryKind, Index, LogPosition};
 use storage::{RandomSeedHashBuilder, StorageError, Tables, TablesBatch};
 pub(super) use trim::TrimCursor;
 
@@ -48,7 +48,7 @@ use crate::state::Feature;
 /// Milliseconds in a day.
 pub(super) const DAY_MS: i64 = 86_400_000;
 
-pub(super) use crate::config::POSITION_BITS;
+pub(super) use crate::config::CHANGE_POSITION_BITS;
 
 /// Result of applying a range of log entries.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -132,7 +132,7 @@ struct PendingChanges {
     tables: Tables,
     batch: TablesBatch,
     /// The last log entry whose changes are included; `None` before the first entry.
-    point: Option<LogBase>,
+    point: Option<LogPosition>,
     configs: HashMap<ConfigKey, Option<Arc<Entry>>, RandomSeedHashBuilder>,
     grays: HashMap<ConfigKey, GrayVersions, RandomSeedHashBuilder>,
     heads: HashMap<ConfigKey, HistoryRangeChange, RandomSeedHashBuilder>,
@@ -236,7 +236,7 @@ impl State {
                 EntryKind::Configuration => self.apply_configuration(&mut pending, entry)?,
                 EntryKind::Command => self.apply_command(&mut pending, &mut done, entry)?,
             }
-            last = LogBase {
+            last = LogPosition {
                 id: entry.id,
                 checksum: entry.checksum,
             };
@@ -329,7 +329,7 @@ impl State {
                 let first = author.as_ref().and_then(|author| author.release);
                 pending.release = match first {
                     _ if !Feature::ReleaseIds.is_enabled_at_level(self.level)
-                        || !command.gets_release_id() =>
+                        || !command.needs_release_id() =>
                     {
                         0
                     }
@@ -338,7 +338,7 @@ impl State {
                     _ => index.0,
                 };
                 let outcome = match self.check_approval(pending, &mut command, author.as_ref()) {
-                    Approval::Missing => Outcome::ApprovalMissing,
+                    ApprovalRequirement::Missing => Outcome::ApprovalMissing,
                     given => self.execute_and_audit(pending, command, author, given, index)?,
                 };
                 match first {
@@ -359,7 +359,7 @@ impl State {
         pending: &mut PendingChanges,
         command: Command,
         author: Option<Author>,
-        approval: Approval,
+        approval: ApprovalRequirement,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
         let audited = author
@@ -369,7 +369,7 @@ impl State {
             Some((author, (action, target))) => {
                 let target = audit_target::audit_target(pending, &command)?.unwrap_or(target);
                 let mut record = audit::command_audit_record(action, target, author.clone());
-                if approval == Approval::Emergency {
+                if approval == ApprovalRequirement::Emergency {
                     record.reason = emergency_reason(author);
                 }
                 if Feature::LocalAdministrators.is_enabled_at_level(self.level)
@@ -387,11 +387,11 @@ impl State {
         };
         let outcome = match command {
             Command::Proposal(edit) => {
-                self.edit_proposal(pending, *edit, &author.unwrap_or_default(), index)?
+                self.apply_proposal_command(pending, *edit, &author.unwrap_or_default(), index)?
             }
             command => self.execute_command(pending, command, index)?,
         };
-        if let Some(mut record) = record.filter(|_| audit::outcome_changed_state(outcome)) {
+        if let Some(mut record) = record.filter(|_| audit::is_state_changing_outcome(outcome)) {
             if let Outcome::ProposalDone(id) = outcome {
                 add_proposal_to_audit_row(pending, id, &mut record)?;
             }
@@ -425,14 +425,14 @@ impl State {
             Command::Proposal(_) => Ok(Outcome::Refused(InvalidCommand::Malformed)),
             Command::NamespaceCreate(wanted) => {
                 let change = |all: &mut Namespaces| all.create(&wanted, index.0).map(drop);
-                Ok(self.change_namespace(pending, &wanted.id, index, change))
+                Ok(self.apply_namespace_change(pending, &wanted.id, index, change))
             }
             Command::NamespaceUpdate(wanted) => {
                 let change = |all: &mut Namespaces| all.update(&wanted).map(drop);
-                Ok(self.change_namespace(pending, &wanted.id, index, change))
+                Ok(self.apply_namespace_change(pending, &wanted.id, index, change))
             }
             Command::NamespaceDelete(id) => {
-                Ok(self.change_namespace(pending, &id, index, |all| all.delete(&id)))
+                Ok(self.apply_namespace_change(pending, &id, index, |all| all.delete(&id)))
             }
             Command::TrimHistory {
                 before_ms,
@@ -442,7 +442,7 @@ impl State {
             Command::RaiseFeatureLevel(level) => self.raise_feature_level(pending, level, index),
             Command::Naming(command) => self.execute_naming_command(pending, command, index),
             Command::Access(edit) => self.apply_access_control_edit(pending, &edit, index),
-            Command::Lock(edit) => Ok(Outcome::Lock(self.edit_lock(pending, *edit, index)?)),
+            Command::Lock(edit) => Ok(Outcome::Lock(self.apply_lock_operation(pending, *edit, index)?)),
             Command::Follow(edit) => self.apply_sync_edit(pending, *edit, index),
             Command::TrimAudit { before_ms, rows_max } => self.trim_audit(pending, before_ms, rows_max),
         }
@@ -681,7 +681,7 @@ impl State {
             None => history_ranges::look_up_history_range(
                 &self.tables,
                 key,
-                super::is_sole_voter(self.membership.as_ref()),
+                super::has_single_voter(self.membership.as_ref()),
             )?,
         };
         Ok(HistoryRangeChange::new(head, formal.is_some()))
@@ -923,7 +923,11 @@ fn append_history(
         &row_codec::encode_history_row(row, day, is_own),
     );
     if day != head.day || head.is_empty() {
-        batch.put(row_codec::HISTORY_DAYS, &row_codec::history_day_key(day, key), []);
+        batch.put(
+            row_codec::HISTORY_DAY_INDEX,
+            &row_codec::history_day_key(day, key),
+            [],
+        );
     }
     head.day = day;
     head.next += 1;
@@ -940,16 +944,16 @@ fn append_history(
 
 /// Returns the lowest config or history ID that the log entry at `index` can allocate.
 pub fn first_id_for_log_index(index: Index) -> u64 {
-    index.0 << POSITION_BITS
+    index.0 << CHANGE_POSITION_BITS
 }
 
 pub(super) fn allocate_ids(index: Index, position: u64) -> ConfigAndHistoryIds {
     assert!(
-        index.0 < 1 << (u64::BITS - POSITION_BITS),
+        index.0 < 1 << (u64::BITS - CHANGE_POSITION_BITS),
         "the log index is too large for ID generation"
     );
     assert!(
-        position < 1 << POSITION_BITS,
+        position < 1 << CHANGE_POSITION_BITS,
         "one log entry allocated too many config or history IDs"
     );
     let number = first_id_for_log_index(index) | position;

@@ -24,13 +24,13 @@ use crate::proposal::Edit as ProposalEdit;
 use crate::state::Feature;
 
 /// Maximum number of audit rows kept. Part of the Raft log format, as are the limits in `state.rs`.
-pub const ROWS_MAX: u64 = 1_000_000;
+pub const AUDIT_ROWS_MAX: u64 = 1_000_000;
 
 /// Prefix of the reason for an emergency change.
 pub(super) const EMERGENCY_PREFIX: &str = "emergency: ";
 
 /// Maximum length in bytes of a naming switch's value in an audit row.
-const VALUE_BYTES_MAX: usize = 256;
+const AUDITED_SWITCH_BYTES_MAX: usize = 256;
 
 /// An audit log entry: who changed which object, and when.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -58,8 +58,8 @@ pub struct Record {
     /// ID of the release that made the change; 0 if the change is not part of a release or was made below feature level
     /// 4.
     pub release: u64,
-    /// The [`VersionChange`] for a prompt or a skill, or [`Record::WEBHOOK_ADDED_DETAIL`] for a new webhook. Recorded since feature
-    /// level 4.
+    /// The [`VersionChange`] for a prompt or a skill, or [`Record::WEBHOOK_ADDED_DETAIL`] for a new webhook. Recorded
+    /// since feature level 4.
     pub detail: String,
 }
 
@@ -119,7 +119,7 @@ impl AuditLogState {
             &row_codec::audit::encode_record(record),
         );
         self.head.next += 1;
-        while self.head.next - self.head.oldest > ROWS_MAX {
+        while self.head.next - self.head.oldest > AUDIT_ROWS_MAX {
             self.remove_oldest(batch);
         }
     }
@@ -211,7 +211,7 @@ pub(super) fn command_audit_record(action: Action, target: String, author: Autho
 }
 
 /// Returns whether an audited command (see [`describe_command`]) has changed the state.
-pub(super) fn outcome_changed_state(outcome: Outcome) -> bool {
+pub(super) fn is_state_changing_outcome(outcome: Outcome) -> bool {
     matches!(
         outcome,
         Outcome::NamespaceDone
@@ -225,8 +225,8 @@ pub(super) fn outcome_changed_state(outcome: Outcome) -> bool {
 
 /// Returns the action and target for the audit row of a command. They never contain config content, passwords or
 /// tokens. `None` if the row is built elsewhere (configs), or if the command is not an administrative change. `level`
-/// is the feature level of the cluster, because all nodes must build the same row. `apply/audit_target.rs` supplies targets
-/// that only the state knows.
+/// is the feature level of the cluster, because all nodes must build the same row. `apply/audit_target.rs` supplies
+/// targets that only the state knows.
 pub(super) fn describe_command(command: &Command, level: u32) -> Option<(Action, String)> {
     Some(match command {
         Command::NamespaceCreate(wanted) => (Action::NamespaceCreate, wanted.id.to_string()),
@@ -302,7 +302,7 @@ fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, Strin
     if !Feature::Webhooks.is_enabled_at_level(level)
         || StoredKind::from_switch_name(name) != StoredKind::Webhook
     {
-        let value = if value.len() <= VALUE_BYTES_MAX {
+        let value = if value.len() <= AUDITED_SWITCH_BYTES_MAX {
             value
         } else {
             "..."

@@ -10,7 +10,7 @@
 use std::io;
 
 use bytes::Bytes;
-use raft::{Configuration, LogBase};
+use raft::{Configuration, LogPosition};
 use storage::Table;
 use storage::backup::Row;
 
@@ -18,7 +18,7 @@ use super::FEATURE_LEVEL_MIN;
 use super::reader::{ReadError, Reader};
 use super::row_codec::{self, RowError, access, audit, follow, naming, proposal};
 use crate::access::DirectoryChange;
-use crate::config::{ConfigHistoryRow, EntryWithAuthor, Gray};
+use crate::config::{ConfigHistoryRow, EntryWithAuthor, GrayVersion};
 use crate::kinds::{BackupInclusion, SecretRedaction, StoredKind};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
@@ -46,7 +46,7 @@ pub enum BackupRow {
     /// Stable version of a config.
     Config(Box<EntryWithAuthor>),
     /// Gray version of a config.
-    Gray(Box<Gray>),
+    Gray(Box<GrayVersion>),
     /// A history row of a config. The rows of one config are contiguous, oldest first.
     History {
         /// The history row. Its content is omitted if `content_follows` is set.
@@ -72,7 +72,7 @@ impl Reader {
     /// See [`ReadError`].
     pub fn restore_time_ms(&self) -> Result<u64, ReadError> {
         Ok(row_codec::read_restore_time_ms(
-            self.view_of_tables()?
+            self.tables_snapshot()?
                 .get(row_codec::FEATURE_LEVEL, row_codec::SINGLETON_KEY)?,
         )?)
     }
@@ -86,9 +86,9 @@ impl Reader {
         &self,
         out: impl io::Write,
         scope: BackupScope,
-        manifest: impl FnOnce(LogBase, u32) -> Vec<u8>,
+        manifest: impl FnOnce(LogPosition, u32) -> Vec<u8>,
     ) -> io::Result<()> {
-        let view = self.view_of_tables().map_err(io::Error::other)?;
+        let view = self.tables_snapshot().map_err(io::Error::other)?;
         let membership = view
             .get(row_codec::MEMBERSHIP, row_codec::SINGLETON_KEY)
             .map_err(io::Error::other)?;
@@ -138,7 +138,7 @@ fn row_for_backup(
 
 /// Returns the object kind of a row. An unknown kind is an error, because the row may contain a secret.
 fn row_kind(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
-    StoredKind::from_row(table, key).ok_or_else(|| RowError {
+    StoredKind::for_row(table, key).ok_or_else(|| RowError {
         table: "(unknown)",
         why: format!("table number {}", table.0),
     })
@@ -155,11 +155,11 @@ fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<B
         // The other tables of these object kinds contain no secrets.
         (
             SecretRedaction::Part(_),
-            proposal::CREDENTIAL_INDEXES
+            proposal::CREDENTIAL_CHANGE_INDEXES
             | follow::SYNC_RECORDS
             | follow::MIRRORED_INSTANCES
             | row_codec::HISTORY_RANGES
-            | row_codec::HISTORY_DAYS
+            | row_codec::HISTORY_DAY_INDEX
             | audit::HEAD,
         ) => Some(row),
         // Omit any row whose secret was not stripped above, so that the secret cannot leak.
@@ -177,7 +177,7 @@ pub fn has_secret((table, key, row): &Row) -> Result<bool, RowError> {
 
 /// Converts a backup row into the row to store in a new cluster, whose log begins at `point` with the given membership.
 /// `now_ms` is the time of the restore.
-pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration), now_ms: u64) -> Bytes {
+pub fn restored_row(row: &Row, (point, configuration): (LogPosition, &Configuration), now_ms: u64) -> Bytes {
     match row {
         (row_codec::FEATURE_LEVEL, _, row) => match row_codec::read_feature_level(row.clone()) {
             Ok(level) => row_codec::encode_feature_level(level, now_ms),
@@ -187,7 +187,7 @@ pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration)
         (row_codec::MEMBERSHIP, ..) => row_codec::encode_membership(point.id.index, configuration),
         (follow::SYNC_TASK, _, row) => follow::pause_sync_for_restore(row),
         (naming::SWITCHES, key, row)
-            if StoredKind::from_row(naming::SWITCHES, key) == Some(StoredKind::Webhook) =>
+            if StoredKind::for_row(naming::SWITCHES, key) == Some(StoredKind::Webhook) =>
         {
             naming::disable_webhook_for_restore(key, row)
         }

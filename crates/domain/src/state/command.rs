@@ -29,13 +29,13 @@ pub(super) use resource::{
 
 use crate::access::DirectoryEdit;
 use crate::ai::resource::AiResourceWrite;
-use crate::config::batch::{Step, StepChange};
+use crate::config::batch::{BatchStep, BatchStepOperation};
 use crate::config::{
     Authorship, ConfigId, GrayRule, Publish, PublishPrecondition, Removal, RuleKind, VersionSelector,
 };
 use crate::kinds::StoredKind;
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
-use crate::namespace::NamespaceData;
+use crate::namespace::NamespaceFields;
 use crate::state::Feature;
 
 /// Version of the command encoding (envelope), stored in the first byte of every command.
@@ -79,15 +79,15 @@ pub enum Command {
         authorship: Authorship,
     },
     /// Atomically publishes and removes up to [`BATCH_STEPS_MAX`] config versions. Requires feature level 3.
-    ConfigBatch(Vec<Step>),
+    ConfigBatch(Vec<BatchStep>),
     /// Changes a prompt or a skill. Needs feature level 3.
     Resource(Box<AiResourceWrite>),
     /// Changes a proposal or the approval rules. Requires feature level 3.
     Proposal(Box<ProposalEdit>),
     /// Creates a namespace.
-    NamespaceCreate(NamespaceData),
+    NamespaceCreate(NamespaceFields),
     /// Renames a namespace.
-    NamespaceUpdate(NamespaceData),
+    NamespaceUpdate(NamespaceFields),
     /// Deletes a namespace. Configs and services in it remain.
     NamespaceDelete(NamespaceId),
     /// Removes history rows by age.
@@ -369,7 +369,7 @@ impl Command {
     }
 
     /// Returns whether this command changes configs, a prompt or a skill, so that its rows get a release ID.
-    pub(super) fn gets_release_id(&self) -> bool {
+    pub(super) fn needs_release_id(&self) -> bool {
         match self {
             Command::ConfigPut(_)
             | Command::ConfigRemove(_)
@@ -416,7 +416,7 @@ impl Command {
                 (put.resource.is_none() || drops_versions) && removes(put.key.kind.into())
             }
             Command::ConfigBatch(steps) => steps.iter().all(|step| {
-                matches!(step.change, StepChange::Remove(_))
+                matches!(step.change, BatchStepOperation::Remove(_))
                     && removes(K::from_config_group(step.key().group()))
             }),
             Command::Proposal(edit) => edit.is_allowed_on_full_disk() && removes(K::Proposal),
@@ -542,13 +542,13 @@ impl Command {
                     authorship: authorship_from_wire(batch.origin)?,
                 }
             }
-            Wire::NamespaceCreate(wanted) => Command::NamespaceCreate(NamespaceData {
+            Wire::NamespaceCreate(wanted) => Command::NamespaceCreate(NamespaceFields {
                 id: namespace_from_wire(&wanted.id)?,
                 name: wanted.name,
                 description: wanted.description,
                 now_ms: wanted.now_ms,
             }),
-            Wire::NamespaceUpdate(wanted) => Command::NamespaceUpdate(NamespaceData {
+            Wire::NamespaceUpdate(wanted) => Command::NamespaceUpdate(NamespaceFields {
                 id: namespace_from_wire(&wanted.id)?,
                 name: wanted.name,
                 description: wanted.description,

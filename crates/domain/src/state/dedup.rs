@@ -16,8 +16,8 @@
 //! applied.
 //!
 //! Sessions and outcomes are stored in two tables, and are written in the same batch as the effects of the commands.
-//! Outcomes are stored in blocks of [`OUTCOME_BLOCK_SIZE`] counters: one row per block instead of one per operation. The contents of
-//! a block depend only on the session, not on how the log was split into batches.
+//! Outcomes are stored in blocks of [`OUTCOME_BLOCK_SIZE`] counters: one row per block instead of one per operation.
+//! The contents of a block depend only on the session, not on how the log was split into batches.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -15,8 +15,8 @@
 //! It is always compared together with the checksum of the last applied entry (`DigestPoint`). That checksum depends on
 //! all earlier entries, so diverging *logs* are detected even if the digests are equal.
 //!
-//! IMPORTANT: nodes of different versions compare these values. Increment [`DIGEST_VERSION`] when you change what is hashed
-//! or how; otherwise the fixed-workload test in `tests/digest.rs` fails.
+//! IMPORTANT: nodes of different versions compare these values. Increment [`DIGEST_VERSION`] when you change what is
+//! hashed or how; otherwise the fixed-workload test in `tests/digest.rs` fails.
 
 use std::ops::{AddAssign, SubAssign};
 
@@ -25,7 +25,7 @@ use storage::Table;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::row_codec;
-use crate::config::{Entry, Gray};
+use crate::config::{Entry, GrayVersion};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
 
@@ -73,7 +73,7 @@ impl Digest {
         fields.hash()
     }
 
-    pub(super) fn of_gray_version(gray: &Gray) -> Digest {
+    pub(super) fn of_gray_version(gray: &GrayVersion) -> Digest {
         FieldEncoder::for_table(row_codec::GRAY_VERSIONS)
             .append_bytes(gray.key.as_bytes())
             .append_str(&gray.name)

@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use raft::{Checksum, Index, LogBase};
+use raft::{Checksum, Index, LogPosition};
 
 use super::digest::Digest;
 
@@ -29,7 +29,7 @@ pub struct DigestAtIndex {
 }
 
 impl DigestAtIndex {
-    pub(super) fn new(applied: LogBase, state: Digest) -> DigestAtIndex {
+    pub(super) fn new(applied: LogPosition, state: Digest) -> DigestAtIndex {
         DigestAtIndex {
             index: applied.id.index,
             log: applied.checksum,

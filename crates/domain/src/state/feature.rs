@@ -70,7 +70,7 @@ impl Feature {
     }
 
     /// Renders the features and their levels as a Markdown table for the documentation.
-    pub fn markdown() -> String {
+    pub fn markdown_table() -> String {
         let mut table = "| Level | Since version | Feature |\n|---|---|---|\n".to_owned();
         for (feature, description) in Feature::DESCRIPTIONS {
             let level = feature.level();

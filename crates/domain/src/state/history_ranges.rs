@@ -242,7 +242,7 @@ mod tests {
 
     /// When two keys share a hash, removing one must not remove the other.
     #[test]
-    fn colliding_hash_is_never_removed() {
+    fn removing_key_keeps_other_key_with_same_hash() {
         let key = ConfigKey::new(&crate::model::NamespaceId::default(), "g", "d");
         let head = |next| HistoryRowRange {
             oldest: 0,

@@ -149,7 +149,7 @@ impl Outcome {
             Outcome::BatchRefused {
                 position: step,
                 reason,
-            } => (33, step.into(), variant_index(&STEP_REJECTIONS, &reason)),
+            } => (33, step.into(), variant_index(&BATCH_STEP_REJECTIONS, &reason)),
         }
     }
 
@@ -197,7 +197,7 @@ impl Outcome {
             46 => Outcome::ProposalRefused(*variant_at_index(&PROPOSAL_REJECTIONS, first)?),
             33 => Outcome::BatchRefused {
                 position: number()?,
-                reason: *variant_at_index(&STEP_REJECTIONS, second)?,
+                reason: *variant_at_index(&BATCH_STEP_REJECTIONS, second)?,
             },
             _ => return None,
         })
@@ -245,7 +245,7 @@ const SYNC_REJECTIONS: [follow::SyncEditRejection; 3] = [
     follow::SyncEditRejection::NoTask,
     follow::SyncEditRejection::NotEmpty,
 ];
-const STEP_REJECTIONS: [BatchStepError; 5] = [
+const BATCH_STEP_REJECTIONS: [BatchStepError; 5] = [
     BatchStepError::PreconditionFailed,
     BatchStepError::Gray(GrayError::TooMany),
     BatchStepError::Gray(GrayError::RuleFormat),
@@ -313,7 +313,7 @@ mod tests {
             Outcome::Released(8),
             Outcome::AccessOutdated,
         ];
-        outcomes.extend(STEP_REJECTIONS.map(|reason| Outcome::BatchRefused {
+        outcomes.extend(BATCH_STEP_REJECTIONS.map(|reason| Outcome::BatchRefused {
             position: 999,
             reason,
         }));

@@ -33,7 +33,7 @@ use super::history_ranges::{self, OrphanedHistories};
 use super::row_codec::{self, HistoryRowRange, RowError, StoredHistoryRow};
 use crate::access::{Directory, VisibilityFilter};
 use crate::config::{
-    Client, ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, GrayVersions, HistoryId, Query,
+    Client, ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, GrayVersion, GrayVersions, HistoryId, Query,
     SelectedVersion, Store, VersionSelector,
 };
 use crate::follow::SyncTask;
@@ -46,8 +46,8 @@ use crate::proposal::{ProposalIndex, Rules};
 ///
 /// Configs and namespaces are read from memory, which cannot fail. Details and history are read from the tables: these
 /// methods return a [`ReadError`] and may block on the disk or on a commit, so they must not be called on an async
-/// thread. A reader sees at least everything up to the index that [`Reader::applied_index`] has returned, because changes
-/// become visible before the index is raised. It may see later changes as well.
+/// thread. A reader sees at least everything up to the index that [`Reader::applied_index`] has returned, because
+/// changes become visible before the index is raised. It may see later changes as well.
 pub struct Reader {
     view: ArcSwap<InMemoryState>,
     tables: Tables,
@@ -143,7 +143,7 @@ impl Reader {
     }
 
     /// A consistent view of all rows at this moment.
-    pub(super) fn view_of_tables(&self) -> Result<TablesView, ReadError> {
+    pub(super) fn tables_snapshot(&self) -> Result<TablesView, ReadError> {
         self.check_not_reloading(self.tables.view())
     }
 
@@ -168,7 +168,7 @@ impl Reader {
     }
 
     /// Returns one gray version of a config.
-    pub fn gray_version(&self, key: &ConfigKey, name: &str) -> Option<Arc<Gray>> {
+    pub fn gray_version(&self, key: &ConfigKey, name: &str) -> Option<Arc<GrayVersion>> {
         self.gray_versions(key).by_name(name).cloned()
     }
 
@@ -440,10 +440,10 @@ impl Reader {
     ) {
         let view = self.view.load();
         for (key, entry) in configs {
-            view.store.publish(&key, entry);
+            view.store.set_stable_version(&key, entry);
         }
         for (key, versions) in grays {
-            view.store.publish_gray_versions(&key, versions);
+            view.store.set_gray_versions(&key, versions);
         }
         if let Some(namespaces) = namespaces {
             view.namespaces.store(Arc::new(namespaces));
@@ -503,9 +503,9 @@ impl InMemoryState {
         // Sort by config ID, the order of the in-memory index, so that each insertion is an append.
         entries.sort_by_cached_key(|entry| entry.id);
         for entry in entries {
-            store.publish(&entry.key.clone(), Some(entry));
+            store.set_stable_version(&entry.key.clone(), Some(entry));
         }
-        let mut grays: HashMap<ConfigKey, Vec<Arc<Gray>>> = HashMap::new();
+        let mut grays: HashMap<ConfigKey, Vec<Arc<GrayVersion>>> = HashMap::new();
         for row in tables.scan(row_codec::GRAY_VERSIONS, &[]) {
             let (key, row) = row?;
             let gray = row_codec::read_gray_version(&key, row)?;
@@ -513,7 +513,7 @@ impl InMemoryState {
             grays.entry(gray.key.clone()).or_default().push(Arc::new(gray));
         }
         for (key, variants) in grays {
-            store.publish_gray_versions(&key, GrayVersions::new(variants));
+            store.set_gray_versions(&key, GrayVersions::new(variants));
         }
         let mut namespaces = Namespaces::default();
         for row in tables.scan(row_codec::NAMESPACES, &[]) {
@@ -592,8 +592,8 @@ fn read_history_rows<'a>(
     sequences.filter_map(move |sequence| read(sequence).transpose())
 }
 
-/// Returns a history row with its content, which may be stored in a later row; see [`row_codec::encode_history_row`]. `None` if the
-/// content is lost.
+/// Returns a history row with its content, which may be stored in a later row; see [`row_codec::encode_history_row`].
+/// `None` if the content is lost.
 fn resolve_history_content(
     tables: &TablesView,
     head: HistoryRowRange,

@@ -64,20 +64,20 @@ use super::command::{
 use super::dedup::{OUTCOME_BLOCK_SIZE, Session};
 use super::outcome::Outcome;
 use crate::config::{
-    ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, HistoryId, Operation, PackedHistoryRange,
-    VersionSelector,
+    ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, GrayVersion, HistoryId, Operation,
+    PackedHistoryRange, VersionSelector,
 };
 use crate::follow::reason_without_credentials;
 use crate::model::{Attributes, ConfigKey, HttpDate};
 use crate::namespace::Namespace;
 
 pub(super) use crate::kinds::tables::{
-    CONFIGS, FEATURE_LEVEL, GRAY_VERSIONS, HISTORY, HISTORY_DAYS, HISTORY_RANGES, MEMBERSHIP, NAMESPACES,
-    OPERATION_OUTCOMES, SESSIONS,
+    CONFIGS, FEATURE_LEVEL, GRAY_VERSIONS, HISTORY, HISTORY_DAY_INDEX, HISTORY_RANGES, MEMBERSHIP,
+    NAMESPACES, OPERATION_OUTCOMES, SESSIONS,
 };
 
 /// Describes the layout of the state machine tables to the storage repair code.
-pub const LAYOUT: StateLayout = StateLayout {
+pub const STATE_REPAIR_LAYOUT: StateLayout = StateLayout {
     discardable: DISCARDABLE_TABLES,
     membership: Some(|tables| {
         let row = tables
@@ -96,7 +96,7 @@ const DISCARDABLE_TABLES: &[(Table, &str)] = &[
     (GRAY_VERSIONS, "gray versions"),
     (HISTORY_RANGES, "config history heads"),
     (HISTORY, "history"),
-    (HISTORY_DAYS, "history days"),
+    (HISTORY_DAY_INDEX, "history days"),
     (audit::AUDIT, "audit"),
 ];
 
@@ -376,7 +376,7 @@ fn attributes_from_wire(
     Ok(attributes.into_shared())
 }
 
-pub(super) fn encode_gray_version(gray: &Gray) -> Bytes {
+pub(super) fn encode_gray_version(gray: &GrayVersion) -> Bytes {
     let Attributes {
         kind,
         app_name,
@@ -402,7 +402,7 @@ pub(super) fn encode_gray_version(gray: &Gray) -> Bytes {
     row.encode_to_vec().into()
 }
 
-pub(super) fn read_gray_version(key: &[u8], row: Bytes) -> Result<Gray, RowError> {
+pub(super) fn read_gray_version(key: &[u8], row: Bytes) -> Result<GrayVersion, RowError> {
     let table = "grays";
     let malformed = || row_error(table)("malformed row key");
     let end = key.iter().rposition(|&byte| byte == 0).ok_or_else(malformed)?;
@@ -416,7 +416,7 @@ pub(super) fn read_gray_version(key: &[u8], row: Bytes) -> Result<Gray, RowError
         .ok_or_else(|| row_error(table)("the gray rule is missing"))?;
     let attributes = attributes_from_wire(row.r#type, row.app_name, row.encrypted_data_key, row.more)
         .map_err(row_error(table))?;
-    Ok(Gray {
+    Ok(GrayVersion {
         key,
         name: name.into(),
         rule: rule_from_wire(rule),

@@ -34,7 +34,7 @@ use crate::config::{
     SelectedVersion, VersionSelector,
 };
 use crate::model::{ConfigKey, Md5, NamespaceId, PageRequest};
-use crate::namespace::{NamespaceData, NamespaceError};
+use crate::namespace::{NamespaceError, NamespaceFields};
 use support::{Log, Node, authorship, key, publish_command};
 
 fn page(number: usize, size: usize) -> PageRequest {
@@ -225,7 +225,7 @@ fn invalid_gray_rule_and_eleventh_gray_version_are_rejected() {
 #[test]
 fn namespaces_count_their_configs() {
     let (mut node, mut log) = Node::with_session();
-    let wanted = |id: &str, name: &str| NamespaceData {
+    let wanted = |id: &str, name: &str| NamespaceFields {
         id: NamespaceId::new(id),
         name: name.into(),
         description: String::new(),
@@ -307,9 +307,9 @@ fn invalid_command_is_rejected_and_apply_continues() {
             EntryKind::Command,
             Bytes::from_static(&[ENVELOPE_VERSION, 0xff, 0xff]),
         ),
-        log.modified_envelope_entry(|envelope| envelope.operation = None),
-        log.modified_envelope_entry(|envelope| envelope.level = FEATURE_LEVEL_MAX + 1),
-        log.modified_envelope_entry(|envelope| {
+        log.append_modified_envelope(|envelope| envelope.operation = None),
+        log.append_modified_envelope(|envelope| envelope.level = FEATURE_LEVEL_MAX + 1),
+        log.append_modified_envelope(|envelope| {
             envelope.command = Some(support::publish_command_without_md5())
         }),
         log.append_command(publish_command("d", "fine", 1)),
@@ -340,7 +340,7 @@ fn unknown_version_or_kind_stops_apply_without_changes() {
                 Bytes::from_static(&[ENVELOPE_VERSION + 1, 1, 2, 3]),
             )
         },
-        |log| log.modified_envelope_entry(|envelope| envelope.command = None),
+        |log| log.append_modified_envelope(|envelope| envelope.command = None),
         |log| log.append_command(Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX + 1)),
     ];
     for make in unknown {

@@ -12,14 +12,14 @@ use toml_parser::{ErrorSink, Expected, ParseError, Raw, Source, Span};
 use super::PositionedError;
 
 /// Larger documents are not checked: the parser uses up to 30 times their size in memory.
-const BYTES_MAX: usize = 1 << 20;
+const TOML_CHECK_BYTES_MAX: usize = 1 << 20;
 /// Values nested more deeply are not checked: the parser uses stack space for each level.
 const DEPTH_MAX: usize = 100;
 /// Keys with more parts are not checked for duplicates, so that a megabyte of key parts is processed quickly.
 const KEY_PARTS_MAX: usize = 1_000;
 
 pub(super) fn check(text: &str) -> Result<(), PositionedError> {
-    if text.len() > BYTES_MAX {
+    if text.len() > TOML_CHECK_BYTES_MAX {
         return Ok(());
     }
     let source = Source::new(text);

@@ -21,9 +21,9 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
         nodes_limit: NODES_MAX,
         ..ParsingOptions::default()
     };
-    let plain = blank_ignored_ranges(text).replace(':', COLON_PLACEHOLDER.encode_utf8(&mut [0; 2]));
+    let plain = replace_ignored_with_spaces(text).replace(':', COLON_PLACEHOLDER.encode_utf8(&mut [0; 2]));
     match Document::parse_with_options(&plain, options) {
-        Err(error) if !is_tolerated_by_applications(&error, text) => {
+        Err(error) if !is_accepted_by_other_parsers(&error, text) => {
             let at = error.pos();
             let whole = error.to_string().replace(COLON_PLACEHOLDER, ":");
             let reason = whole.rsplit_once(" at ").map_or(&*whole, |(reason, _)| reason);
@@ -39,7 +39,7 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
 
 /// Blanks out the parts for which this parser is stricter than others: the declaration `<?xml …?>`, and everything in a
 /// document type definition except its entities.
-fn blank_ignored_ranges(text: &str) -> Cow<'_, str> {
+fn replace_ignored_with_spaces(text: &str) -> Cow<'_, str> {
     let ranges = ignored_ranges(text);
     if ranges.is_empty() {
         return Cow::Borrowed(text);
@@ -162,7 +162,7 @@ fn unquoted_positions(text: &str) -> impl Iterator<Item = usize> {
 }
 
 /// True if this parser reports the error but the XML parsers of applications accept the input.
-fn is_tolerated_by_applications(error: &Error, text: &str) -> bool {
+fn is_accepted_by_other_parsers(error: &Error, text: &str) -> bool {
     match error {
         Error::UnexpectedXmlUri(_)
         | Error::UnexpectedXmlnsUri(_)

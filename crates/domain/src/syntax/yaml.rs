@@ -1,4 +1,5 @@
-//! YAML, as SnakeYAML 2 reads it, which Spring uses. Tabs between tokens are allowed too, as in libyaml and Go's yaml.v3.
+//! YAML, as SnakeYAML 2 reads it, which Spring uses. Tabs between tokens are allowed too, as in libyaml and Go's
+//! yaml.v3.
 //!
 //! YAML 1.2 parsers reject some input that applications have read for years, such as a `]` at the start of a line, and
 //! accept other input that breaks applications. So this checker uses the YAML 1.1 grammar of PyYAML, which SnakeYAML

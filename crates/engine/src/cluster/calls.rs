@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use prost::Message as _;
 use raft::{
-    Boot, Change, Configuration, Conflict, DiskSpaceLevel, EntryId, Index, Member, NodeId, PeerStatus,
-    Refusal, RoleKind, Status, Term,
+    Boot, Change, Configuration, DiskSpaceLevel, EntryId, Index, LogConflict, Member, NodeId, PeerStatus,
+    RejectionReason, RoleKind, Status, Term,
 };
 use storage::ClusterId;
 
@@ -16,7 +16,7 @@ use super::replica_state::ReplicaState;
 use super::wire::{
     change_from_proto, change_to_proto, configuration_from_proto, configuration_to_proto,
     disk_space_level_from_proto, disk_space_level_to_proto, entry_id_from_proto, entry_id_to_proto,
-    member_from_proto, member_to_proto, refusal_from_proto, refusal_to_proto,
+    member_from_proto, member_to_proto, raft_rejection_from_proto, raft_rejection_to_proto,
 };
 use crate::capacity::LimitUsage;
 use proto::cluster as pb;
@@ -132,7 +132,7 @@ pub enum CallRejectionReason {
     /// This node is not the leader. Contains the leader, if known.
     NotLeader(Option<Member>),
     /// Rejected by the raft core.
-    Core(Refusal),
+    Core(RejectionReason),
     /// The node temporarily cannot execute the request.
     Unavailable,
     /// This kind of caller (joining node or CLI command) may not send the request.
@@ -254,7 +254,7 @@ fn rejection_to_proto(rejected: &CallRejection) -> pb::CallRefused {
             1
         }
         CallRejectionReason::Core(rejection) => {
-            result.refusal = Some(refusal_to_proto(*rejection));
+            result.refusal = Some(raft_rejection_to_proto(*rejection));
             2
         }
         CallRejectionReason::Unavailable => 3,
@@ -273,7 +273,7 @@ fn rejection_from_proto(rejected: pb::CallRefused) -> Result<CallRejection, Call
         }),
         2 => rejected
             .refusal
-            .and_then(|rejection| refusal_from_proto(&rejection))
+            .and_then(|rejection| raft_rejection_from_proto(&rejection))
             .map_or(CallRejectionReason::Unavailable, CallRejectionReason::Core),
         4 => CallRejectionReason::NotAllowed,
         5 => CallRejectionReason::UnknownCall,
@@ -366,7 +366,7 @@ fn status_from_proto(status: pb::Status) -> Result<StatusReport, CallDecodeError
         committed: Index(status.committed),
         applied: Index(status.applied),
         suspicion: status.suspicion.map(Boot),
-        conflict: status.conflict.map(|conflict| Conflict {
+        conflict: status.conflict.map(|conflict| LogConflict {
             index: Index(conflict.index),
             own_term: Term(conflict.own_term),
             leader_term: Term(conflict.leader_term),

@@ -21,7 +21,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::identity::{Identity, PeerIdentity};
-use super::limits::KNOWN_BOOTS_MAX;
+use super::limits::BOOT_RECORDS_MAX;
 use super::rejection::HandshakeRejection;
 use super::server::InboundConnection;
 use crate::clock;
@@ -56,10 +56,10 @@ impl BootRecord {
 
 /// The latest accepted boot record (restart counter and process ID) of each member. Clones share the list.
 #[derive(Clone, Debug)]
-pub struct KnownBoots(Arc<BootList>);
+pub struct KnownBoots(Arc<BootRecordTable>);
 
 #[derive(Debug)]
-struct BootList {
+struct BootRecordTable {
     known: Mutex<BTreeMap<(NodeId, Incarnation), KnownBoot>>,
     changes: watch::Sender<u64>,
 }
@@ -83,7 +83,7 @@ impl std::fmt::Debug for KnownBoot {
 impl KnownBoots {
     /// Creates the list from the members' boot records that this node saved before it restarted.
     pub fn new(known: Vec<BootRecord>) -> KnownBoots {
-        let known = known.into_iter().take(KNOWN_BOOTS_MAX).map(|record| {
+        let known = known.into_iter().take(BOOT_RECORDS_MAX).map(|record| {
             let known = KnownBoot {
                 record,
                 last_seen: clock::now(),
@@ -92,7 +92,7 @@ impl KnownBoots {
             };
             ((record.node, record.incarnation), known)
         });
-        KnownBoots(Arc::new(BootList {
+        KnownBoots(Arc::new(BootRecordTable {
             known: Mutex::new(known.collect()),
             changes: watch::channel(0).0,
         }))
@@ -171,7 +171,7 @@ impl KnownBoots {
         let record = BootRecord::from_identity(caller);
         let key = (record.node, record.incarnation);
         let mut all = self.lock();
-        if all.len() >= KNOWN_BOOTS_MAX && !all.contains_key(&key) {
+        if all.len() >= BOOT_RECORDS_MAX && !all.contains_key(&key) {
             let oldest = all
                 .iter()
                 .min_by_key(|(_, known)| known.last_seen)

@@ -17,7 +17,7 @@ use tokio_rustls::rustls;
 use super::clone_detection::KnownBoots;
 use super::handshake::{ClientHandshake, Frame, HandshakeError};
 use super::identity::{CallerKind, ExpectedPeer, Identity, PeerIdentity};
-use super::limits::{SEND_BUFFER_BYTES, UNACKED_DATA_TIMEOUT, WINDOW_BYTES};
+use super::limits::{HTTP2_WINDOW_BYTES, SEND_BUFFER_BYTES, UNACKED_DATA_TIMEOUT};
 use super::peer_stream::PeerStream;
 use super::rejection::HandshakeRejection;
 use super::server::{HANDSHAKE_PATH, LocalAddressCheck, is_loopback};
@@ -228,7 +228,7 @@ async fn dial_with_tokens(
 ) -> Result<PeerConnection, DialError> {
     let mut rejected = None;
     for place in credentials.token.secret_indices_to_try(address) {
-        let token = credentials.token.with_only_secret(place);
+        let token = credentials.token.with_secret_at_index(place);
         match dial_and_authenticate(address, tls, credentials, token, target).await {
             Err(error) if is_token_rejected(&error) => {
                 // Keep the first rejection: it is for the token that the operator expects to be used.
@@ -295,8 +295,8 @@ async fn dial_and_authenticate(
     };
     let token = token.bound_to_tls_session(channel.as_ref());
     let (send, mut connection) = h2::client::Builder::new()
-        .initial_window_size(WINDOW_BYTES)
-        .initial_connection_window_size(WINDOW_BYTES)
+        .initial_window_size(HTTP2_WINDOW_BYTES)
+        .initial_connection_window_size(HTTP2_WINDOW_BYTES)
         .max_send_buffer_size(SEND_BUFFER_BYTES)
         .max_header_list_size(16 << 10)
         .enable_push(false)

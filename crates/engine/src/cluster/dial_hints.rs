@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// Maximum number of cached addresses. A cluster has at most 64 members. The cache is cleared when this limit is
 /// exceeded.
-const ADDRESSES_MAX: usize = 1_024;
+const CACHED_ADDRESSES_MAX: usize = 1_024;
 
 /// Consecutive failures after which a node that used TLS before may be dialled in plaintext, since its certificate may
 /// have been removed. A restart causes a single failure.
-const PLAINTEXT_FALLBACK_FAILURES: u32 = 2;
+const FAILURES_BEFORE_PLAINTEXT: u32 = 2;
 
 /// Remembers the TLS support and the accepted cluster token of each peer address. Clones share the cache.
 #[derive(Clone, Debug, Default)]
@@ -52,7 +52,7 @@ impl DialHints {
         self.update(address, |place| {
             place.failures = place.failures.saturating_add(1);
             place.uses_tls |= in_tls;
-            may = !place.uses_tls || place.failures >= PLAINTEXT_FALLBACK_FAILURES;
+            may = !place.uses_tls || place.failures >= FAILURES_BEFORE_PLAINTEXT;
             // After repeated failures, assume that the peer no longer has a certificate.
             place.uses_tls &= in_tls || !may;
         });
@@ -61,7 +61,7 @@ impl DialHints {
 
     fn update(&self, address: &str, change: impl FnOnce(&mut DialHint)) {
         let mut places = self.lock();
-        if places.len() >= ADDRESSES_MAX && !places.contains_key(address) {
+        if places.len() >= CACHED_ADDRESSES_MAX && !places.contains_key(address) {
             places.clear();
         }
         change(places.entry(address.to_owned()).or_default());
@@ -91,9 +91,9 @@ mod tests {
     #[test]
     fn address_count_is_limited() {
         let known = DialHints::default();
-        for port in 0..3 * ADDRESSES_MAX {
+        for port in 0..3 * CACHED_ADDRESSES_MAX {
             known.record_accepted_secret(&format!("a:{port}"), 1);
-            assert!(known.lock().len() <= ADDRESSES_MAX);
+            assert!(known.lock().len() <= CACHED_ADDRESSES_MAX);
             assert_eq!(known.get(&format!("a:{port}")).secret_index, 1);
         }
         assert_eq!(known.get("b:1"), DialHint::default());

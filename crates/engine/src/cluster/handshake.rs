@@ -29,7 +29,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message as _;
 
 use super::identity::{CallerKind, ExpectedPeer, Hello, Identity};
-use super::limits::{HANDSHAKE_BYTES_MAX, VERSION, VERSION_MIN};
+use super::limits::{HANDSHAKE_BYTES_MAX, PEER_PROTOCOL_VERSION, PEER_PROTOCOL_VERSION_MIN};
 use super::rejection::HandshakeRejection;
 use super::token::{ClusterToken, Nonce, Proof, fresh_nonce};
 use proto::cluster as pb;
@@ -99,7 +99,7 @@ impl Frame {
             Frame::Response(proof, response) => encode_frame(RESPONSE_FRAME_TYPE, proof, response),
             Frame::Rejected(rejected) => encode_frame(
                 REJECTION_FRAME_TYPE,
-                &[rejected.unauthenticated_code().unwrap_or(0)],
+                &[rejected.code_for_unauthenticated_caller().unwrap_or(0)],
                 &[],
             ),
         }
@@ -152,7 +152,7 @@ pub(super) fn verify_hello(
     let result = check_caller_identity(kind, &parsed, server);
     HandshakeResult {
         reply: build_reply(
-            &token.with_only_secret(secret_index),
+            &token.with_secret_at_index(secret_index),
             server,
             challenge,
             hello,
@@ -221,10 +221,10 @@ fn check_caller_identity(
     hello: &Hello,
     server: &Identity,
 ) -> Result<u32, HandshakeRejection> {
-    if hello.version < VERSION_MIN {
+    if hello.version < PEER_PROTOCOL_VERSION_MIN {
         return Err(HandshakeRejection::Version {
-            min: VERSION_MIN,
-            max: VERSION,
+            min: PEER_PROTOCOL_VERSION_MIN,
+            max: PEER_PROTOCOL_VERSION,
         });
     }
     let Some(ours) = server.cluster_id else {
@@ -251,7 +251,7 @@ fn check_caller_identity(
     if kind == CallerKind::Member && (hello.caller.node_id == server.node_id || hello.caller.node_id.0 == 0) {
         return Err(HandshakeRejection::SameNode(server.node_id));
     }
-    Ok(hello.version.min(VERSION))
+    Ok(hello.version.min(PEER_PROTOCOL_VERSION))
 }
 
 /// Checks that this node is the one that the client intended to reach.
@@ -313,7 +313,7 @@ impl ClientHandshake {
         target: ExpectedPeer,
     ) -> (Frame, ClientHandshake) {
         let hello = Hello {
-            version: VERSION,
+            version: PEER_PROTOCOL_VERSION,
             kind: Some(kind),
             has_nonce: true,
             caller: caller.clone(),

@@ -26,9 +26,9 @@ use tracing::{debug, error, info, warn};
 use super::dial::{DialError, PeerConnection, dial, is_peer_response, open_stream};
 use super::handshake::HandshakeError;
 use super::limits::{
-    BACKOFF_MAX, BACKOFF_MIN, BULK_QUEUE_BYTES, CHUNK_BYTES, CHUNK_MESSAGES, CONTROL_QUEUE_BYTES,
-    DIAL_TIMEOUT, LANE_IDLE_TIMEOUT, LEAVE_DRAIN_TIMEOUT, LOG_QUEUE_BYTES, LOSS_REPORT_INTERVAL,
-    PING_INTERVAL, PING_TIMEOUT,
+    BACKOFF_MAX, BACKOFF_MIN, CONTROL_QUEUE_BYTES, DIAL_TIMEOUT, LOG_QUEUE_BYTES,
+    MESSAGE_LOSS_REPORT_INTERVAL, ON_DEMAND_IDLE_TIMEOUT, PING_INTERVAL, PING_TIMEOUT,
+    REMOVED_MEMBER_DRAIN_TIMEOUT, SEND_BATCH_BYTES_MAX, SEND_BATCH_MESSAGES_MAX, SNAPSHOT_QUEUE_BYTES,
 };
 use super::peer::{Peer, lock};
 use super::queue::Queue;
@@ -66,7 +66,7 @@ impl MessageClass {
         match self {
             MessageClass::Control => CONTROL_QUEUE_BYTES,
             MessageClass::Log => LOG_QUEUE_BYTES,
-            MessageClass::Bulk => BULK_QUEUE_BYTES,
+            MessageClass::Bulk => SNAPSHOT_QUEUE_BYTES,
         }
     }
 }
@@ -118,14 +118,14 @@ impl Lane {
     }
 
     /// Connects to the peer and sends queued messages. After the peer has left the cluster, the task exits once all
-    /// messages were sent or [`LEAVE_DRAIN_TIMEOUT`] has elapsed.
+    /// messages were sent or [`REMOVED_MEMBER_DRAIN_TIMEOUT`] has elapsed.
     pub(super) async fn run(self: Arc<Lane>, peer: Arc<Peer>) {
         tokio::select! {
             () = self.connection_loop(&peer) => {}
             () = self.report_lost_messages(&peer) => {}
             () = async {
                 peer.wait_until_removed().await;
-                sleep(LEAVE_DRAIN_TIMEOUT).await;
+                sleep(REMOVED_MEMBER_DRAIN_TIMEOUT).await;
             } => {}
         }
         self.connected.store(false, Ordering::Release);
@@ -134,12 +134,12 @@ impl Lane {
     }
 
     /// Reports lost messages to the raft core: the first loss immediately, later ones at most every
-    /// [`LOSS_REPORT_INTERVAL`].
+    /// [`MESSAGE_LOSS_REPORT_INTERVAL`].
     async fn report_lost_messages(&self, peer: &Peer) {
         loop {
             self.queue.wait_for_dropped_message().await;
             peer.service().on_peer_unreachable(peer.id());
-            sleep(LOSS_REPORT_INTERVAL).await;
+            sleep(MESSAGE_LOSS_REPORT_INTERVAL).await;
         }
     }
 
@@ -295,14 +295,15 @@ impl Lane {
         stream: &mut SendStream<Bytes>,
     ) -> Result<(), StreamError> {
         let mut batch = Vec::new();
-        let mut out = BytesMut::with_capacity(CHUNK_BYTES);
+        let mut out = BytesMut::with_capacity(SEND_BATCH_BYTES_MAX);
         loop {
             if !self.wait_for_message(peer).await {
                 return Ok(());
             }
             // Messages stay in the queue until the stream has capacity, because the queue enforces the limit.
-            wait_for_send_capacity(stream, CHUNK_BYTES).await?;
-            self.queue.take_batch(&mut batch, CHUNK_BYTES, CHUNK_MESSAGES);
+            wait_for_send_capacity(stream, SEND_BATCH_BYTES_MAX).await?;
+            self.queue
+                .take_batch(&mut batch, SEND_BATCH_BYTES_MAX, SEND_BATCH_MESSAGES_MAX);
             self.encode_messages(peer, &mut batch, &mut out);
             send_all(stream, out.split().freeze(), false).await?;
         }
@@ -314,7 +315,7 @@ impl Lane {
             if self.stays_connected_when_idle(peer) {
                 std::future::pending::<()>().await;
             }
-            sleep(LANE_IDLE_TIMEOUT).await;
+            sleep(ON_DEMAND_IDLE_TIMEOUT).await;
         };
         tokio::select! {
             biased;

@@ -6,9 +6,9 @@ const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
 
 /// Protocol version of this binary.
-pub const VERSION: u32 = 1;
+pub const PEER_PROTOCOL_VERSION: u32 = 1;
 /// Oldest protocol version that this binary supports. See [`VERSION`].
-pub const VERSION_MIN: u32 = 1;
+pub const PEER_PROTOCOL_VERSION_MIN: u32 = 1;
 
 /// Maximum size of a handshake frame. A larger frame closes the connection.
 pub(super) const HANDSHAKE_BYTES_MAX: usize = 4 * KIB;
@@ -23,9 +23,9 @@ pub const FRAME_BYTES_MAX: usize = 16 * MIB;
 /// Maximum total size of the forwarded proposals in one message. Larger batches are split into several messages.
 pub(super) const FORWARD_BYTES_MAX: usize = 4 * MIB;
 /// Number of bytes that a peer connection dequeues and sends at a time. A single larger message is sent alone.
-pub(super) const CHUNK_BYTES: usize = 128 * KIB;
+pub(super) const SEND_BATCH_BYTES_MAX: usize = 128 * KIB;
 /// Messages taken from a queue at a time, so that its lock is held only briefly.
-pub(super) const CHUNK_MESSAGES: usize = 4096;
+pub(super) const SEND_BATCH_MESSAGES_MAX: usize = 4096;
 
 /// Maximum size of the queue of control messages (heartbeats, votes) for one peer. When a queue is full, the message is
 /// dropped and the raft core is notified.
@@ -33,7 +33,7 @@ pub(super) const CONTROL_QUEUE_BYTES: usize = 8 * MIB;
 /// Maximum size of the queue of log messages for one peer: twice the raft core's append window (`inflight_bytes_max`).
 pub(super) const LOG_QUEUE_BYTES: usize = 64 * MIB;
 /// Maximum size of the queue of snapshot chunks for one peer: several times the raft core's window of snapshot chunks.
-pub(super) const BULK_QUEUE_BYTES: usize = 16 * MIB;
+pub(super) const SNAPSHOT_QUEUE_BYTES: usize = 16 * MIB;
 
 /// Maximum size of a frame on a bidirectional peer stream (link). The sender rejects a larger frame; a receiver
 /// closes the link.
@@ -60,7 +60,7 @@ pub(super) const BACKOFF_MIN: Duration = Duration::from_millis(50);
 /// Maximum interval between the starts of two connection attempts, including jitter.
 pub(super) const BACKOFF_MAX: Duration = Duration::from_millis(900);
 /// Minimum time between two reports of lost messages to the raft core while a peer is unreachable.
-pub(super) const LOSS_REPORT_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const MESSAGE_LOSS_REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Ping interval on each connection for control messages (heartbeats, votes). Pings detect a peer that disappeared
 /// without closing its connections.
@@ -77,16 +77,16 @@ pub(super) const DISTRO_PING_TIMEOUT: Duration = Duration::from_millis(5_000);
 /// A connection fails when sent data remains unacknowledged for this long (TCP_USER_TIMEOUT).
 pub(super) const UNACKED_DATA_TIMEOUT: Duration = Duration::from_secs(3);
 /// Idle timeout of a peer connection that is opened on demand.
-pub(super) const LANE_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const ON_DEMAND_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time during which queued messages are still sent to a member that has left the cluster.
-pub(super) const LEAVE_DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const REMOVED_MEMBER_DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Maximum number of non-member nodes to which this node sends raft responses. At the limit, the least recently seen
 /// node is evicted.
 pub(super) const NON_MEMBER_PEERS_MAX: usize = 64;
 /// Maximum number of remembered boot records (the latest process of each node), including those of removed nodes. Above
 /// it, the least recently seen one is evicted.
-pub(super) const KNOWN_BOOTS_MAX: usize = 1024;
+pub(super) const BOOT_RECORDS_MAX: usize = 1024;
 /// Maximum number of remote addresses or peers whose failures are logged separately, each once per minute. All
 /// others share one log line.
 pub(super) const FAILURE_LOG_SOURCES_MAX: usize = 1024;
@@ -95,6 +95,6 @@ pub(super) const FAILURE_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// HTTP/2 flow-control window of an authenticated connection and of each of its streams. The receiver delivers messages
 /// without waiting, so the window only has to cover the round trip.
-pub const WINDOW_BYTES: u32 = 8 << 20;
+pub const HTTP2_WINDOW_BYTES: u32 = 8 << 20;
 /// Maximum number of bytes that HTTP/2 may buffer before writing them to the socket.
 pub(super) const SEND_BUFFER_BYTES: usize = 512 * KIB;

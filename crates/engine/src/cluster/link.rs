@@ -18,14 +18,15 @@
 //!
 //! **Order.** Until a link ends, its frames arrive in the order in which they were sent, without gaps. Frames that have
 //! not arrived by then are lost; the next link does not repeat them. For each link the service gets one call of
-//! `on_link_opened`, then one of `on_frame_received` for each frame, then one of `on_link_closed`. A newer link of the same peer and kind
-//! replaces the older one: `on_link_closed` is called for the older link before `on_link_opened` for the newer.
+//! `on_link_opened`, then one of `on_frame_received` for each frame, then one of `on_link_closed`. A newer link of the
+//! same peer and kind replaces the older one: `on_link_closed` is called for the older link before `on_link_opened` for
+//! the newer.
 //!
 //! **No stale frames.** While a process is suspended, frames for it wait in buffers. They must not be handled when it
 //! resumes: the sender of a forwarded request, for example, has executed it locally in the meantime.
-//! [`LinkService::was_suspended`] is therefore checked immediately before each frame is delivered. When the service detects
-//! the suspension, it calls [`Links::reset`], which closes all links of a kind. The documentation of `reset` explains
-//! why no frame can slip through between these two mechanisms.
+//! [`LinkService::is_stale_after_process_pause`] is therefore checked immediately before each frame is delivered. When
+//! the service detects the suspension, it calls [`Links::reset`], which closes all links of a kind. The documentation
+//! of `reset` explains why no frame can slip through between these two mechanisms.
 //!
 //! **Failed peers.** A link ends when its socket reports an error, or when the peer does not respond to the pings of
 //! the node that opened it. Each node also sends pings on its connection for heartbeats and votes (`lane`). If those
@@ -132,7 +133,7 @@ pub trait LinkService: Send + Sync + fmt::Debug + 'static {
     /// suspended between this check and the handling of the frame. Code that depends on the time (a deadline, a
     /// timestamp) must therefore read the clock once, pass *that* reading to the same comparison, and use it for its
     /// action.
-    fn was_suspended(&self, kind: LinkKind) -> bool {
+    fn is_stale_after_process_pause(&self, kind: LinkKind) -> bool {
         let _ = kind;
         false
     }
@@ -194,8 +195,8 @@ impl Link {
     /// Appends a frame to the queue without blocking. Success does not mean that the frame will arrive.
     ///
     /// # Errors
-    /// [`FrameRejected`]: the frame was not accepted. A caller that needs every frame to arrive closes the link and starts again
-    /// on the next one.
+    /// [`FrameRejected`]: the frame was not accepted. A caller that needs every frame to arrive closes the link and
+    /// starts again on the next one.
     pub fn send(&self, frame: Bytes) -> Result<(), FrameRejected> {
         self.0.queue.push(frame)
     }

@@ -107,7 +107,8 @@ pub(super) struct PeerParams {
 }
 
 impl Peer {
-    /// Starts the peer's lanes, one connection task per message class. They stop on `shutdown` or [`Peer::mark_removed`].
+    /// Starts the peer's lanes, one connection task per message class. They stop on `shutdown` or
+    /// [`Peer::mark_removed`].
     pub(super) fn start(parts: PeerParams, shutdown: &Shutdown) -> Arc<Peer> {
         let PeerParams {
             id,

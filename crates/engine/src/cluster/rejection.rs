@@ -4,7 +4,7 @@ use raft::{Boot, Incarnation, NodeId};
 use storage::ClusterId;
 
 use super::identity::{ExpectedPeer, Identity};
-use super::limits::{ADDRESS_BYTES_MAX, VERSION, VERSION_MIN};
+use super::limits::{ADDRESS_BYTES_MAX, PEER_PROTOCOL_VERSION, PEER_PROTOCOL_VERSION_MIN};
 use proto::cluster as pb;
 
 /// Reason why a node rejected a peer handshake. The first variants are sent unauthenticated, as a numeric code only, so
@@ -44,8 +44,8 @@ pub enum HandshakeRejection {
 
     /// The remote node supports only other versions of the peer protocol.
     #[error(
-        "the remote node supports peer protocol versions {min} to {max}, and this node supports {VERSION_MIN} to \
-         {VERSION}: upgrade the older node"
+        "the remote node supports peer protocol versions {min} to {max}, and this node supports {PEER_PROTOCOL_VERSION_MIN} to \
+         {PEER_PROTOCOL_VERSION}: upgrade the older node"
     )]
     Version {
         /// Oldest protocol version supported by the remote node.
@@ -189,7 +189,7 @@ impl HandshakeRejection {
     }
 
     /// The numeric code sent to unauthenticated clients. `None` for reasons that are only sent after authentication.
-    pub(super) fn unauthenticated_code(&self) -> Option<u8> {
+    pub(super) fn code_for_unauthenticated_caller(&self) -> Option<u8> {
         match self {
             HandshakeRejection::LoopbackOnly => Some(1),
             HandshakeRejection::TokenUnset => Some(2),
@@ -201,7 +201,7 @@ impl HandshakeRejection {
         }
     }
 
-    /// Inverse of `HandshakeRejection::unauthenticated_code`.
+    /// Inverse of `HandshakeRejection::code_for_unauthenticated_caller`.
     pub(super) fn from_unauthenticated_code(number: u8) -> HandshakeRejection {
         match number {
             1 => HandshakeRejection::LoopbackOnly,
@@ -225,7 +225,7 @@ impl HandshakeRejection {
             HandshakeRejection::DuplicateProcess { .. } => 22,
             HandshakeRejection::StaleDataDirectory { .. } => 23,
             HandshakeRejection::Unknown(number) => *number,
-            early => early.unauthenticated_code().map_or(0, u32::from),
+            early => early.code_for_unauthenticated_caller().map_or(0, u32::from),
         };
         let known = |boot: Boot, address: &str| {
             let known = Identity {
@@ -248,8 +248,8 @@ impl HandshakeRejection {
         pb::Refused {
             reason,
             door: Some(server.to_proto()),
-            version_min: VERSION_MIN,
-            version_max: VERSION,
+            version_min: PEER_PROTOCOL_VERSION_MIN,
+            version_max: PEER_PROTOCOL_VERSION,
             known,
             known_remote,
         }

@@ -29,7 +29,7 @@ use super::calls::{Call, CallDecodeError, CallRejectionReason, CallReply};
 use super::clone_detection::{KnownBoots, LIVENESS_PING_TIMEOUT};
 use super::handshake::{self, Frame, HandshakeResult};
 use super::identity::{CallerKind, ExpectedPeer, LocalIdentity, PeerIdentity};
-use super::limits::{CALL_BYTES_MAX, PEER_CALL_TIMEOUT, PEER_HANDSHAKE_TIMEOUT, VERSION};
+use super::limits::{CALL_BYTES_MAX, PEER_CALL_TIMEOUT, PEER_HANDSHAKE_TIMEOUT, PEER_PROTOCOL_VERSION};
 use super::link::{LinkKind, Links};
 use super::log_limiter::FailureLogLimiter;
 use super::peer::InboundSecurity;
@@ -354,7 +354,7 @@ impl InboundConnection {
             && let Err(rejected) = self.server.known_boots.check_caller(self, caller).await
         {
             verdict.result = Err(rejected);
-            let proved = token.with_only_secret(verdict.secret_index);
+            let proved = token.with_secret_at_index(verdict.secret_index);
             verdict.reply = handshake::build_reply(&proved, &server, &challenge, &hello, &verdict.result);
         }
         let frame = verdict.reply.to_bytes();
@@ -379,7 +379,7 @@ impl InboundConnection {
             self.server.log_failure(self.remote, reason);
             return None;
         };
-        let version = verdict.result.as_ref().copied().unwrap_or(VERSION);
+        let version = verdict.result.as_ref().copied().unwrap_or(PEER_PROTOCOL_VERSION);
         let peer = Arc::new(PeerIdentity {
             kind,
             version,

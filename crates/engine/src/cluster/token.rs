@@ -7,8 +7,8 @@
 //! # Two tokens
 //! During token rotation, nodes know both the new and the old token: `new,old`. A node authenticates with its first
 //! token. If that is rejected, it tries the next one, and remembers for each address which one was accepted
-//! ([`DialHints`]). A called node accepts all of its tokens. Two nodes can therefore communicate if they have any token in
-//! common, regardless of the order in which nodes are restarted.
+//! ([`DialHints`]). A called node accepts all of its tokens. Two nodes can therefore communicate if they have any token
+//! in common, regardless of the order in which nodes are restarted.
 //!
 //! Older versions treat `new,old` as a single token, and a cluster may use such a token. The entire string therefore
 //! counts as an additional token, which is tried last. The same applies to quotes around the string
@@ -38,8 +38,8 @@ const LISTED_TOKEN_BYTES_MIN: usize = 8;
 /// Maximum number of tokens in a list. A string with more parts is treated as a single token.
 const LISTED_TOKENS_MAX: usize = 4;
 
-/// The shared secrets of a cluster (RNACOS_CLUSTER_TOKEN), if there are any, and whether nodes use TLS (RNACOS_PEER_TLS).
-/// Never printed.
+/// The shared secrets of a cluster (RNACOS_CLUSTER_TOKEN), if there are any, and whether nodes use TLS
+/// (RNACOS_PEER_TLS). Never printed.
 #[derive(Clone, Default)]
 pub struct ClusterToken {
     /// All accepted secrets, in the order in which they are tried. Empty without a token.
@@ -72,7 +72,7 @@ impl ClusterToken {
         own: Option<Arc<Reloadable<CertificateKeyPair>>>,
     ) -> ClusterToken {
         let text = settings.token.as_ref().map(settings::Secret::expose);
-        if text.is_some_and(looks_like_invalid_list) {
+        if text.is_some_and(looks_like_invalid_token_list) {
             tracing::warn!(
                 "RNACOS_CLUSTER_TOKEN contains a comma but is used as a single secret: a list such as NEW,OLD may have \
                  at most {LISTED_TOKENS_MAX} secrets, each with at least {LISTED_TOKEN_BYTES_MIN} characters"
@@ -91,11 +91,11 @@ impl ClusterToken {
         let token = settings.token.as_ref();
         let quoted = token.and_then(settings::Secret::expose_quoted);
         let new = ClusterToken::new(token.map(settings::Secret::expose).unwrap_or_default());
-        ClusterToken { tls, ..new }.with_quoted_form(quoted)
+        ClusterToken { tls, ..new }.with_quoted_alternative(quoted)
     }
 
     /// Also accepts the token with its surrounding quotes, which earlier versions treated as part of it.
-    fn with_quoted_form(self, quoted: Option<&str>) -> ClusterToken {
+    fn with_quoted_alternative(self, quoted: Option<&str>) -> ClusterToken {
         let Some(quoted) = quoted else {
             return self;
         };
@@ -152,7 +152,7 @@ impl ClusterToken {
     }
 
     /// Returns a copy of the token that contains only the secret at this index.
-    pub(super) fn with_only_secret(&self, place: usize) -> ClusterToken {
+    pub(super) fn with_secret_at_index(&self, place: usize) -> ClusterToken {
         ClusterToken {
             secrets: self.secrets.get(place).cloned().into_iter().collect(),
             alternative_count: 0,
@@ -167,7 +167,7 @@ impl ClusterToken {
             return self.clone();
         };
         let bind = |secret: &Arc<[u8]>| {
-            let bound = handshake_hmac(secret, CHANNEL_LABEL, channel, &[], &[])
+            let bound = handshake_hmac(secret, TLS_BINDING_HMAC_LABEL, channel, &[], &[])
                 .finalize()
                 .into_bytes();
             bound.as_slice().into()
@@ -180,7 +180,7 @@ impl ClusterToken {
 
     /// Computes the client's HMAC proof of the cluster token, using the first secret.
     pub(super) fn caller_proof(&self, challenge: &Nonce, hello: &[u8]) -> Proof {
-        handshake_hmac(self.first_secret(), CALLER_LABEL, challenge, hello, &[])
+        handshake_hmac(self.first_secret(), CALLER_HMAC_LABEL, challenge, hello, &[])
             .finalize()
             .into_bytes()
             .into()
@@ -194,7 +194,7 @@ impl ClusterToken {
         proof: &Proof,
     ) -> Option<usize> {
         let is_proved = |secret: &[u8]| {
-            handshake_hmac(secret, CALLER_LABEL, challenge, hello, &[])
+            handshake_hmac(secret, CALLER_HMAC_LABEL, challenge, hello, &[])
                 .verify_slice(proof)
                 .is_ok()
         };
@@ -207,7 +207,7 @@ impl ClusterToken {
     /// Computes the server's HMAC proof of the cluster token, using the first secret. `hello` contains the client's
     /// nonce.
     pub(super) fn server_proof(&self, challenge: &Nonce, hello: &[u8], response: &[u8]) -> Proof {
-        handshake_hmac(self.first_secret(), SERVER_LABEL, challenge, hello, response)
+        handshake_hmac(self.first_secret(), SERVER_HMAC_LABEL, challenge, hello, response)
             .finalize()
             .into_bytes()
             .into()
@@ -222,7 +222,7 @@ impl ClusterToken {
         response: &[u8],
         proof: &Proof,
     ) -> bool {
-        handshake_hmac(self.first_secret(), SERVER_LABEL, challenge, hello, response)
+        handshake_hmac(self.first_secret(), SERVER_HMAC_LABEL, challenge, hello, response)
             .verify_slice(proof)
             .is_ok()
     }
@@ -264,9 +264,9 @@ impl fmt::Debug for ClusterToken {
     }
 }
 
-const CALLER_LABEL: &[u8] = b"rnacos peer door 1, caller\0";
-const CHANNEL_LABEL: &[u8] = b"rnacos peer door 1, channel";
-const SERVER_LABEL: &[u8] = b"rnacos peer door 1, door\0\0\0";
+const CALLER_HMAC_LABEL: &[u8] = b"rnacos peer door 1, caller\0";
+const TLS_BINDING_HMAC_LABEL: &[u8] = b"rnacos peer door 1, channel";
+const SERVER_HMAC_LABEL: &[u8] = b"rnacos peer door 1, door\0\0\0";
 
 /// 32 unpredictable bytes from a cryptographic generator seeded by the operating system.
 pub(super) fn fresh_nonce() -> Nonce {
@@ -285,7 +285,7 @@ fn split_token_list(text: &str) -> Option<Vec<&str>> {
 }
 
 /// Returns true if the string is treated as a single token but looks like a malformed token list.
-fn looks_like_invalid_list(text: &str) -> bool {
+fn looks_like_invalid_token_list(text: &str) -> bool {
     text.contains(',') && split_token_list(text).is_none()
 }
 
@@ -344,13 +344,13 @@ mod tests {
         ] {
             assert_eq!(secrets(single), [single]);
             assert_eq!(
-                looks_like_invalid_list(single),
+                looks_like_invalid_token_list(single),
                 single.len() > 1 && single.contains(','),
                 "{single}"
             );
         }
         assert!(secrets("").is_empty());
-        let quoted = ClusterToken::new("a-secret").with_quoted_form(Some("'a-secret'"));
+        let quoted = ClusterToken::new("a-secret").with_quoted_alternative(Some("'a-secret'"));
         assert_eq!(
             (quoted.secret_count(), quoted.secret_indices_to_try("a:1")),
             (1, vec![0, 1])

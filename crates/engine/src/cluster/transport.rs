@@ -80,8 +80,8 @@ impl Transport {
         }))
     }
 
-    /// Queues a message without blocking. If it cannot be accepted it is dropped, and [`PeerService::on_peer_unreachable`] is
-    /// called soon after. Order is preserved within a message class.
+    /// Queues a message without blocking. If it cannot be accepted it is dropped, and
+    /// [`PeerService::on_peer_unreachable`] is called soon after. Order is preserved within a message class.
     pub fn send(&self, to: NodeId, message: Message) {
         let routes = self.0.routes.load();
         let Some(peer) = routes.peer(to) else {

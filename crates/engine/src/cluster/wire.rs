@@ -26,11 +26,11 @@ use super::limits::FRAME_BYTES_MAX;
 pub(super) use conversions::{
     change_from_proto, change_to_proto, configuration_from_proto, configuration_to_proto,
     disk_space_level_from_proto, disk_space_level_to_proto, entry_id_from_proto, entry_id_to_proto,
-    member_from_proto, member_to_proto, refusal_from_proto, refusal_to_proto,
+    member_from_proto, member_to_proto, raft_rejection_from_proto, raft_rejection_to_proto,
 };
 use proto::cluster as pb;
 
-const LENGTH_BYTES: usize = 4;
+const FRAME_LENGTH_PREFIX_BYTES: usize = 4;
 /// Upper bound for the size of a message without its payload. It is counted for each message in a queue.
 const MESSAGE_OVERHEAD_BYTES: usize = 96;
 
@@ -83,7 +83,7 @@ pub fn estimated_size_bytes(message: &Message) -> usize {
 pub fn encode(message: &Message, out: &mut BytesMut) -> Result<(), EncodeError> {
     let start = out.len();
     out.reserve(estimated_size_bytes(message));
-    out.put_bytes(0, 2 * LENGTH_BYTES);
+    out.put_bytes(0, 2 * FRAME_LENGTH_PREFIX_BYTES);
     let head = message::to_proto(message);
     let head_bytes = head.encoded_len();
     head.encode_raw(out);
@@ -92,14 +92,14 @@ pub fn encode(message: &Message, out: &mut BytesMut) -> Result<(), EncodeError> 
         Body::Snapshot(chunk) => out.put_slice(&chunk.data),
         _ => {}
     }
-    let bytes = out.len() - start - LENGTH_BYTES;
+    let bytes = out.len() - start - FRAME_LENGTH_PREFIX_BYTES;
     if bytes > FRAME_BYTES_MAX {
         out.truncate(start);
         return Err(EncodeError::TooLarge { bytes });
     }
     // Both lengths fit in a `u32`: the larger one is below 16 MiB.
     let lengths = [(bytes as u32).to_be_bytes(), (head_bytes as u32).to_be_bytes()];
-    if let Some(place) = out.get_mut(start..start + 2 * LENGTH_BYTES) {
+    if let Some(place) = out.get_mut(start..start + 2 * FRAME_LENGTH_PREFIX_BYTES) {
         place.copy_from_slice(lengths.as_flattened());
     }
     Ok(())
@@ -112,7 +112,7 @@ pub fn encode(message: &Message, out: &mut BytesMut) -> Result<(), EncodeError> 
 /// See [`DecodeError`]. Decoding never panics, and memory use is limited to a small multiple of the input size.
 pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
     let (length, rest) = frame
-        .split_first_chunk::<LENGTH_BYTES>()
+        .split_first_chunk::<FRAME_LENGTH_PREFIX_BYTES>()
         .ok_or(DecodeError::Malformed("the raft message frame has no header"))?;
     let (head, tail) = rest
         .split_at_checked(u32::from_be_bytes(*length) as usize)
@@ -138,19 +138,19 @@ const REPEATED_VALUES_MAX: usize = 65_536;
 
 /// Maximum size of the protobuf header of a message without proposals. The largest header sent (65,536 reader
 /// IDs) is 0.7 MiB.
-const HEAD_BYTES_MAX: usize = 4 << 20;
+const MESSAGE_HEADER_BYTES_MAX: usize = 4 << 20;
 
 /// Protobuf field number of forwarded proposals, whose payloads are in the protobuf header.
-const FORWARD_FIELD: u32 = 26;
+const PROPOSALS_FIELD_NUMBER: u32 = 26;
 /// Field numbers of the message bodies known to this version. Other fields are skipped without being parsed.
-const BODY_FIELDS: std::ops::RangeInclusive<u32> = 16..=31;
+const BODY_FIELD_NUMBERS: std::ops::RangeInclusive<u32> = 16..=31;
 
 /// Rejects a protobuf header that would need too much memory, before it is parsed.
 fn check_header_size(head: &[u8]) -> Result<(), DecodeError> {
     let mut rest = head;
     while !rest.is_empty() {
         let (number, kind) = decode_key(&mut rest)?;
-        if !BODY_FIELDS.contains(&number) || kind != WireType::LengthDelimited {
+        if !BODY_FIELD_NUMBERS.contains(&number) || kind != WireType::LengthDelimited {
             skip_field(kind, number, &mut rest, DecodeContext::default())?;
             continue;
         }
@@ -158,7 +158,7 @@ fn check_header_size(head: &[u8]) -> Result<(), DecodeError> {
         let (body, after) = rest.split_at_checked(length).ok_or(DecodeError::Malformed(
             "the length of the raft message body exceeds the enclosing protobuf message",
         ))?;
-        if number != FORWARD_FIELD && body.len() > HEAD_BYTES_MAX {
+        if number != PROPOSALS_FIELD_NUMBER && body.len() > MESSAGE_HEADER_BYTES_MAX {
             return Err(DecodeError::Malformed(
                 "the message header exceeds the size limit",
             ));
@@ -229,9 +229,9 @@ impl MessageFrameDecoder {
 
     /// Number of bytes missing from the length field, or from the frame if its length is known.
     fn missing_bytes(&self) -> Result<usize, DecodeError> {
-        match self.partial.first_chunk::<LENGTH_BYTES>() {
-            None => Ok(LENGTH_BYTES - self.partial.len()),
-            Some(length) => Ok(LENGTH_BYTES + parse_frame_length(length)? - self.partial.len()),
+        match self.partial.first_chunk::<FRAME_LENGTH_PREFIX_BYTES>() {
+            None => Ok(FRAME_LENGTH_PREFIX_BYTES - self.partial.len()),
+            Some(length) => Ok(FRAME_LENGTH_PREFIX_BYTES + parse_frame_length(length)? - self.partial.len()),
         }
     }
 }
@@ -240,13 +240,13 @@ type FrameAndRest<'a> = (&'a [u8], &'a [u8]);
 
 /// The first frame of `bytes`, without its length field, and the bytes that follow; `None` while it is incomplete.
 fn split_frame(bytes: &[u8]) -> Result<Option<FrameAndRest<'_>>, DecodeError> {
-    let Some((length, rest)) = bytes.split_first_chunk::<LENGTH_BYTES>() else {
+    let Some((length, rest)) = bytes.split_first_chunk::<FRAME_LENGTH_PREFIX_BYTES>() else {
         return Ok(None);
     };
     Ok(rest.split_at_checked(parse_frame_length(length)?))
 }
 
-fn parse_frame_length(length: &[u8; LENGTH_BYTES]) -> Result<usize, DecodeError> {
+fn parse_frame_length(length: &[u8; FRAME_LENGTH_PREFIX_BYTES]) -> Result<usize, DecodeError> {
     let length = u32::from_be_bytes(*length) as usize;
     if length > FRAME_BYTES_MAX {
         return Err(DecodeError::Malformed("the raft message frame exceeds 16 MiB"));

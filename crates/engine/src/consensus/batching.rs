@@ -15,14 +15,14 @@ use tokio::time::Instant;
 
 /// Batch size at which writes are appended without waiting. Such a batch amortizes the cost of a round well, and
 /// waiting longer would leave the disks idle.
-const ROUND_WRITES_MAX: usize = 64;
+const FULL_BATCH_WRITES: usize = 64;
 
 /// Maximum time that a batched write waits for the previous batch to be committed.
-const COMMIT_WAIT: Duration = Duration::from_millis(5);
+const COMMIT_WAIT_MAX: Duration = Duration::from_millis(5);
 
 /// Minimum number of writes for a replication round to count as large, after which the leader waits for the same
 /// clients to write again.
-const LARGE_ROUND_WRITES_MIN: usize = 8;
+const LARGE_BATCH_WRITES_MIN: usize = 8;
 
 /// Upper bound on the wait for the clients of a large write batch to write again. The wait is normally twice the
 /// batch's replication time.
@@ -54,7 +54,7 @@ impl WriteBatcher {
             && !is_committing
         {
             self.phase = match writes {
-                ..LARGE_ROUND_WRITES_MIN => BatchingPhase::Idle,
+                ..LARGE_BATCH_WRITES_MIN => BatchingPhase::Idle,
                 // The leader waits only until three quarters of the previous batch's clients have written again.
                 _ => BatchingPhase::Expecting {
                     writes: gathered + writes * 3 / 4,
@@ -71,7 +71,7 @@ impl WriteBatcher {
             BatchingPhase::Expecting { writes, .. } => gathered < writes,
             BatchingPhase::Idle | BatchingPhase::Committing { .. } => is_committing,
         };
-        if wants_more && gathered < ROUND_WRITES_MAX && self.next_deadline().is_some_and(|end| now < end) {
+        if wants_more && gathered < FULL_BATCH_WRITES && self.next_deadline().is_some_and(|end| now < end) {
             return false;
         }
         let earlier = match self.phase {
@@ -80,7 +80,7 @@ impl WriteBatcher {
         };
         self.batching_since = None;
         self.phase = BatchingPhase::Committing {
-            writes: (earlier + gathered).min(2 * ROUND_WRITES_MAX),
+            writes: (earlier + gathered).min(2 * FULL_BATCH_WRITES),
             since: now,
         };
         true
@@ -91,7 +91,7 @@ impl WriteBatcher {
         let since = self.batching_since?;
         Some(match self.phase {
             BatchingPhase::Expecting { until, .. } => until,
-            BatchingPhase::Idle | BatchingPhase::Committing { .. } => since + COMMIT_WAIT,
+            BatchingPhase::Idle | BatchingPhase::Committing { .. } => since + COMMIT_WAIT_MAX,
         })
     }
 }
@@ -118,7 +118,7 @@ mod tests {
         assert_eq!(rounds.next_deadline(), Some(at(8)));
         assert!(rounds.should_flush(1, true, at(8)), "members that are far away");
         assert_eq!(rounds.next_deadline(), None);
-        assert!(rounds.should_flush(ROUND_WRITES_MAX, true, at(9)));
+        assert!(rounds.should_flush(FULL_BATCH_WRITES, true, at(9)));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use raft::{Change, EntryId, Index, NodeId, ReadId, Refusal};
+use raft::{Change, EntryId, Index, NodeId, ReadId, RejectionReason};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
@@ -16,7 +16,7 @@ use domain::state::{Author, Command, Outcome};
 
 /// Maximum number of proposals, reads and membership or leadership requests queued for the raft loop. Additional
 /// ones are rejected.
-pub(crate) const REQUESTS_MAX: usize = 65_536;
+pub(crate) const QUEUED_REQUESTS_MAX: usize = 65_536;
 
 /// Timeout of a reader's first ReadIndex round, after which it retries under a new ID. If the queried leader dies, the
 /// round is lost silently (Raft thesis §6.4). The timeout doubles with each round, because on a busy machine the
@@ -72,15 +72,15 @@ pub(crate) enum NodeRequest {
     Propose(PendingOperationId),
     Read {
         id: ReadId,
-        reply: oneshot::Sender<Result<Index, Refusal>>,
+        reply: oneshot::Sender<Result<Index, RejectionReason>>,
     },
     Change {
         change: Change,
-        reply: oneshot::Sender<Result<EntryId, Refusal>>,
+        reply: oneshot::Sender<Result<EntryId, RejectionReason>>,
     },
     Transfer {
         to: Option<NodeId>,
-        reply: oneshot::Sender<Refusal>,
+        reply: oneshot::Sender<RejectionReason>,
     },
     Compact,
 }
@@ -250,7 +250,7 @@ impl Handle {
     ///
     /// # Errors
     /// The core's rejection, or `NoLeader` if the node is stopping.
-    pub async fn change(&self, change: Change) -> Result<EntryId, Refusal> {
+    pub async fn change(&self, change: Change) -> Result<EntryId, RejectionReason> {
         let (reply, outcome) = oneshot::channel();
         if self
             .shared
@@ -259,9 +259,9 @@ impl Handle {
             .await
             .is_err()
         {
-            return Err(Refusal::NoLeader);
+            return Err(RejectionReason::NoLeader);
         }
-        outcome.await.unwrap_or(Err(Refusal::NoLeader))
+        outcome.await.unwrap_or(Err(RejectionReason::NoLeader))
     }
 
     /// Transfers leadership to `to`, or to the most suitable member. Returns once this node is no longer the leader.
@@ -269,11 +269,13 @@ impl Handle {
     /// # Errors
     /// The core's rejection; `NotLeader` or `NoLeader` if this node is not the leader; `Transferring` if it is still
     /// the leader at the deadline.
-    pub async fn transfer(&self, to: Option<NodeId>, deadline: Instant) -> Result<(), Refusal> {
+    pub async fn transfer(&self, to: Option<NodeId>, deadline: Instant) -> Result<(), RejectionReason> {
         let mut status = self.shared.status.clone();
         let now = self.status();
         if !now.leads() {
-            return Err(now.leader().map_or(Refusal::NoLeader, Refusal::NotLeader));
+            return Err(now
+                .leader()
+                .map_or(RejectionReason::NoLeader, RejectionReason::NotLeader));
         }
         let (reply, rejection) = oneshot::channel();
         if self
@@ -283,14 +285,14 @@ impl Handle {
             .await
             .is_err()
         {
-            return Err(Refusal::NoLeader);
+            return Err(RejectionReason::NoLeader);
         }
         let handed_over = status.wait_for(|status| !status.leads());
         tokio::select! {
             biased;
             Ok(rejection) = rejection => Err(rejection),
-            handed = handed_over => handed.map(drop).map_err(|_| Refusal::NoLeader),
-            () = tokio::time::sleep_until(deadline) => Err(Refusal::Transferring),
+            handed = handed_over => handed.map(drop).map_err(|_| RejectionReason::NoLeader),
+            () = tokio::time::sleep_until(deadline) => Err(RejectionReason::Transferring),
         }
     }
 
@@ -324,7 +326,7 @@ impl Handle {
     /// True if three quarters of the capacity for in-flight operations is in use.
     pub fn is_nearly_full(&self) -> bool {
         let (operations, bytes) = self.load();
-        operations >= super::pending::OPERATIONS_MAX / 4 * 3
+        operations >= super::pending::PENDING_OPERATIONS_MAX / 4 * 3
             || bytes >= super::pending::PENDING_BYTES_MAX / 4 * 3
     }
 
@@ -375,7 +377,7 @@ impl Handle {
         }
         match index.await {
             Ok(Ok(index)) => Ok(index),
-            Ok(Err(Refusal::Overloaded)) => Err(ReadIndexRoundError::Failed(ReadError::Overloaded)),
+            Ok(Err(RejectionReason::Overloaded)) => Err(ReadIndexRoundError::Failed(ReadError::Overloaded)),
             Ok(Err(_passing)) => Err(ReadIndexRoundError::Retry),
             Err(_loop_gone) => Err(ReadIndexRoundError::Failed(ReadError::Stopping)),
         }

@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use super::node::{NodeEvent, panic_reason};
 
 /// Maximum number of queued disk reads. The raft core requests at most a few per member, so the queue cannot fill up.
-const LOADS_MAX: usize = 4_096;
+const QUEUED_LOG_READS_MAX: usize = 4_096;
 
 #[derive(Debug)]
 pub(super) struct LogLoader {
@@ -24,7 +24,7 @@ impl LogLoader {
         snapshots: Snapshots,
         events: mpsc::Sender<NodeEvent>,
     ) -> std::io::Result<LogLoader> {
-        let (loads, mut queue) = mpsc::channel::<LoadRequest>(LOADS_MAX);
+        let (loads, mut queue) = mpsc::channel::<LoadRequest>(QUEUED_LOG_READS_MAX);
         let thread = std::thread::Builder::new().name("loader".into()).spawn(move || {
             while let Some(load) = queue.blocking_recv() {
                 let work = AssertUnwindSafe(|| load_from_disk(&reader, &snapshots, load.target));
@@ -54,7 +54,7 @@ impl LogLoader {
             && let Err(mpsc::error::TrySendError::Full(load)) = sender.try_send(load)
         {
             panic!(
-                "more than {LOADS_MAX} log reads are pending (last: {:?}): the raft core exceeded its limit",
+                "more than {QUEUED_LOG_READS_MAX} log reads are pending (last: {:?}): the raft core exceeded its limit",
                 load.id
             );
         }

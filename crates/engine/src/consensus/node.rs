@@ -18,7 +18,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use raft::{
     Body, DiskSpaceLevel, Effects, EntryId, Identity, Index, Input, LoadId, LoadResult, Message, NodeId,
-    Proposal, ProposalId, Raft, ReadId, Refusal, RoleChange, RoleKind, SnapshotMeta, SnapshotTask, Token,
+    Proposal, ProposalId, Raft, ReadId, RejectionReason, RoleChange, RoleKind, SnapshotMeta, SnapshotTask,
+    Token,
 };
 use storage::{LogReader, LogWriter, SnapshotRejection, Snapshots, WriterEvent, WriterHandle, WriterMetrics};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -26,10 +27,10 @@ use tokio::time::{Instant, sleep_until};
 
 use super::applier::{Applier, ApplierParams, ApplierTask};
 use super::batching::WriteBatcher;
-use super::handle::{Handle, HandleState, NodeRequest, ProposeError, REQUESTS_MAX};
+use super::handle::{Handle, HandleState, NodeRequest, ProposeError, QUEUED_REQUESTS_MAX};
 use super::loader::LogLoader;
 use super::pending::{PendingOperations, ProposalAttempt, request_id_base};
-use super::queues::{Inbox, InboxCounters, MESSAGES_MAX, MessageBatch, QueueGauges};
+use super::queues::{INBOX_BATCHES_MAX, Inbox, InboxCounters, MessageBatch, QueueGauges};
 use super::status::{self, Counts, NodeStatus};
 use super::ticks::{TICK, TickTimer};
 use super::transport::Transport;
@@ -45,13 +46,13 @@ const INPUTS_PER_ITERATION_MAX: usize = 1_024;
 
 /// Maximum number of queued events from the disk I/O threads. When the queue is full these threads block; the raft
 /// event loop never does.
-const EVENTS_MAX: usize = 65_536;
+const QUEUED_NODE_EVENTS_MAX: usize = 65_536;
 
 /// Smallest ID of a membership change or leadership transfer request. All proposal IDs are below it.
-const FIRST_CONTROL_ID: u64 = 1 << 63;
+const FIRST_CONTROL_REQUEST_ID: u64 = 1 << 63;
 
 /// Ticks between scans for operations that need a retry (100 ms).
-const RETRY_TICKS: u64 = 5;
+const RETRY_SCAN_INTERVAL_TICKS: u64 = 5;
 
 /// Ticks between updates of the limit on log data retained for lagging members (1 s).
 const LOG_RETENTION_UPDATE_TICKS: u64 = 50;
@@ -137,7 +138,7 @@ pub struct Node {
     log: WriterHandle,
     /// Number of writes submitted to the log writer since the start.
     submitted: Arc<AtomicU64>,
-    reads: HashMap<ReadId, oneshot::Sender<Result<Index, Refusal>>>,
+    reads: HashMap<ReadId, oneshot::Sender<Result<Index, RejectionReason>>>,
     control: HashMap<ProposalId, ControlRequest>,
     next_control: u64,
     /// Ticks since the start, used to schedule retries.
@@ -173,8 +174,8 @@ impl std::fmt::Debug for Node {
 }
 
 enum ControlRequest {
-    Change(oneshot::Sender<Result<EntryId, Refusal>>),
-    Transfer(oneshot::Sender<Refusal>),
+    Change(oneshot::Sender<Result<EntryId, RejectionReason>>),
+    Transfer(oneshot::Sender<RejectionReason>),
 }
 
 impl ControlRequest {
@@ -216,10 +217,10 @@ impl Node {
         let applied_at_start = recovered.applied;
         seeded::inject_raft_bug(&mut config);
         let raft = Raft::new(config, identity, recovered, seed)?;
-        let (message_sender, messages) = mpsc::channel(MESSAGES_MAX);
-        let (unreachable_sender, unreachable) = mpsc::channel(MESSAGES_MAX);
-        let (event_sender, events) = mpsc::channel(EVENTS_MAX);
-        let (request_sender, requests) = mpsc::channel(REQUESTS_MAX);
+        let (message_sender, messages) = mpsc::channel(INBOX_BATCHES_MAX);
+        let (unreachable_sender, unreachable) = mpsc::channel(INBOX_BATCHES_MAX);
+        let (event_sender, events) = mpsc::channel(QUEUED_NODE_EVENTS_MAX);
+        let (request_sender, requests) = mpsc::channel(QUEUED_REQUESTS_MAX);
         let (applied_sender, applied) = watch::channel(applied_at_start);
         let events_weak = event_sender.downgrade();
         let pending = Arc::new(PendingOperations::new(&identity));
@@ -289,7 +290,7 @@ impl Node {
             submitted,
             reads: HashMap::new(),
             control: HashMap::new(),
-            next_control: FIRST_CONTROL_ID,
+            next_control: FIRST_CONTROL_REQUEST_ID,
             tick: 0,
             ticks: TickTimer::new(clock::now()),
             published_at: clock::now(),
@@ -371,7 +372,7 @@ impl Node {
                 self.counts.leaderless_ticks += 1;
             }
             self.raft.step(Input::Tick);
-            if self.tick.is_multiple_of(RETRY_TICKS) {
+            if self.tick.is_multiple_of(RETRY_SCAN_INTERVAL_TICKS) {
                 self.retry_operations();
             }
             if self.tick.is_multiple_of(LOG_RETENTION_UPDATE_TICKS) {
@@ -683,8 +684,8 @@ impl Node {
         }
     }
 
-    fn on_proposal_outcome(&mut self, id: ProposalId, result: Result<EntryId, Refusal>) {
-        if id.0 < FIRST_CONTROL_ID {
+    fn on_proposal_outcome(&mut self, id: ProposalId, result: Result<EntryId, RejectionReason>) {
+        if id.0 < FIRST_CONTROL_REQUEST_ID {
             match result {
                 Ok(at) => self.pending.on_appended(id, at.term),
                 Err(rejection) => self.pending.on_rejected(id, rejection),

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Mutex;
 
 use bytes::Bytes;
-use raft::{Boot, Identity, Incarnation, ProposalId, Refusal, Term};
+use raft::{Boot, Identity, Incarnation, ProposalId, RejectionReason, Term};
 use tokio::sync::oneshot;
 
 use super::handle::ProposeError;
@@ -18,7 +18,7 @@ use domain::state::Outcome;
 /// Maximum number of operations in flight on a node. The state machine remembers the results of the last 65,536
 /// operations of a write session. This limit is lower, so the result of an operation that is retried is always
 /// still known, and the operation is not applied twice.
-pub(crate) const OPERATIONS_MAX: usize = 16_384;
+pub(crate) const PENDING_OPERATIONS_MAX: usize = 16_384;
 
 /// Maximum total size of the commands in flight. Above it, writers are rejected with `Overloaded`.
 pub(crate) const PENDING_BYTES_MAX: usize = 128 << 20;
@@ -84,7 +84,7 @@ pub(crate) struct PendingOperationId(u64);
 
 /// Ticks after which a forwarded proposal that is not applied is considered lost and is retried (1 s). The timeout
 /// doubles with each attempt, so that retries do not keep adding load to a slow cluster.
-const FORWARD_LOST_TICKS: u64 = 50;
+const FORWARD_TIMEOUT_TICKS: u64 = 50;
 
 /// Proposal and read request IDs consist of 19 bits of the restart counter above a 44-bit sequence number. They
 /// stay below the IDs of membership and leadership requests, which have bit 63 set.
@@ -133,7 +133,7 @@ impl PendingOperations {
         if let Some(reason) = &inner.closed {
             return Err(reason.clone());
         }
-        if inner.operations.len() >= OPERATIONS_MAX || inner.bytes >= PENDING_BYTES_MAX {
+        if inner.operations.len() >= PENDING_OPERATIONS_MAX || inner.bytes >= PENDING_BYTES_MAX {
             return Err(ProposeError::Overloaded);
         }
         inner.next += 1;
@@ -201,7 +201,7 @@ impl PendingOperations {
     /// Records that a leader rejected an attempt, or that the core did because it knows no leader. After a transient
     /// rejection the operation waits for its next attempt. Any other rejection is reported to the writer, as `Unknown`
     /// if another attempt may be in a log.
-    pub(crate) fn on_rejected(&self, id: ProposalId, rejection: Refusal) {
+    pub(crate) fn on_rejected(&self, id: ProposalId, rejection: RejectionReason) {
         let mut inner = self.lock();
         let Some(counter) = inner.open_attempts.remove(&id) else {
             return;
@@ -217,9 +217,9 @@ impl PendingOperations {
         }
         operation.attempt = AttemptState::None;
         let error = match rejection {
-            Refusal::Overloaded => ProposeError::Overloaded,
-            Refusal::LowOnSpace => ProposeError::LowOnSpace,
-            Refusal::TooLarge => ProposeError::TooLarge,
+            RejectionReason::Overloaded => ProposeError::Overloaded,
+            RejectionReason::LowOnSpace => ProposeError::LowOnSpace,
+            RejectionReason::TooLarge => ProposeError::TooLarge,
             _ => return,
         };
         let definite = operation.open_attempts.is_empty();
@@ -324,7 +324,7 @@ impl PendingOperation {
                 let doublings = u32::try_from(self.open_attempts.len().saturating_sub(1))
                     .unwrap_or(u32::MAX)
                     .min(6);
-                let lost = at + (FORWARD_LOST_TICKS << doublings);
+                let lost = at + (FORWARD_TIMEOUT_TICKS << doublings);
                 sent < term || (!self_leads && tick >= lost)
             }
         }
@@ -359,7 +359,7 @@ mod tests {
     fn rejected_first_attempt_is_definite_failure() {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
         let ready = pending.start_first_attempt(ticket, TERM, 0).unwrap();
-        pending.on_rejected(ready.id, Refusal::Overloaded);
+        pending.on_rejected(ready.id, RejectionReason::Overloaded);
         assert_eq!(outcome.try_recv().unwrap(), Err(ProposeError::Overloaded));
         assert_eq!(pending.count_and_bytes(), (0, 0));
     }
@@ -369,7 +369,7 @@ mod tests {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
         let _lost = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         let again = pending.retry(TERM.next(), 1, false);
-        pending.on_rejected(again[0].id, Refusal::Overloaded);
+        pending.on_rejected(again[0].id, RejectionReason::Overloaded);
         assert_eq!(outcome.try_recv().unwrap(), Err(ProposeError::Unknown));
     }
 
@@ -377,7 +377,7 @@ mod tests {
     fn transient_rejection_waits_for_next_leader() {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
         let first = pending.start_first_attempt(ticket, TERM, 0).unwrap();
-        pending.on_rejected(first.id, Refusal::NoLeader);
+        pending.on_rejected(first.id, RejectionReason::NoLeader);
         assert!(outcome.try_recv().is_err());
         assert_eq!(pending.retry(TERM, 1, true).len(), 1);
         assert!(pending.retry(TERM, 2, true).is_empty(), "it is under way");
@@ -395,7 +395,7 @@ mod tests {
             let old = other.start_first_attempt(old_ticket, TERM, 0).unwrap();
             assert_ne!(old.id, ready.id);
             assert!(old.id.0 < 1 << 63, "ids of control requests begin there");
-            pending.on_rejected(old.id, Refusal::Overloaded);
+            pending.on_rejected(old.id, RejectionReason::Overloaded);
             assert!(outcome.try_recv().is_err());
         }
         assert!(!pending.abandon(ticket), "it may be in a log");
@@ -412,10 +412,14 @@ mod tests {
     fn forwarded_attempt_is_retried_with_backoff() {
         let (pending, ticket, _outcome) = pending_operation_fixture();
         let _first = pending.start_first_attempt(ticket, TERM, 0).unwrap();
-        assert!(pending.retry(TERM, FORWARD_LOST_TICKS - 1, false).is_empty());
-        assert_eq!(pending.retry(TERM, FORWARD_LOST_TICKS, false).len(), 1);
-        assert!(pending.retry(TERM, 3 * FORWARD_LOST_TICKS - 1, false).is_empty());
-        assert_eq!(pending.retry(TERM, 3 * FORWARD_LOST_TICKS, false).len(), 1);
+        assert!(pending.retry(TERM, FORWARD_TIMEOUT_TICKS - 1, false).is_empty());
+        assert_eq!(pending.retry(TERM, FORWARD_TIMEOUT_TICKS, false).len(), 1);
+        assert!(
+            pending
+                .retry(TERM, 3 * FORWARD_TIMEOUT_TICKS - 1, false)
+                .is_empty()
+        );
+        assert_eq!(pending.retry(TERM, 3 * FORWARD_TIMEOUT_TICKS, false).len(), 1);
     }
 
     #[test]

@@ -11,12 +11,12 @@ use super::applier::ApplierTask;
 use super::node::NodeEvent;
 
 /// Maximum number of queued batches of peer messages. Additional ones are dropped, and raft resends the messages.
-pub(super) const MESSAGES_MAX: usize = 4_096;
+pub(super) const INBOX_BATCHES_MAX: usize = 4_096;
 
 /// Maximum total size of queued peer messages. Additional ones are dropped, and raft resends them. The limit is twice
 /// what a leader may have in flight to this node (`raft::Config::inflight_bytes_max`), so one leader alone never
 /// reaches it.
-pub(super) const MESSAGES_BYTES_MAX: usize = 64 << 20;
+pub(super) const INBOX_BYTES_MAX: usize = 64 << 20;
 
 /// Approximate memory usage of a message without its payload.
 const MESSAGE_BASE_BYTES: usize = 128;
@@ -58,7 +58,7 @@ impl Inbox {
         let count = messages.len() as u64;
         let before = self.load.bytes.fetch_add(bytes, Relaxed);
         // If the queue is empty, a batch of any size is accepted: its memory is already allocated.
-        let fits = before == 0 || before.saturating_add(bytes) <= MESSAGES_BYTES_MAX;
+        let fits = before == 0 || before.saturating_add(bytes) <= INBOX_BYTES_MAX;
         let delivered = fits && self.messages.try_send(MessageBatch { messages, bytes }).is_ok();
         if !delivered {
             self.load.bytes.fetch_sub(bytes, Relaxed);
@@ -183,7 +183,7 @@ mod tests {
     /// limit alone would allow 4,096 batches of 1 MiB each.
     #[tokio::test]
     async fn inbox_is_bounded_by_bytes_and_dequeue_frees_capacity() {
-        let (messages, mut queue) = mpsc::channel(MESSAGES_MAX);
+        let (messages, mut queue) = mpsc::channel(INBOX_BATCHES_MAX);
         let (unreachable, _notes) = mpsc::channel(1);
         let load = Arc::new(InboxCounters::default());
         let inbox = Inbox {
@@ -194,7 +194,7 @@ mod tests {
         let mut taken = 0;
         while inbox.deliver(forwarded_proposal_messages(1 << 20)) {
             taken += 1;
-            assert!(taken < MESSAGES_MAX, "nothing bounds the bytes");
+            assert!(taken < INBOX_BATCHES_MAX, "nothing bounds the bytes");
         }
         assert_eq!(taken, 63, "with what each takes besides its payload");
         assert_eq!(load.dropped.load(Relaxed), 1);
@@ -205,7 +205,7 @@ mod tests {
         }
         assert_eq!(load.bytes.load(Relaxed), 0);
         assert!(
-            inbox.deliver(forwarded_proposal_messages(MESSAGES_BYTES_MAX)),
+            inbox.deliver(forwarded_proposal_messages(INBOX_BYTES_MAX)),
             "one alone is always taken"
         );
     }

@@ -1,6 +1,6 @@
 //! Status of the node, for health checks, metrics and the console.
 
-use raft::{Boot, Conflict, DiskSpaceLevel, Identity, NodeId, RoleKind, Status};
+use raft::{Boot, DiskSpaceLevel, Identity, LogConflict, NodeId, RoleKind, Status};
 
 /// Point-in-time status of the node, replaced on every role change and every tick.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,7 +87,7 @@ fn log_possible_data_loss(before: Option<Boot>, now: Option<Boot>) {
     }
 }
 
-fn log_data_conflict_change(before: Option<Conflict>, now: Option<Conflict>) {
+fn log_data_conflict_change(before: Option<LogConflict>, now: Option<LogConflict>) {
     match now {
         Some(conflict) if before != now => tracing::error!(
             index = conflict.index.0,

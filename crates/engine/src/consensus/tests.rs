@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use raft::{
-    Body, Boot, Configuration, DiskSpaceLevel, EntryId, Incarnation, Index, Member, Message, NodeId, Refusal,
-    Sender, Term, VoteRequest,
+    Body, Boot, Configuration, DiskSpaceLevel, EntryId, Incarnation, Index, Member, Message, NodeId,
+    RejectionReason, Sender, Term, VoteRequest,
 };
 use storage::{ClusterId, DataDir, Options, Volume};
 
@@ -15,7 +15,7 @@ use super::{Handle, Inbox, Node, NodeParams, NodeStatus, ProposeError, Transport
 use crate::clock;
 use crate::shutdown::Shutdown;
 use domain::model::NamespaceId;
-use domain::namespace::NamespaceData;
+use domain::namespace::NamespaceFields;
 use domain::state::{Command, Event, Outcome, State};
 
 /// Timeout that is only exceeded if there is a bug.
@@ -76,7 +76,7 @@ impl RunningNode {
     }
 
     async fn create_namespace(&self, name: &str) -> Result<Outcome, ProposeError> {
-        let wanted = NamespaceData {
+        let wanted = NamespaceFields {
             id: NamespaceId::new(name),
             name: name.to_owned(),
             description: String::new(),
@@ -208,6 +208,6 @@ async fn non_leader_cannot_transfer_leadership() {
         .handle
         .transfer(Some(NodeId(2)), clock::now() + TEST_TIMEOUT)
         .await;
-    assert_eq!(result, Err(Refusal::NoLeader));
+    assert_eq!(result, Err(RejectionReason::NoLeader));
     node.stop().await;
 }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{Delta, Instance, Kind, Origin, Timestamp};
+use domain::naming::{Instance, InstanceKind, Origin, RecordDelta, Timestamp};
 
 /// An operation on an instance that is kept alive by heartbeats.
 #[derive(Clone, Debug, PartialEq)]
@@ -52,7 +52,7 @@ pub enum OperationResult {
     /// The instance is unknown and the heartbeat carries no instance data. The client must register.
     UnknownBeat,
     /// The service contains instances of the other kind (ephemeral or persistent).
-    WrongKind(Kind),
+    WrongKind(InstanceKind),
     /// The registry is full; nothing was changed.
     Full,
     /// The receiving node cannot currently execute the operation, because it is starting or its process was paused.
@@ -82,7 +82,7 @@ pub struct Reply {
     pub result: OperationResult,
     /// The executing node and its new record of the instance, so that the forwarding node can serve the change
     /// immediately. `None` if nothing has changed.
-    pub record: Option<(Origin, Delta)>,
+    pub record: Option<(Origin, RecordDelta)>,
 }
 
 /// A message on a forwarding stream, in either direction.

@@ -20,7 +20,7 @@ use domain::naming::ReplicatedNamingValue;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum number of naming changes buffered while naming data is loaded from the state machine. Above it, the load is
 /// restarted.
-const CHANGES_DURING_READ_MAX: usize = 10_000;
+const BUFFERED_NAMING_CHANGES_MAX: usize = 10_000;
 
 /// Whether the registry has loaded the persistent naming data from the raft state machine.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ impl NamingLoadState {
         let NamingLoadState::Reading(missed) = self else {
             return;
         };
-        if missed.len() + changes.len() > CHANGES_DURING_READ_MAX {
+        if missed.len() + changes.len() > BUFFERED_NAMING_CHANGES_MAX {
             *self = NamingLoadState::NotLoaded;
         } else {
             missed.extend_from_slice(changes);

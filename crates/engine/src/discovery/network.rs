@@ -289,7 +289,7 @@ impl LinkService for DiscoveryLinkService {
         }
     }
 
-    fn was_suspended(&self, kind: LinkKind) -> bool {
+    fn is_stale_after_process_pause(&self, kind: LinkKind) -> bool {
         let discovery = self.0.upgrade();
         discovery.is_some_and(|discovery| discovery.is_link_stale_after_pause(kind))
     }

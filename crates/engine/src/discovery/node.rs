@@ -17,17 +17,17 @@ use super::network::{FORWARD_TIMEOUT, PendingForwards};
 use super::record_file::{RecordFileWriter, SavedRecords, newest_record_timestamp};
 use super::response_cache::ResponseCache;
 use super::watermark::{PreviousRun, RestartInfo, TimestampWatermark};
-use crate::capacity::{Capacity, OWN_RECORDS_MIN};
+use crate::capacity::{Capacity, LOCAL_RECORD_CAPACITY_MIN};
 use crate::clock;
 use crate::cluster::{Link, LinkKind, Links};
 use crate::error::{Error, Result};
 use domain::distro::{
-    CLIENT_REDO_WAIT_MS, CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, responsible_member,
+    CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, REREGISTRATION_WAIT_MS, responsible_member,
 };
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, Clocks, Delta, HeartbeatResult, Instance, InstanceKindMismatch, Kind, Origin, Owner,
-    Registration, Registry, RegistryEvent, ReplicatedNamingValue, Timestamp, TimestampClock,
+    BUCKET_COUNT, HeartbeatResult, Instance, InstanceKind, InstanceKindMismatch, Origin, Owner, RecordDelta,
+    Registration, Registry, RegistryClocks, RegistryEvent, ReplicatedNamingValue, Timestamp, TimestampClock,
 };
 use domain::seeded::{self, Bug};
 
@@ -45,7 +45,7 @@ const SWEEP_INTERVAL_MS: u64 = 10_000 / BUCKET_COUNT as u64;
 /// Maximum number of registry hash buckets swept for empty services in one step when the sweep has fallen behind.
 const SWEEP_BUCKETS_MAX: u64 = 16;
 /// Length of a process pause after which other nodes may have dropped this node's instances, in milliseconds.
-const SUSPENSION_MAX_MS: u64 = GRACE_PERIOD_MS - 5_000;
+const PROCESS_PAUSE_MAX_MS: u64 = GRACE_PERIOD_MS - 5_000;
 
 /// Called with the events of each change, in order. It is called under the lock, so it must not block.
 pub type RegistryEventCallback = Box<dyn Fn(Vec<RegistryEvent>) + Send + Sync>;
@@ -248,7 +248,7 @@ impl Discovery {
         let (keeper, last_known) = RecordFileWriter::open(instances, me, downtime_ms, CLOCK_START_MS);
         // New operations must get higher timestamps than those assigned before the restart, even if the wall clock was
         // set back in the meantime.
-        let clocks = Clocks {
+        let clocks = RegistryClocks {
             lists: TimestampClock::new(floor, CLOCK_START_MS),
             records: TimestampClock::new(
                 records_floor.max(newest_record_timestamp(&last_known)),
@@ -259,7 +259,7 @@ impl Discovery {
         registry.set_memory_limit(parts.capacity.registry_bytes_max());
         registry.replace_replicated_values(CLOCK_START_MS, (parts.rows)()?);
         if expects_clients || !last_known.is_empty() {
-            distro.set_reregistration_deadline(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
+            distro.set_reregistration_deadline(CLOCK_START_MS + REREGISTRATION_WAIT_MS);
         }
         Ok(Arc::new(Discovery {
             shared: Mutex::new(DiscoveryState {
@@ -301,7 +301,7 @@ impl Discovery {
 
     /// Sets the callback that closes client connections when the registry has to restart. Only the first call has an
     /// effect.
-    pub fn set_disconnect_clients(&self, hang_up: DisconnectClientsFn) {
+    pub fn set_disconnect_callback(&self, hang_up: DisconnectClientsFn) {
         let _first = self.disconnect_clients.set(hang_up);
     }
 
@@ -311,7 +311,7 @@ impl Discovery {
     }
 
     /// Updates the registry and publishes the resulting events.
-    pub fn update<T>(&self, change: impl FnOnce(&mut Registry, u64) -> T) -> T {
+    pub fn update_registry<T>(&self, change: impl FnOnce(&mut Registry, u64) -> T) -> T {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
         let done = change(&mut shared.registry, now_ms);
@@ -416,7 +416,7 @@ impl Discovery {
 
     /// Applies a record returned by the node that executed an operation. Readers on this node then see the change
     /// before the client gets its response.
-    pub(super) fn apply_record(&self, origin: Origin, record: Delta) {
+    pub(super) fn apply_record(&self, origin: Origin, record: RecordDelta) {
         let mut shared = self.lock();
         shared.registry.apply_record(self.now_ms(), origin, record);
         self.publish_events(&mut shared);
@@ -428,11 +428,11 @@ impl Discovery {
     }
 
     /// Returns whether this process was suspended for too long for links of this kind. See
-    /// `LinkService::was_suspended`.
+    /// `LinkService::is_stale_after_process_pause`.
     pub(super) fn is_link_stale_after_pause(&self, kind: LinkKind) -> bool {
         let bound_ms = match kind {
             LinkKind::Forward => duration_to_ms(FORWARD_TIMEOUT),
-            LinkKind::Distro => SUSPENSION_MAX_MS,
+            LinkKind::Distro => PROCESS_PAUSE_MAX_MS,
         };
         self.since_last_tick_ms(self.now_ms()) > bound_ms
     }
@@ -527,7 +527,7 @@ impl Discovery {
             own_records: registry.local_record_count(),
             replicated_records: registry.replicated_origins().map(|(_, _, records)| records).sum(),
             registry_bytes: registry.memory_bytes(),
-            remaining_bytes: registry.remaining_capacity_bytes(OWN_RECORDS_MIN),
+            remaining_bytes: registry.remaining_capacity_bytes(LOCAL_RECORD_CAPACITY_MIN),
             response_cache_bytes: shared.response_cache.size_bytes(),
             forwarded: self.forwards.in_flight_count(),
             distro: shared.distro.stats(registry),
@@ -539,7 +539,7 @@ impl Discovery {
     pub fn set_expiry_enabled(&self, expires: bool) {
         let before = self.expiry_enabled.swap(expires, Ordering::AcqRel);
         if expires && !before {
-            self.update(Registry::renew_heartbeat_deadlines);
+            self.update_registry(Registry::renew_heartbeat_deadlines);
         }
     }
 
@@ -631,7 +631,7 @@ impl Discovery {
             links.reset(LinkKind::Forward);
         }
         // Without other members, no node can have dropped this node's instances during the process pause.
-        if late_ms <= SUSPENSION_MAX_MS || shared.is_single_node() {
+        if late_ms <= PROCESS_PAUSE_MAX_MS || shared.is_single_node() {
             // Heartbeats could not be received while this process was paused.
             shared.registry.renew_heartbeat_deadlines(now_ms);
             return false;
@@ -654,7 +654,7 @@ impl Discovery {
         };
         shared.registry = Registry::new(
             me,
-            Clocks {
+            RegistryClocks {
                 lists: TimestampClock::new(times.lists.0, now_ms),
                 records: TimestampClock::new(times.records.0, now_ms),
             },
@@ -667,7 +667,7 @@ impl Discovery {
         shared.records_restored = false;
         shared
             .distro
-            .set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS);
+            .set_reregistration_deadline(now_ms + REREGISTRATION_WAIT_MS);
         true
     }
 
@@ -755,7 +755,7 @@ fn duration_to_ms(duration: Duration) -> u64 {
 fn affected_endpoints(registry: &Registry, now_ms: u64, operation: &InstanceOperation) -> Vec<Endpoint> {
     match operation.kind {
         OperationKind::DeregisterAnywhere => {
-            registry.find_in_any_cluster(&operation.service, &operation.endpoint, Kind::Ephemeral)
+            registry.find_in_any_cluster(&operation.service, &operation.endpoint, InstanceKind::Ephemeral)
         }
         OperationKind::Beat { .. } => {
             vec![registry.heartbeat_target(now_ms, &operation.service, &operation.endpoint)]
@@ -776,7 +776,7 @@ fn execute_on_registry(
         endpoint,
         kind,
     } = operation;
-    let full = registry.remaining_capacity(OWN_RECORDS_MIN) == 0;
+    let full = registry.remaining_capacity(LOCAL_RECORD_CAPACITY_MIN) == 0;
     let goes = matches!(
         kind,
         OperationKind::Deregister | OperationKind::DeregisterAnywhere
@@ -800,23 +800,23 @@ fn execute_on_registry(
             }
         }
         OperationKind::Deregister => {
-            registry.deregister_http(now_ms, &service, &endpoint);
+            registry.deregister_via_http(now_ms, &service, &endpoint);
             OperationResult::Success
         }
         OperationKind::DeregisterAnywhere => {
-            for place in registry.find_in_any_cluster(&service, &endpoint, Kind::Ephemeral) {
-                registry.deregister_http(now_ms, &service, &place);
+            for place in registry.find_in_any_cluster(&service, &endpoint, InstanceKind::Ephemeral) {
+                registry.deregister_via_http(now_ms, &service, &place);
             }
             OperationResult::Success
         }
         // Persistent instances have no heartbeats. (A light heartbeat gets "not found", as in Nacos.)
         OperationKind::Beat { full: Some(_) }
-            if registry.service_kind(&service) == Some(Kind::Persistent)
+            if registry.service_kind(&service) == Some(InstanceKind::Persistent)
                 && registry
                     .instance(&service, &endpoint)
                     .is_none_or(|seen| !seen.ephemeral) =>
         {
-            OperationResult::WrongKind(Kind::Persistent)
+            OperationResult::WrongKind(InstanceKind::Persistent)
         }
         OperationKind::Beat { full } => {
             let full = full.map(|instance| Instance::clone(&instance));

@@ -9,9 +9,9 @@ use domain::naming::{Registry, Timestamp};
 /// Size at which an instance list is reported as oversized. Several SDKs accept at most 4 MiB.
 pub const OVERSIZED_LIST_BYTES: usize = 3 << 20;
 /// Maximum number of services that are reported for an oversized instance list. Additional ones are ignored.
-const SERVICES_MAX: usize = 20;
+const OVERSIZED_SERVICES_MAX: usize = 20;
 /// Number of cache sweeps without an oversized instance list after which a changed service is no longer reported.
-const IDLE_SWEEPS: u8 = 3;
+const SWEEPS_BEFORE_WARNING_CLEARS: u8 = 3;
 
 /// The services for which this node has rendered an oversized instance list.
 #[derive(Debug, Default)]
@@ -40,7 +40,7 @@ impl OversizedServices {
             if is_whole {
                 self.0.remove(service);
             }
-        } else if self.0.len() < SERVICES_MAX || self.0.contains_key(service) {
+        } else if self.0.len() < OVERSIZED_SERVICES_MAX || self.0.contains_key(service) {
             self.0.insert(
                 service.clone(),
                 OversizedList {
@@ -57,7 +57,7 @@ impl OversizedServices {
         self.0.retain(|service, wide| {
             wide.idle = wide.idle.saturating_add(1);
             let content = registry.service_timestamps(service).map(|(content, _)| content);
-            wide.idle < IDLE_SWEEPS || content == Some(wide.content_timestamp)
+            wide.idle < SWEEPS_BEFORE_WARNING_CLEARS || content == Some(wide.content_timestamp)
         });
     }
 

@@ -42,7 +42,7 @@ const REWRITE_SLACK_BYTES: u64 = 4 << 20;
 /// Retry delay after a disk error, in milliseconds.
 const RETRY_DELAY_MS: u64 = 10_000;
 /// Maximum age of saved instance records, in milliseconds. Older ones are ignored.
-const DOWNTIME_MAX_MS: u64 = 600_000;
+const SAVED_RECORD_AGE_MAX_MS: u64 = 600_000;
 
 /// Instance changes saved before the restart, in order. Empty once they were restored or have become obsolete.
 pub(super) type SavedRecords = std::collections::VecDeque<Batch>;
@@ -105,7 +105,7 @@ impl RecordFileWriter {
         });
         // Keep the old records in the file for now: they are needed if the node restarts again before its clients have
         // re-registered.
-        let file = opened.filter(|_| away_ms <= DOWNTIME_MAX_MS);
+        let file = opened.filter(|_| away_ms <= SAVED_RECORD_AGE_MAX_MS);
         if file.is_none() {
             found.clear();
         }

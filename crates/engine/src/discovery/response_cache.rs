@@ -18,19 +18,19 @@ use domain::naming::{
 };
 
 /// How long clients may cache a response, in milliseconds: `cacheMillis`.
-pub const CACHE_MS: u64 = 10_000;
+pub const CLIENT_CACHE_TTL_MS: u64 = 10_000;
 /// A response that has not been requested for this many sweeps is evicted.
-const IDLE_SWEEPS: u8 = 3;
+const IDLE_SWEEPS_BEFORE_EVICTION: u8 = 3;
 /// Maximum number of cached responses per service. Clients can choose any filter, so there may be many.
 const RESPONSES_PER_SERVICE_MAX: usize = 16;
 /// Approximate number of services scanned per eviction. This bounds the time under the lock.
 const EVICTION_SCAN_SERVICES: usize = 10_000;
 /// Minimum instance count at which a service's instance snapshot is cached along with its responses. Copying a snapshot
 /// costs about 50 ns per instance.
-const LARGE_SERVICE_HOSTS: usize = 256;
+const LARGE_SERVICE_INSTANCES_MIN: usize = 256;
 /// Rendering this many instances takes about a millisecond. Such lists are rendered outside the registry lock: under
 /// it, they would delay responses for small services by up to 20 ms.
-const SLOW_RENDER_HOSTS: usize = 1_000;
+const SLOW_RENDER_INSTANCES_MIN: usize = 1_000;
 
 /// Response format. The protocols differ in a few fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -177,7 +177,7 @@ impl RenderJob {
     pub(super) fn is_slow(&self) -> bool {
         match &self.from {
             RenderSource::PreviousResponse(_) => false,
-            RenderSource::Snapshot(whole) => whole.len() >= SLOW_RENDER_HOSTS,
+            RenderSource::Snapshot(whole) => whole.len() >= SLOW_RENDER_INSTANCES_MIN,
         }
     }
 
@@ -321,7 +321,7 @@ impl ResponseCache {
         service: &ServiceKey,
     ) -> Arc<ServiceSnapshot> {
         let whole = Arc::new(registry.service_snapshot(service).unwrap_or_default());
-        if whole.len() >= LARGE_SERVICE_HOSTS {
+        if whole.len() >= LARGE_SERVICE_INSTANCES_MIN {
             self.update_entry(service, content, |shown| {
                 shown.snapshot = Some(Arc::clone(&whole))
             });
@@ -427,7 +427,7 @@ impl ResponseCache {
             self.bytes -= shown.size_bytes();
             shown.ready.retain_mut(|ready| {
                 ready.idle += 1;
-                ready.idle < IDLE_SWEEPS
+                ready.idle < IDLE_SWEEPS_BEFORE_EVICTION
             });
             shown.ready.shrink_to_fit();
             let keep = !shown.ready.is_empty();
@@ -499,7 +499,7 @@ fn render(service: &ServiceKey, filter: &Filter, form: ResponseFormat, view: &Vi
         },
         group_name: service.group().into(),
         clusters: (&*filter.clusters).into(),
-        cache_ms: CACHE_MS as i64,
+        cache_ms: CLIENT_CACHE_TTL_MS as i64,
         hosts: view
             .hosts
             .iter()
@@ -521,7 +521,7 @@ pub(super) fn to_response_host<'a>(
 ) -> wire::Instance<'a> {
     let instance = &seen.instance;
     let millis = |millis: u64| i64::try_from(millis).unwrap_or(i64::MAX);
-    let generator = instance.metadata.get(preserved::ID_GENERATOR);
+    let generator = instance.metadata.get(preserved::ID_GENERATOR_KEY);
     wire::Instance {
         instance_id: instance_id(service, endpoint, &instance.metadata).into(),
         ip: (&*endpoint.ip).into(),
@@ -552,7 +552,7 @@ pub(super) fn to_response_host<'a>(
 /// on that, although the Java server does not guarantee it.
 pub fn instance_id(service: &ServiceKey, endpoint: &Endpoint, metadata: &Metadata) -> String {
     let Endpoint { ip, port, cluster } = endpoint;
-    if metadata.get(preserved::ID_GENERATOR) != Some("snowflake") {
+    if metadata.get(preserved::ID_GENERATOR_KEY) != Some("snowflake") {
         return format!("{ip}#{port}#{cluster}#{}", service.grouped_name());
     }
     let mut hash = xxhash_rust::xxh3::Xxh3::new();
@@ -770,7 +770,7 @@ mod tests {
     fn filters_of_large_service_share_one_registry_read() {
         let (mut responses, mut registry) = (
             ResponseCache::default(),
-            test_registry(LARGE_SERVICE_HOSTS as u16),
+            test_registry(LARGE_SERVICE_INSTANCES_MIN as u16),
         );
         let looked = |job: Option<Box<RenderJob>>| match job.map(|job| job.from) {
             Some(RenderSource::Snapshot(whole)) => whole,
@@ -784,7 +784,7 @@ mod tests {
         assert!(responses.size_bytes() > 0);
         register(&mut registry, 9_999);
         let changed = looked(render_job(&mut responses, &registry, "b"));
-        assert_eq!(changed.len(), LARGE_SERVICE_HOSTS + 1);
+        assert_eq!(changed.len(), LARGE_SERVICE_INSTANCES_MIN + 1);
         responses.sweep(bucket_index(&service_key()));
         assert_eq!(responses.size_bytes(), 0, "nobody asked for what was made of it");
     }

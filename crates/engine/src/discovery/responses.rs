@@ -80,7 +80,7 @@ impl Discovery {
     }
 
     /// Returns the update for a subscriber that has received the state `known`; `None` if nothing has changed since.
-    pub fn update_for_subscriber(
+    pub fn response_if_changed(
         &self,
         service: &ServiceKey,
         filter: &Filter,
@@ -110,8 +110,8 @@ impl Discovery {
         Some((state, self.get_or_render(found)))
     }
 
-    /// Services whose instance lists are at least [`super::OVERSIZED_LIST_BYTES`], with their sizes. A size is only known once a
-    /// client of this node has read the list.
+    /// Services whose instance lists are at least [`super::OVERSIZED_LIST_BYTES`], with their sizes. A size is only
+    /// known once a client of this node has read the list.
     pub fn oversized_services(&self) -> Vec<(ServiceKey, usize)> {
         self.lock().response_cache.oversized.list_sizes()
     }

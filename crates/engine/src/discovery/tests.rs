@@ -149,7 +149,7 @@ async fn unused_responses_are_evicted() {
         node.query(&service, &Filter::default(), ResponseFormat::Http)
     };
     for name in ["s", "t"] {
-        node.update(|registry, now_ms| {
+        node.update_registry(|registry, now_ms| {
             let service = ServiceKey::new(&NamespaceId::default(), "g", name);
             let endpoint = Endpoint::new("10.0.0.1", 80, "");
             let owner = domain::naming::Owner::Connection("c".into());
@@ -387,7 +387,7 @@ async fn heartbeat_instance_belongs_to_one_cluster() {
     node.execute(within("b", instance_operation(OperationKind::Beat { full })));
     assert_eq!(registered_clusters(&node), ["a", "c", "a"]);
     // An instance that is kept alive by a connection is not removed.
-    node.update(|registry, now_ms| {
+    node.update_registry(|registry, now_ms| {
         let owner = domain::naming::Owner::Connection("one".into());
         let place = Endpoint::new("10.0.0.1", 80, "d");
         registry
@@ -442,7 +442,7 @@ async fn deregistration_without_cluster_finds_instance() {
     );
     // The instance in the default cluster is removed first.
     node.execute(register_operation());
-    node.update(|registry, now_ms| {
+    node.update_registry(|registry, now_ms| {
         let owner = domain::naming::Owner::Connection("one".into());
         let place = Endpoint::new("10.0.0.1", 80, "d");
         registry
@@ -462,7 +462,7 @@ async fn deregistration_without_cluster_finds_instance() {
     node.execute(in_d(OperationKind::Beat { full: None }));
     node.execute(in_d(OperationKind::Deregister));
     assert_eq!(registered_clusters(&node), ["d"]);
-    node.update(|registry, now_ms| registry.disconnect(now_ms, &"one".into()));
+    node.update_registry(|registry, now_ms| registry.disconnect(now_ms, &"one".into()));
     assert!(registered_clusters(&node).is_empty());
     running.abort();
 }
@@ -504,7 +504,7 @@ async fn register_instances_and_kill_node(dir: &std::path::Path) {
         }
     }
     let connection = domain::naming::Owner::Connection("c".into());
-    node.update(|registry, now_ms| {
+    node.update_registry(|registry, now_ms| {
         registry.register(
             now_ms,
             &connection,
@@ -760,7 +760,7 @@ async fn suspended_single_node_resumes_with_its_records() {
     let node = open_discovery(dir.path());
     let hung_up = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&hung_up);
-    node.set_disconnect_clients(Box::new(move || flag.store(true, Relaxed)));
+    node.set_disconnect_callback(Box::new(move || flag.store(true, Relaxed)));
     let running = tokio::spawn(Arc::clone(&node).run());
     let healthy = || {
         let endpoint = Endpoint::new("10.0.0.1", 80, "");

@@ -9,7 +9,7 @@ const WATERMARK_LEAD_MS: u64 = 60_000;
 const WATERMARK_RENEWAL_MARGIN_MS: u64 = 30_000;
 /// The offset between the logical clock for registry writes and the wall clock is written again when it has changed
 /// by more than this many milliseconds.
-const OFFSET_TOLERANCE_MS: u64 = 500;
+const CLOCK_OFFSET_TOLERANCE_MS: u64 = 500;
 
 /// Registry clock state recovered from before the restart.
 #[derive(Debug)]
@@ -100,7 +100,7 @@ impl TimestampWatermark {
     pub(super) fn is_rewrite_due(&self, known: RestartInfo) -> bool {
         known.lists_ms + WATERMARK_RENEWAL_MARGIN_MS >= self.stored.reserved
             || (known.in_use && !self.stored.in_use)
-            || known.ahead_ms.abs_diff(self.stored.ahead_ms) > OFFSET_TOLERANCE_MS
+            || known.ahead_ms.abs_diff(self.stored.ahead_ms) > CLOCK_OFFSET_TOLERANCE_MS
     }
 
     /// Lowers the high-water mark to the last assigned timestamp on shutdown. Otherwise every graceful restart would

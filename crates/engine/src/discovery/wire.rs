@@ -15,8 +15,8 @@ use super::forward::{Frame, InstanceOperation, OperationKind, OperationResult, R
 use domain::distro::{IncompleteRegistryStatus, Message, OriginDigest};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, Batch, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordBody,
-    RecordKey, Revision, Timestamp,
+    BUCKET_COUNT, Batch, BucketPage, Instance, InstanceKind, LogicalTimes, Origin, Owner, RecordBody,
+    RecordDelta, RecordKey, Revision, Timestamp,
 };
 
 /// Error when decoding a frame.
@@ -108,7 +108,7 @@ pub fn encode_message(message: &Message) -> Bytes {
 /// See [`WireError`].
 pub fn decode_message(frame: Bytes) -> Result<Option<Message>, WireError> {
     use pb::distro::Message as Wire;
-    size::check_decoded_size(&frame, &size::DISTRO)?;
+    size::check_decoded_size(&frame, &size::DISTRO_MESSAGE_SCHEMA)?;
     let Some(wire) = pb::Distro::decode(frame)?.message else {
         return Ok(None);
     };
@@ -191,7 +191,7 @@ pub fn encode_forward_frame(frame: &Frame) -> Bytes {
 /// See [`WireError`].
 pub fn decode_forward_frame(frame: Bytes) -> Result<Option<Frame>, WireError> {
     use pb::forward::Frame as Wire;
-    size::check_decoded_size(&frame, &size::FORWARD)?;
+    size::check_decoded_size(&frame, &size::FORWARD_MESSAGE_SCHEMA)?;
     let pb::Forward {
         id,
         frame,
@@ -311,9 +311,10 @@ fn endpoint_from_wire(ip: &str, port: u32, cluster: &str) -> Result<Endpoint, Wi
 }
 
 /// Groups consecutive changes of one service, so that its name is sent only once.
-fn deltas_to_wire(deltas: &[Delta]) -> Vec<pb::Deltas> {
-    let of_one_service =
-        |a: &Delta, b: &Delta| a.key.service == b.key.service && a.service_stamp == b.service_stamp;
+fn deltas_to_wire(deltas: &[RecordDelta]) -> Vec<pb::Deltas> {
+    let of_one_service = |a: &RecordDelta, b: &RecordDelta| {
+        a.key.service == b.key.service && a.service_stamp == b.service_stamp
+    };
     let groups = deltas.chunk_by(of_one_service);
     groups
         .filter_map(|group| {
@@ -327,7 +328,7 @@ fn deltas_to_wire(deltas: &[Delta]) -> Vec<pb::Deltas> {
         .collect()
 }
 
-fn delta_to_wire(delta: &Delta) -> pb::Delta {
+fn delta_to_wire(delta: &RecordDelta) -> pb::Delta {
     let RecordKey { endpoint, owner, .. } = &delta.key;
     pb::Delta {
         ip: (&*endpoint.ip).into(),
@@ -351,7 +352,7 @@ fn delta_to_wire(delta: &Delta) -> pb::Delta {
     }
 }
 
-fn deltas_from_wire(services: Vec<pb::Deltas>) -> Result<Vec<Delta>, WireError> {
+fn deltas_from_wire(services: Vec<pb::Deltas>) -> Result<Vec<RecordDelta>, WireError> {
     let mut all = Vec::with_capacity(services.iter().map(|group| group.deltas.len()).sum());
     for group in services {
         let service = service_from_wire(group.service)?;
@@ -399,7 +400,7 @@ fn delta_from_wire(
     service: &ServiceKey,
     service_stamp: Timestamp,
     delta: pb::Delta,
-) -> Result<Delta, WireError> {
+) -> Result<RecordDelta, WireError> {
     let owner = owner_from_wire(&delta.connection);
     let body = match delta.written {
         None => None,
@@ -417,7 +418,7 @@ fn delta_from_wire(
             Some(RecordBody::Tombstone { keep_ms })
         }
     };
-    Ok(Delta {
+    Ok(RecordDelta {
         key: RecordKey {
             service: service.clone(),
             endpoint: endpoint_from_wire(&delta.ip, delta.port, &delta.cluster)?,
@@ -521,8 +522,8 @@ fn reply_to_wire(
         OperationResult::Success => (Wire::Yes, 0),
         OperationResult::Beat { interval_ms } => (Wire::Beat, *interval_ms),
         OperationResult::UnknownBeat => (Wire::UnknownBeat, 0),
-        OperationResult::WrongKind(Kind::Ephemeral) => (Wire::HoldsEphemeral, 0),
-        OperationResult::WrongKind(Kind::Persistent) => (Wire::HoldsPersistent, 0),
+        OperationResult::WrongKind(InstanceKind::Ephemeral) => (Wire::HoldsEphemeral, 0),
+        OperationResult::WrongKind(InstanceKind::Persistent) => (Wire::HoldsPersistent, 0),
         OperationResult::Full => (Wire::Full, 0),
         OperationResult::NotExecuted => (Wire::NotHere, 0),
     };
@@ -543,8 +544,8 @@ fn reply_from_wire(id: u64, done: pb::Done) -> Result<Reply, WireError> {
             interval_ms: done.interval_ms,
         },
         Wire::UnknownBeat => OperationResult::UnknownBeat,
-        Wire::HoldsEphemeral => OperationResult::WrongKind(Kind::Ephemeral),
-        Wire::HoldsPersistent => OperationResult::WrongKind(Kind::Persistent),
+        Wire::HoldsEphemeral => OperationResult::WrongKind(InstanceKind::Ephemeral),
+        Wire::HoldsPersistent => OperationResult::WrongKind(InstanceKind::Persistent),
         Wire::Full => OperationResult::Full,
         // Result codes that only newer versions know are treated as "not executed", so that the sender executes the
         // operation itself.

@@ -16,7 +16,7 @@ const RUNNING: u8 = 1;
 const WOKEN: u8 = 2;
 
 /// Number of consecutive polls after which [`coalesce_wakeups`] yields to other tasks.
-const POLLS_MAX: usize = 2;
+const POLLS_BEFORE_YIELD: usize = 2;
 
 /// Runs a future, and polls it again immediately if it wakes itself. An HTTP/1 connection does that for every request
 /// with a body.
@@ -25,7 +25,7 @@ pub async fn coalesce_wakeups<F: Future>(mut future: Pin<&mut F>) -> F::Output {
     let waker = Waker::from(Arc::clone(&coalescing));
     poll_fn(|cx| {
         coalescing.begin_poll(cx.waker());
-        for _ in 0..POLLS_MAX {
+        for _ in 0..POLLS_BEFORE_YIELD {
             let progress = future.as_mut().poll(&mut Context::from_waker(&waker));
             if progress.is_ready() || coalescing.try_park() {
                 return progress;
@@ -145,7 +145,7 @@ mod tests {
             let task = Waker::from(reschedules.clone());
             let progress = std::pin::pin!(coalesce_wakeups(future)).poll(&mut Context::from_waker(&task));
             assert!(progress.is_pending());
-            assert_eq!(polls.load(Ordering::Relaxed), POLLS_MAX);
+            assert_eq!(polls.load(Ordering::Relaxed), POLLS_BEFORE_YIELD);
             assert_eq!(reschedules.0.load(Ordering::Relaxed), expected_reschedules);
         }
     }
@@ -153,20 +153,20 @@ mod tests {
     /// Events sent from a second thread must all be seen by a task that runs only when woken.
     #[test]
     fn no_event_is_missed() {
-        const EVENTS: usize = 200_000;
+        const WAKEUP_EVENT_COUNT: usize = 200_000;
         let (own, events) = (CoalescingWaker::new(), Arc::new(AtomicUsize::new(0)));
         let task = Waker::from(Arc::new(UnparkWaker(std::thread::current())));
         let sender = std::thread::spawn({
             let (waker, events) = (Waker::from(own.clone()), events.clone());
             move || {
-                for _ in 0..EVENTS {
+                for _ in 0..WAKEUP_EVENT_COUNT {
                     events.fetch_add(1, Ordering::Relaxed);
                     waker.wake_by_ref();
                 }
             }
         });
         let mut seen = 0;
-        while seen < EVENTS {
+        while seen < WAKEUP_EVENT_COUNT {
             own.begin_poll(&task);
             loop {
                 own.clear_wakeups();
@@ -175,7 +175,7 @@ mod tests {
                     break;
                 }
             }
-            if seen < EVENTS {
+            if seen < WAKEUP_EVENT_COUNT {
                 std::thread::park();
             }
         }

@@ -1,8 +1,8 @@
 //! State of one gRPC port connection that is shared with other tasks: commands for its task, and whether the remote
 //! side is reading the data sent to it.
 //!
-//! A [`ConnectionHandle`] consists of a few atomics instead of a channel or a cancellation token, since there are tens of thousands
-//! of connections, and each connection's task checks its commands on every poll.
+//! A [`ConnectionHandle`] consists of a few atomics instead of a channel or a cancellation token, since there are tens
+//! of thousands of connections, and each connection's task checks its commands on every poll.
 
 use std::io;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_rustls::server::TlsStream;
 
-use crate::tls::peer::{ChannelBinding, binding};
+use crate::tls::peer::{ChannelBinding, server_channel_binding};
 use crate::tls::{TLS_HANDSHAKE_BYTE, Tls};
 
 use crate::clock;
@@ -188,7 +188,8 @@ impl ConnectionCommands {
     }
 }
 
-/// The byte stream of a connection, with or without TLS. Records in its [`ConnectionHandle`] whether the remote side is reading.
+/// The byte stream of a connection, with or without TLS. Records in its [`ConnectionHandle`] whether the remote side is
+/// reading.
 #[derive(Debug)]
 pub(super) struct ConnectionStream {
     pub(super) kind: ConnectionStreamKind,
@@ -219,7 +220,7 @@ impl ConnectionStream {
             other => other,
         };
         if let ConnectionStreamKind::Tls(stream) = &kind
-            && let Some(channel) = binding(stream.get_ref().1)
+            && let Some(channel) = server_channel_binding(stream.get_ref().1)
         {
             let _first = connection.channel.set(channel);
         }

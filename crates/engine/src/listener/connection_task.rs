@@ -23,12 +23,12 @@ use super::coalescing_waker::CoalescingWaker;
 use super::connection_handle::{ConnectionCommand, ConnectionHandle, ConnectionStream};
 use super::corked_stream::CorkedStream;
 use super::{
-    ConnectionHandler, GrpcStatus, ListenerState, SERVER_STOPPING_STATUS, TLS_REQUIRED, TOO_MANY_CONNECTIONS,
-    reject_with_status,
+    ConnectionHandler, GrpcStatus, ListenerState, SERVER_STOPPING_STATUS, TLS_REQUIRED_STATUS,
+    TOO_MANY_CONNECTIONS_STATUS, reject_with_status,
 };
 use crate::clock;
 use crate::cluster::{
-    InboundConnection, PeerAuthState, PeerRequestExchange, WINDOW_BYTES as PEER_WINDOW_BYTES,
+    HTTP2_WINDOW_BYTES as PEER_WINDOW_BYTES, InboundConnection, PeerAuthState, PeerRequestExchange,
 };
 use crate::urgent::run_with_priority;
 
@@ -44,7 +44,7 @@ const REQUESTS_PER_POLL: usize = 64;
 const DISCONNECT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// Response to clients that use TLS without the required client certificate.
-const CERTIFICATE_REQUIRED: GrpcStatus = GrpcStatus {
+const CERTIFICATE_REQUIRED_STATUS: GrpcStatus = GrpcStatus {
     code: "16",
     message: "a client certificate signed by a trusted CA is required (RNACOS_TLS_CLIENT_CA_FILE)",
 };
@@ -233,7 +233,7 @@ impl ConnectionTask {
                     drop(tasks);
                 }));
             }
-            Err(exchange) if self.reserved => self.reject_on_reserved_connection(exchange.1),
+            Err(exchange) if self.reserved => self.reject_client_in_peer_slot(exchange.1),
             Err(exchange) if self.is_missing_tls && !self.is_peer => {
                 self.reject_plaintext(exchange.1);
             }
@@ -260,7 +260,7 @@ impl ConnectionTask {
 
     /// Rejects a client request without the required TLS, and drains the connection.
     fn reject_plaintext(&mut self, respond: SendResponse<Bytes>) {
-        reject_with_status(respond, TLS_REQUIRED);
+        reject_with_status(respond, TLS_REQUIRED_STATUS);
         if !self.draining {
             self.server
                 .metrics
@@ -275,7 +275,7 @@ impl ConnectionTask {
 
     /// Rejects a client request without a valid client certificate, and drains the connection.
     fn reject_without_certificate(&mut self, respond: SendResponse<Bytes>) {
-        reject_with_status(respond, CERTIFICATE_REQUIRED);
+        reject_with_status(respond, CERTIFICATE_REQUIRED_STATUS);
         if !self.draining {
             self.server
                 .metrics
@@ -289,7 +289,7 @@ impl ConnectionTask {
     }
 
     /// Rejects a client request on a connection that is reserved for peers.
-    fn reject_on_reserved_connection(&mut self, respond: SendResponse<Bytes>) {
+    fn reject_client_in_peer_slot(&mut self, respond: SendResponse<Bytes>) {
         if std::mem::take(&mut self.beyond_limit) {
             self.server.reject_over_limit(self.connection.remote);
         }
@@ -299,7 +299,7 @@ impl ConnectionTask {
             if is_stopping {
                 SERVER_STOPPING_STATUS
             } else {
-                TOO_MANY_CONNECTIONS
+                TOO_MANY_CONNECTIONS_STATUS
             },
         );
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Time after which a queued connection is closed.
-const WAIT_MAX: Duration = Duration::from_secs(5);
+const HANDSHAKE_QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The queued connections. Each already counts towards the connection limit, which therefore bounds the queue.
 #[derive(Debug)]
@@ -36,7 +36,9 @@ impl<T> HandshakeQueue<T> {
 
     /// Removes and returns a connection that has waited too long.
     pub(super) fn pop_expired(&mut self, now: Instant) -> Option<T> {
-        let overdue = self.0.pop_front_if(|(since, _)| now >= *since + WAIT_MAX);
+        let overdue = self
+            .0
+            .pop_front_if(|(since, _)| now >= *since + HANDSHAKE_QUEUE_TIMEOUT);
         overdue.map(|(_, connection)| connection)
     }
 }
@@ -55,7 +57,7 @@ mod tests {
             arrivals.push(now, now);
             arrivals.push(now, now);
             while let Some(since) = arrivals.pop_expired(now) {
-                assert_eq!(now - since, WAIT_MAX);
+                assert_eq!(now - since, HANDSHAKE_QUEUE_TIMEOUT);
                 closed += 1;
             }
             assert_eq!(arrivals.pop_newest(), Some(now));

@@ -116,7 +116,7 @@ impl Handler for UnregisteredClient {
 
 impl ConnectionHandler for UnregisteredClient {
     fn handle(self: Arc<Self>, (_, respond): PeerRequestExchange) -> BoxFuture<'static, ()> {
-        reject_with_status(respond, UNIMPLEMENTED);
+        reject_with_status(respond, UNIMPLEMENTED_STATUS);
         Box::pin(std::future::ready(()))
     }
 
@@ -317,7 +317,7 @@ impl ConnectionHandler for BlockingHandler {
         let go_on = self.resume.clone();
         Box::pin(async move {
             go_on.notified().await;
-            reject_with_status(respond, UNIMPLEMENTED);
+            reject_with_status(respond, UNIMPLEMENTED_STATUS);
         })
     }
 

@@ -15,7 +15,7 @@ const FALLBACK_POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Polling interval in addition to notifications. On a volume shared by several virtual machines, the OS only reports
 /// changes made by its own processes.
-const SAFETY_POLL_INTERVAL: Duration = Duration::from_secs(1);
+const MISSED_EVENT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Watches a directory on a thread, which exits soon after this value is dropped.
 #[derive(Debug)]
@@ -50,7 +50,7 @@ impl DirectoryWatcher {
 
 fn watch(mut reports: Option<&RenameWatcher>, listener: &Weak<Notify>) {
     loop {
-        match reports.map(|reports| reports.wait(SAFETY_POLL_INTERVAL)) {
+        match reports.map(|reports| reports.wait(MISSED_EVENT_POLL_INTERVAL)) {
             Some(Ok(())) => {}
             Some(Err(error)) => {
                 tracing::warn!(%error, "file system notifications failed; polling the data directory instead");
@@ -79,7 +79,8 @@ mod tests {
         for _ in 0..3 {
             fs::write(&draft, "x").unwrap();
             fs::rename(&draft, &file).unwrap();
-            let noticed = tokio::time::timeout(SAFETY_POLL_INTERVAL / 2, arrivals.wait_for_new_file()).await;
+            let noticed =
+                tokio::time::timeout(MISSED_EVENT_POLL_INTERVAL / 2, arrivals.wait_for_new_file()).await;
             assert!(noticed.is_ok(), "the system reports nothing");
         }
     }

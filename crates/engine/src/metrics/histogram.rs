@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 /// Upper bounds of the buckets in microseconds. An additional bucket counts all longer durations.
-const BOUNDS_US: [u64; 18] = [
+const BUCKET_BOUNDS_US: [u64; 18] = [
     50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000,
     2_500_000, 5_000_000, 10_000_000, 30_000_000,
 ];
@@ -12,7 +12,7 @@ const BOUNDS_US: [u64; 18] = [
 /// Number of durations per bucket, and their sum.
 #[derive(Debug, Default)]
 pub struct Histogram {
-    buckets: [AtomicU64; BOUNDS_US.len() + 1],
+    buckets: [AtomicU64; BUCKET_BOUNDS_US.len() + 1],
     sum_us: AtomicU64,
 }
 
@@ -20,7 +20,7 @@ impl Histogram {
     /// Records a duration.
     pub fn observe(&self, duration: Duration) {
         let us = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
-        let bucket = BOUNDS_US.partition_point(|bound| *bound < us);
+        let bucket = BUCKET_BOUNDS_US.partition_point(|bound| *bound < us);
         if let Some(bucket) = self.buckets.get(bucket) {
             bucket.fetch_add(1, Relaxed);
         }
@@ -30,7 +30,7 @@ impl Histogram {
     /// Reads the current values. The read is not atomic, so concurrent observations may be included only in part.
     pub fn read(&self) -> HistogramSnapshot {
         HistogramSnapshot {
-            bounds: BOUNDS_US.iter().map(|us| *us as f64 / 1e6).collect(),
+            bounds: BUCKET_BOUNDS_US.iter().map(|us| *us as f64 / 1e6).collect(),
             counts: self.buckets.iter().map(|count| count.load(Relaxed)).collect(),
             sum: self.sum_us.load(Relaxed) as f64 / 1e6,
         }

@@ -10,13 +10,15 @@ use crate::platform::{self, read_kernel_file};
 
 /// Writes the process metrics: CPU time, memory, threads and file descriptors.
 pub fn render(page: &mut MetricsWriter) {
-    let (Some(stat), Some((page_bytes, ticks))) = (ProcessStat::read(), platform::kernel_units()) else {
+    let (Some(stat), Some((page_bytes, ticks))) =
+        (ProcessStat::read(), platform::page_size_and_clock_ticks())
+    else {
         return;
     };
     page.add_float(&names::PROCESS_CPU, &[], stat.cpu_ticks as f64 / ticks as f64);
     page.add_integer(&names::PROCESS_RSS, &[], stat.rss_pages * page_bytes);
     page.add_integer(&names::PROCESS_VSIZE, &[], stat.virtual_bytes);
-    if let Some(open) = platform::open_files() {
+    if let Some(open) = platform::open_file_count() {
         page.add_integer(&names::PROCESS_FDS, &[], open);
     }
     if let Some(limit) = platform::open_files_max() {
@@ -79,8 +81,8 @@ pub struct ResourceUsage {
 }
 
 /// Resource usage of this process; `None` if the kernel does not report it.
-pub fn usage() -> Option<ResourceUsage> {
-    let (stat, (page_bytes, ticks)) = (ProcessStat::read()?, platform::kernel_units()?);
+pub fn process_resource_usage() -> Option<ResourceUsage> {
+    let (stat, (page_bytes, ticks)) = (ProcessStat::read()?, platform::page_size_and_clock_ticks()?);
     Some(ResourceUsage {
         cpu_s: stat.cpu_ticks as f64 / ticks as f64,
         memory_bytes: stat.rss_pages * page_bytes,

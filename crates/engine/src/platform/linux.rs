@@ -19,13 +19,13 @@ pub fn read_kernel_file(path: impl AsRef<Path>) -> Option<String> {
 }
 
 /// The units used in `/proc`: the page size in bytes, and clock ticks per second.
-pub fn kernel_units() -> Option<(u64, u64)> {
+pub fn page_size_and_clock_ticks() -> Option<(u64, u64)> {
     let ticks = rustix::param::clock_ticks_per_second().max(1);
     Some((rustix::param::page_size() as u64, ticks))
 }
 
 /// Number of open files of this process.
-pub fn open_files() -> Option<u64> {
+pub fn open_file_count() -> Option<u64> {
     let descriptors = std::fs::read_dir("/proc/self/fd").ok()?;
     // Reading the directory itself opens one descriptor.
     Some((descriptors.count() as u64).saturating_sub(1))

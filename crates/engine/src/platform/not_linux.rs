@@ -14,12 +14,12 @@ pub fn read_kernel_file(_: impl AsRef<Path>) -> Option<String> {
 }
 
 /// Always returns `None`: this OS has no `/proc`.
-pub fn kernel_units() -> Option<(u64, u64)> {
+pub fn page_size_and_clock_ticks() -> Option<(u64, u64)> {
     None
 }
 
 /// Always returns `None`: this OS has no `/proc`.
-pub fn open_files() -> Option<u64> {
+pub fn open_file_count() -> Option<u64> {
     None
 }
 

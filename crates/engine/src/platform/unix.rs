@@ -178,7 +178,7 @@ pub fn set_executable(path: &Path, is_executable: bool) -> io::Result<()> {
 ///
 /// # Errors
 /// The shell cannot be started.
-pub fn run_with_file(command: &str, file: &Path) -> io::Result<ExitStatus> {
+pub fn run_shell_command_on_file(command: &str, file: &Path) -> io::Result<ExitStatus> {
     let line = format!("{command} \"$1\"");
     Command::new("sh").args(["-c", &line, "sh"]).arg(file).status()
 }

@@ -119,7 +119,7 @@ pub fn set_executable(_: &Path, _: bool) -> io::Result<()> {
 }
 
 /// Runs a user-supplied command line through `cmd`, with a file as its last argument.
-pub fn run_with_file(command: &str, file: &Path) -> io::Result<ExitStatus> {
+pub fn run_shell_command_on_file(command: &str, file: &Path) -> io::Result<ExitStatus> {
     // With `/S`, `cmd` removes only the outer quotes. A path cannot contain quotes.
     let line = format!("/D /S /C \"{command} \"{}\"\"", file.display());
     Command::new("cmd").raw_arg(line).status()

@@ -40,7 +40,7 @@ pub enum AllowedChecks {
 
 /// Writes health changes to the log, at most as many as fit in one command. The future also completes on failure: the
 /// next checks detect the same changes again.
-pub type ReportHealthChanges =
+pub type HealthChangeCallback =
     Box<dyn Fn(Vec<(ServiceKey, Endpoint, bool)>) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
 /// Arguments of [`ProbeRunner::new`].
@@ -52,7 +52,7 @@ pub struct ProbeRunnerParams {
     /// True for services that this node is responsible for.
     pub is_responsible: Box<dyn Fn(&ServiceKey) -> bool + Send + Sync>,
     /// Writes changes of instance health to the raft log.
-    pub report: ReportHealthChanges,
+    pub report: HealthChangeCallback,
     /// Maximum number of health changes in one raft proposal.
     pub report_max: usize,
 }

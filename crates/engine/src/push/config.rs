@@ -25,7 +25,7 @@ use domain::state::Event;
 pub(super) const WATCHES_PER_LOCK: usize = 256;
 
 /// Number of listening clients that are notified before the task yields.
-const WATCHERS_MARKED_PER_YIELD: usize = 1_024;
+const WATCHERS_NOTIFIED_PER_YIELD: usize = 1_024;
 
 /// Error: the memory budget for watches is exhausted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -387,10 +387,10 @@ impl ConfigPush {
     }
 }
 
-/// Yields to other tasks after every [`WATCHERS_MARKED_PER_YIELD`] calls.
+/// Yields to other tasks after every [`WATCHERS_NOTIFIED_PER_YIELD`] calls.
 pub(super) async fn yield_periodically(marked: &mut usize) {
     *marked += 1;
-    if marked.is_multiple_of(WATCHERS_MARKED_PER_YIELD) {
+    if marked.is_multiple_of(WATCHERS_NOTIFIED_PER_YIELD) {
         tokio::task::yield_now().await;
     }
 }

@@ -6,7 +6,7 @@ use std::task::Poll;
 
 /// Futures of in-flight pushes, each with the key of its config or service.
 ///
-/// All of them are polled together. There is rarely more than one, and never more than `outbox::OUTSTANDING_MAX`. A
+/// All of them are polled together. There is rarely more than one, and never more than `outbox::UNACKED_PUSHES_MAX`. A
 /// separate task for each would cost more than the push itself.
 pub struct InFlightPushes<K>(Vec<(K, PushFuture)>);
 

@@ -28,7 +28,7 @@ use domain::model::{ConfigKey, GroupedKey, ServiceKey};
 /// Memory charged for each additional watch of an already watched config or service, in bytes: both sides of the
 /// index, and the connection's own data. Hash tables that have just doubled in capacity take nearly this much
 /// (`loadtest capacity`).
-pub const WATCH_BYTES: usize = 200;
+pub const MEMORY_BYTES_PER_WATCH: usize = 200;
 
 /// The key of a config or service that clients can watch.
 pub trait WatchedName: GroupedKey {
@@ -110,7 +110,7 @@ struct Watcher<S, T> {
     owner: T,
     watches: Slab<Watch<S>>,
     /// Memory of this watcher's watches if no other client watched the same configs or services, see
-    /// [`WatchIndex::unshared_watch_bytes`].
+    /// [`WatchIndex::first_watch_bytes`].
     cost_bytes: usize,
 }
 
@@ -182,7 +182,7 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
             position: index_to_u32(position),
             seen,
         }));
-        of_watcher.cost_bytes += Self::unshared_watch_bytes(name);
+        of_watcher.cost_bytes += Self::first_watch_bytes(name);
         at_key.watches.push(WatchBackRef::new(watcher, slot));
         self.watches += 1;
         self.capacity
@@ -214,7 +214,7 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
             K::WATCH_KIND,
             Self::watch_memory_bytes(&key.name, key.watches.len()),
         );
-        self.watchers[watcher.0].cost_bytes -= Self::unshared_watch_bytes(&key.name);
+        self.watchers[watcher.0].cost_bytes -= Self::first_watch_bytes(&key.name);
         if key.watches.is_empty() {
             let key = self.keys.remove(at);
             self.by_name.remove(&key.name);
@@ -335,15 +335,15 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
     }
 
     /// Memory charged for the only watch of a config or service, in bytes.
-    pub fn unshared_watch_bytes(name: &K) -> usize {
+    pub fn first_watch_bytes(name: &K) -> usize {
         K::FIRST_WATCH_BYTES + 2 * name.byte_len()
     }
 
     /// Memory charged for a watch whose config or service has this many other watches, in bytes.
     fn watch_memory_bytes(name: &K, others: usize) -> usize {
         match others {
-            0 => Self::unshared_watch_bytes(name),
-            _ => WATCH_BYTES,
+            0 => Self::first_watch_bytes(name),
+            _ => MEMORY_BYTES_PER_WATCH,
         }
     }
 }
@@ -497,15 +497,13 @@ mod tests {
             let cost = model
                 .0
                 .values()
-                .map(|(name, _)| {
-                    WatchIndex::<ConfigKey, ClientConfigVersion, u64>::unshared_watch_bytes(name)
-                })
+                .map(|(name, _)| WatchIndex::<ConfigKey, ClientConfigVersion, u64>::first_watch_bytes(name))
                 .sum::<usize>();
             let names: BTreeSet<_> = model.0.values().map(|(name, _)| name).collect();
-            let further = (model.0.len() - names.len()) * WATCH_BYTES;
+            let further = (model.0.len() - names.len()) * MEMORY_BYTES_PER_WATCH;
             let first = names
                 .into_iter()
-                .map(WatchIndex::<ConfigKey, ClientConfigVersion, u64>::unshared_watch_bytes);
+                .map(WatchIndex::<ConfigKey, ClientConfigVersion, u64>::first_watch_bytes);
             assert_eq!(
                 listeners.charged_bytes(),
                 first.sum::<usize>() + further,

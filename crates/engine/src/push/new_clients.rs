@@ -18,7 +18,7 @@ use domain::seeded::{self, Bug};
 
 /// Maximum number of remembered config changes. Above it the oldest are dropped; clients then detect them at their
 /// next MD5 comparison.
-const CHANGES_MAX: usize = 1_024;
+const RECENT_CHANGES_MAX: usize = 1_024;
 
 /// Clients are notified of changes up to this long before they connected. It is the longest time for which they are
 /// disconnected when their node fails.
@@ -34,7 +34,7 @@ pub(super) struct RecentConfigChanges {
 
 impl RecentConfigChanges {
     pub(super) fn record(&mut self, key: ConfigKey, now: Instant) {
-        if self.changes.len() >= CHANGES_MAX {
+        if self.changes.len() >= RECENT_CHANGES_MAX {
             self.changes.pop_front();
         }
         self.changes.push_back((now, key));
@@ -191,21 +191,25 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn changes_without_listeners_wake_no_client_and_use_bounded_memory() {
         let push = ConfigPush::new(Arc::default());
-        for number in 0..2 * CHANGES_MAX {
+        for number in 0..2 * RECENT_CHANGES_MAX {
             emit_config_change(&push, "dev", &format!("{number:05}"));
         }
         let mut newcomer = push.register_new_client("dev");
         let notified = wait_for_notification(&push, &mut newcomer)
             .await
             .expect("changes");
-        assert_eq!(notified.len(), CHANGES_MAX);
-        assert_eq!(notified.first(), Some(&format!("{CHANGES_MAX:05}")), "the newest");
-        assert_eq!(push.lock().recent.changes.len(), CHANGES_MAX);
+        assert_eq!(notified.len(), RECENT_CHANGES_MAX);
+        assert_eq!(
+            notified.first(),
+            Some(&format!("{RECENT_CHANGES_MAX:05}")),
+            "the newest"
+        );
+        assert_eq!(push.lock().recent.changes.len(), RECENT_CHANGES_MAX);
         let now = clock::now();
         push.lock().recent.record(config_key("dev", "x"), now);
         assert_eq!(
             push.lock().recent.changes_after_sequence(0, Some(now)).count(),
-            CHANGES_MAX,
+            RECENT_CHANGES_MAX,
             "all at one moment"
         );
     }

@@ -12,8 +12,8 @@
 //! - Each subject has at most one unacknowledged push. A change in the meantime is sent as soon as that push is
 //!   acknowledged. The last of a burst of changes therefore always arrives.
 //! - Subjects do not wait for each other, except for the limit on unacknowledged pushes.
-//! - A failed push is retried after a delay, as often as [`PushRetryPolicy`] allows; then the client is considered dead. A
-//!   retry sends the current state, so it includes later changes.
+//! - A failed push is retried after a delay, as often as [`PushRetryPolicy`] allows; then the client is considered
+//!   dead. A retry sends the current state, so it includes later changes.
 
 use std::collections::hash_map::Entry as MapEntry;
 use std::collections::{BTreeSet, HashMap, VecDeque};
@@ -23,7 +23,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Maximum number of unacknowledged pushes per client. Additional ones wait until one is acknowledged or has timed out.
-pub(super) const OUTSTANDING_MAX: usize = 256;
+pub(super) const UNACKED_PUSHES_MAX: usize = 256;
 
 /// An empty outbox retains capacity for this many pending pushes.
 const RETAINED_CAPACITY: usize = 4;
@@ -147,7 +147,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     /// Takes the next push to send, with the time of the oldest change that it covers. It counts as unacknowledged from
     /// now on.
     pub fn take_next_push(&mut self) -> Option<(K, Instant)> {
-        if self.outstanding >= OUTSTANDING_MAX {
+        if self.outstanding >= UNACKED_PUSHES_MAX {
             return None;
         }
         while let Some(subject) = self.ready.pop_front() {
@@ -383,9 +383,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn outstanding_pushes_are_bounded_and_none_is_lost() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
-        let all = OUTSTANDING_MAX as u32 + 10;
+        let all = UNACKED_PUSHES_MAX as u32 + 10;
         (0..all).for_each(|subject| outbox.enqueue(subject, now));
-        assert_eq!(drain(&mut outbox).len(), OUTSTANDING_MAX);
+        assert_eq!(drain(&mut outbox).len(), UNACKED_PUSHES_MAX);
         outbox.on_ack(&5);
         outbox.on_failure(&6, now);
         assert_eq!(drain(&mut outbox), [all - 10, all - 9]);

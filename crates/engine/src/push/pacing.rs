@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 /// Maximum time for which service changes are coalesced into one push of ordinary size. Nacos merges changes over
 /// the same interval.
-const WINDOW_MAX: Duration = Duration::from_millis(500);
+const COALESCING_WINDOW_MAX: Duration = Duration::from_millis(500);
 /// Maximum length of a coalescing window for large amounts of data. (A thousand subscribers of a thousand
 /// instances receive 340 MB each time.)
 const LARGE_PUSH_WINDOW_MAX: Duration = Duration::from_secs(1);
@@ -28,7 +28,7 @@ const LARGE_PUSH_WINDOW_MAX: Duration = Duration::from_secs(1);
 const LARGE_PUSH_BYTES: u64 = 64 << 20;
 /// Minimum length of a coalescing window. It reduces the load on SDKs, which compare all instances after each
 /// push.
-const WINDOW_MIN: Duration = Duration::from_millis(10);
+const COALESCING_WINDOW_MIN: Duration = Duration::from_millis(10);
 /// Cost of notifying one subscriber, excluding the per-byte cost (measured with `loadtest push`).
 const COST_PER_SUBSCRIBER_NS: u64 = 20_000;
 /// Cost of sending a byte: copying it into a frame and through TLS or the kernel.
@@ -47,9 +47,9 @@ pub fn coalescing_window(subscribers: usize, bytes: usize) -> Duration {
         .saturating_mul(CPU_BUDGET_DIVISOR);
     let max = match bytes.saturating_mul(subscribers) > LARGE_PUSH_BYTES {
         true => LARGE_PUSH_WINDOW_MAX,
-        false => WINDOW_MAX,
+        false => COALESCING_WINDOW_MAX,
     };
-    Duration::from_nanos(cost_ns).clamp(WINDOW_MIN, max)
+    Duration::from_nanos(cost_ns).clamp(COALESCING_WINDOW_MIN, max)
 }
 
 /// Changed services and their scheduled send times. Does not read the clock.
@@ -180,10 +180,10 @@ mod tests {
 
     #[test]
     fn window_grows_with_push_cost_up_to_maximum() {
-        assert_eq!(coalescing_window(0, 0), WINDOW_MIN);
-        assert_eq!(coalescing_window(1, 300), WINDOW_MIN);
+        assert_eq!(coalescing_window(0, 0), COALESCING_WINDOW_MIN);
+        assert_eq!(coalescing_window(1, 300), COALESCING_WINDOW_MIN);
         assert_eq!(coalescing_window(100, 10_000), Duration::from_millis(40));
-        assert_eq!(coalescing_window(1_000, 60_000), WINDOW_MAX);
+        assert_eq!(coalescing_window(1_000, 60_000), COALESCING_WINDOW_MAX);
         assert_eq!(coalescing_window(1_000, 300_000), LARGE_PUSH_WINDOW_MAX);
         assert_eq!(coalescing_window(usize::MAX, usize::MAX), LARGE_PUSH_WINDOW_MAX);
         // A thousand registrations within a second for a hundred subscribers cause only a few pushes to each.

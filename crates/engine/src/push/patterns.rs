@@ -11,7 +11,7 @@ use domain::model::{GroupedKey, NamespaceId};
 
 /// Maximum number of matches per pattern (docs/reference/limits.md, "Names and sizes"). Clients are not notified of
 /// additional ones.
-pub const MATCHES_MAX: usize = 500;
+pub const MATCHES_PER_PATTERN_MAX: usize = 500;
 
 /// Maximum number of distinct patterns on a node. Additional ones are rejected.
 const PATTERNS_MAX: usize = 10_000;
@@ -250,7 +250,7 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
             return;
         }
         // The match list is truncated if the search returned more results than the limit.
-        watched.is_truncated = keys.len() > MATCHES_MAX;
+        watched.is_truncated = keys.len() > MATCHES_PER_PATTERN_MAX;
         watched.matched = keys.into_iter().collect();
         for (key, exists) in std::mem::take(touched) {
             if exists {
@@ -259,7 +259,7 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
                 watched.matched.remove(&key);
             }
         }
-        while watched.matched.len() > MATCHES_MAX {
+        while watched.matched.len() > MATCHES_PER_PATTERN_MAX {
             watched.matched.pop_last();
             watched.is_truncated = true;
         }
@@ -335,7 +335,7 @@ impl<K: GroupedKey, T: Clone> WatchedPattern<K, T> {
                     self.match_state = MatchState::None;
                 }
             }
-            MatchState::Found if self.matched.len() < MATCHES_MAX => {
+            MatchState::Found if self.matched.len() < MATCHES_PER_PATTERN_MAX => {
                 self.matched.insert(key.clone());
             }
             MatchState::Found if !self.matched.contains(key) => {
@@ -517,7 +517,7 @@ mod tests {
         let text = "public>>g>>*";
         assert!(watch(&mut index, text, 1));
         let started = index.begin_search(text).expect("a search");
-        let all: Vec<_> = (0..=MATCHES_MAX)
+        let all: Vec<_> = (0..=MATCHES_PER_PATTERN_MAX)
             .map(|n| config_key("", "g", &format!("d{n:03}")))
             .collect();
         index.record_change(&config_key("", "g", "d001"), false);
@@ -525,7 +525,7 @@ mod tests {
         index.finish_search(text, started, all);
         assert_eq!(
             index.matching_names(text).map(|(keys, over)| (keys.len(), over)),
-            Some((MATCHES_MAX - 1, true))
+            Some((MATCHES_PER_PATTERN_MAX - 1, true))
         );
     }
 
@@ -534,7 +534,7 @@ mod tests {
         let mut index = FuzzyIndex::default();
         let text = "public>>g>>*";
         watch(&mut index, text, 1);
-        let all: Vec<_> = (0..MATCHES_MAX)
+        let all: Vec<_> = (0..MATCHES_PER_PATTERN_MAX)
             .map(|n| config_key("", "g", &format!("d{n:03}")))
             .collect();
         search(&mut index, text, all);

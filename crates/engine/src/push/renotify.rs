@@ -12,16 +12,16 @@ use tokio::time::Instant;
 
 /// Delay before a config change notification is first repeated; it doubles each time. The Python and Go SDKs read a
 /// config within 5 s after a notification.
-const FIRST_REMINDER_DELAY: Duration = Duration::from_secs(6);
+const FIRST_RENOTIFY_DELAY: Duration = Duration::from_secs(6);
 /// Maximum number of repeated notifications for one config change. A client that has not read the config by then
 /// either does not need it, or detects the change at its next MD5 comparison.
-const REMINDERS_MAX: u32 = 3;
+const RENOTIFY_ATTEMPTS_MAX: u32 = 3;
 /// Minimum interval between two repeated config notifications to a client, because SDKs lose notifications that
 /// arrive together.
-const REMINDER_SPACING: Duration = Duration::from_millis(100);
+const RENOTIFY_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// Maximum number of configs per client for which notifications are repeated. Additional configs get no
 /// reminder.
-const SUBJECTS_MAX: usize = 10_000;
+const RENOTIFIED_CONFIGS_MAX: usize = 10_000;
 
 /// Schedules repeated notifications (reminders) for configs that a client has not read since it was notified.
 #[derive(Debug)]
@@ -54,13 +54,13 @@ impl<K> Default for RenotifySchedule<K> {
 impl<K: Clone + Eq + Hash + Ord> RenotifySchedule<K> {
     /// Records that the client has acknowledged a first or repeated config change notification.
     pub fn on_ack(&mut self, subject: &K, now: Instant) {
-        if self.subjects.len() >= SUBJECTS_MAX && !self.subjects.contains_key(subject) {
+        if self.subjects.len() >= RENOTIFIED_CONFIGS_MAX && !self.subjects.contains_key(subject) {
             return;
         }
         let reminder = self.subjects.entry(subject.clone()).or_default();
         let before = reminder.due.take();
-        let rest = FIRST_REMINDER_DELAY * 2_u32.saturating_pow(reminder.times);
-        let due = (reminder.times < REMINDERS_MAX).then(|| now + rest);
+        let rest = FIRST_RENOTIFY_DELAY * 2_u32.saturating_pow(reminder.times);
+        let due = (reminder.times < RENOTIFY_ATTEMPTS_MAX).then(|| now + rest);
         reminder.due = due;
         if let Some(before) = before {
             self.timers.remove(&(before, subject.clone()));
@@ -103,7 +103,7 @@ impl<K: Clone + Eq + Hash + Ord> RenotifySchedule<K> {
 
     /// Records that a repeated notification was sent, which delays the next one.
     pub fn throttle(&mut self, now: Instant) {
-        self.throttled_until = Some(now + REMINDER_SPACING);
+        self.throttled_until = Some(now + RENOTIFY_INTERVAL_MIN);
     }
 
     /// When [`RenotifySchedule::take_due`] must be called next.
@@ -122,8 +122,8 @@ mod tests {
     async fn repeated_notifications_back_off_and_stop() {
         let (mut reminders, mut now) = (RenotifySchedule::default(), clock::now());
         reminders.on_ack(&1, now);
-        for times in 0..REMINDERS_MAX {
-            let due = now + FIRST_REMINDER_DELAY * 2_u32.pow(times);
+        for times in 0..RENOTIFY_ATTEMPTS_MAX {
+            let due = now + FIRST_RENOTIFY_DELAY * 2_u32.pow(times);
             assert_eq!(reminders.next_deadline(), Some(due));
             assert_eq!(reminders.take_due(due - Duration::from_millis(1)), None);
             assert_eq!(reminders.take_due(due), Some(1));
@@ -141,17 +141,17 @@ mod tests {
         let (mut reminders, now) = (RenotifySchedule::default(), clock::now());
         for _ in 0..10 {
             reminders.on_ack(&1, now);
-            assert_eq!(reminders.take_due(now + FIRST_REMINDER_DELAY), Some(1));
+            assert_eq!(reminders.take_due(now + FIRST_RENOTIFY_DELAY), Some(1));
             reminders.cancel(&1);
         }
         reminders.on_ack(&1, now);
-        reminders.on_ack(&1, now + FIRST_REMINDER_DELAY);
+        reminders.on_ack(&1, now + FIRST_RENOTIFY_DELAY);
         assert_eq!(
-            reminders.take_due(now + FIRST_REMINDER_DELAY),
+            reminders.take_due(now + FIRST_RENOTIFY_DELAY),
             None,
             "told of another change meanwhile"
         );
-        assert_eq!(reminders.take_due(now + 2 * FIRST_REMINDER_DELAY), Some(1));
+        assert_eq!(reminders.take_due(now + 2 * FIRST_RENOTIFY_DELAY), Some(1));
     }
 
     #[tokio::test(start_paused = true)]
@@ -160,23 +160,23 @@ mod tests {
         for subject in 0..3 {
             reminders.on_ack(&subject, now);
         }
-        let mut at = now + FIRST_REMINDER_DELAY;
+        let mut at = now + FIRST_RENOTIFY_DELAY;
         for subject in 0..3 {
             assert_eq!(reminders.take_due(at), Some(subject));
             reminders.throttle(at);
             assert_eq!(reminders.take_due(at), None);
-            at += REMINDER_SPACING;
+            at += RENOTIFY_INTERVAL_MIN;
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn pending_repeated_notifications_are_bounded() {
         let (mut reminders, now) = (RenotifySchedule::default(), clock::now());
-        for subject in 0..SUBJECTS_MAX + 10 {
+        for subject in 0..RENOTIFIED_CONFIGS_MAX + 10 {
             reminders.on_ack(&subject, now);
         }
-        assert_eq!(reminders.subjects.len(), SUBJECTS_MAX);
-        for subject in 0..SUBJECTS_MAX + 10 {
+        assert_eq!(reminders.subjects.len(), RENOTIFIED_CONFIGS_MAX);
+        for subject in 0..RENOTIFIED_CONFIGS_MAX + 10 {
             reminders.cancel(&subject);
         }
         assert!(reminders.timers.is_empty());

@@ -59,8 +59,8 @@ pub type UdpNotification = (ServiceKey, UdpTarget);
 #[derive(Debug, Default)]
 pub struct UdpPush {
     subscribers: Mutex<Subscribers>,
-    /// Services that have changed since the last [`UdpPush::take_due`]. They have a separate lock, because it is acquired
-    /// under the registry lock.
+    /// Services that have changed since the last [`UdpPush::take_due`]. They have a separate lock, because it is
+    /// acquired under the registry lock.
     changed_services: Mutex<HashSet<ServiceKey>>,
     /// Number of subscriptions. If it is 0, the usual case, changes are not recorded.
     count: AtomicUsize,

@@ -7,7 +7,7 @@ use domain::model::NamespaceId;
 use domain::model::dns::{self, Namespaces};
 
 /// Maximum length of the DNS domain suffix. The rest of a DNS name is needed for service names and addresses.
-const SUFFIX_MAX: usize = 100;
+const DNS_SUFFIX_LENGTH_MAX: usize = 100;
 
 /// Settings of the DNS server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,9 +81,9 @@ fn parse_dns_namespaces(text: &str) -> value::ParseResult<Namespaces> {
 fn parse_dns_suffix(text: &str) -> value::ParseResult<String> {
     let name = text.strip_prefix('.').unwrap_or(text);
     let name = name.strip_suffix('.').unwrap_or(name);
-    if name.len() > SUFFIX_MAX || !dns::has_valid_labels(name) {
+    if name.len() > DNS_SUFFIX_LENGTH_MAX || !dns::has_valid_labels(name) {
         return Err(format!(
-            "expected a domain of at most {SUFFIX_MAX} characters, such as nacos or services.example.com"
+            "expected a domain of at most {DNS_SUFFIX_LENGTH_MAX} characters, such as nacos or services.example.com"
         ));
     }
     Ok(name.to_ascii_lowercase())

@@ -12,7 +12,7 @@ pub use self::oidc::{CALLBACK_PATHS, Oidc, Provider};
 use super::{Secret, Sources, read_file, value};
 use domain::access::{ADMINISTRATOR_ROLE, MAPPED_ROLES_MAX, NAME_BYTES_MAX};
 
-const PASSWORD_LOGIN: &str = "RNACOS_PASSWORD_LOGIN";
+const PASSWORD_LOGIN_SETTING: &str = "RNACOS_PASSWORD_LOGIN";
 
 /// How users and applications log in with external accounts (SSO and LDAP).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,8 +37,16 @@ impl Company {
         if !self.is_used() {
             return 0;
         }
-        let ldap = self.ldap.as_ref().map(Ldap::identity_rules).unwrap_or_default();
-        let oidc = self.oidc.as_ref().map(Oidc::identity_rules).unwrap_or_default();
+        let ldap = self
+            .ldap
+            .as_ref()
+            .map(Ldap::identity_settings_summary)
+            .unwrap_or_default();
+        let oidc = self
+            .oidc
+            .as_ref()
+            .map(Oidc::identity_settings_summary)
+            .unwrap_or_default();
         xxhash_rust::xxh3::xxh3_64(format!("{ldap}{oidc}").as_bytes())
     }
 
@@ -51,8 +59,8 @@ impl Company {
 
     /// Returns warnings if secrets are sent in plaintext.
     pub fn exposure(&self) -> impl Iterator<Item = String> {
-        let ldap = self.ldap.as_ref().and_then(Ldap::exposure_warning);
-        let oidc = self.oidc.as_ref().and_then(Oidc::exposure_warning);
+        let ldap = self.ldap.as_ref().and_then(Ldap::plaintext_warning);
+        let oidc = self.oidc.as_ref().and_then(Oidc::plaintext_warning);
         ldap.into_iter().chain(oidc)
     }
 }
@@ -65,16 +73,16 @@ pub(super) fn read(sources: &mut Sources) -> Company {
     if plain.is_some() && oidc.is_some() {
         let expected = "this setting conflicts with RNACOS_OIDC_ISSUER, which configures another identity provider: \
              remove one of them";
-        sources.report_error(oauth2::ENABLE, expected);
+        sources.report_error(oauth2::OAUTH2_ENABLE_SETTING, expected);
     }
     let company = Company {
         ldap,
         oidc: oidc.or(plain),
-        with_passwords: sources.read_or_default(PASSWORD_LOGIN, value::parse_boolean, || true),
+        with_passwords: sources.read_or_default(PASSWORD_LOGIN_SETTING, value::parse_boolean, || true),
     };
     if !company.with_passwords && !company.is_used() {
         let expected = "users would be unable to log in: also set RNACOS_OIDC_ISSUER or RNACOS_LDAP_URL (docs/guides/sso.md)";
-        sources.report_error(PASSWORD_LOGIN, expected);
+        sources.report_error(PASSWORD_LOGIN_SETTING, expected);
     }
     company
 }

@@ -60,7 +60,7 @@ const DATABASE_ADVICE: &str = "this server stores all data in its data directory
 const IDENTITY_ADVICE: &str = "rnacos nodes do not need a server identity header to authenticate each other. For scripts, set \
      RNACOS_SERVER_IDENTITY_KEY and RNACOS_SERVER_IDENTITY_VALUE";
 
-const VARIABLES: &[NacosVariable] = &[
+const NACOS_ENV_VARIABLES: &[NacosVariable] = &[
     NacosVariable {
         names: &["NACOS_AUTH_ENABLE", "NACOS_CORE_AUTH_ENABLED"],
         needs_warning: is_true,
@@ -252,7 +252,7 @@ pub(super) fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> N
     // named `mysql`.
     let has_service_link = given("MYSQL_PORT").is_some_and(|text| text.starts_with("tcp://"));
     let mut found: Vec<(Vec<String>, &NacosVariable)> = Vec::new();
-    for variable in VARIABLES {
+    for variable in NACOS_ENV_VARIABLES {
         if variable.replacements.iter().any(|name| given(name).is_some()) {
             continue;
         }
@@ -285,8 +285,8 @@ pub(super) fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> N
     carried
 }
 
-/// The names under which Spring, and thus Nacos, finds a variable: `NACOS_CORE_AUTH_ENABLED`, `nacos_core_auth_enabled` and
-/// `nacos.core.auth.enabled`.
+/// The names under which Spring, and thus Nacos, finds a variable: `NACOS_CORE_AUTH_ENABLED`, `nacos_core_auth_enabled`
+/// and `nacos.core.auth.enabled`.
 fn name_variants(name: &str) -> [String; 3] {
     let small = name.to_ascii_lowercase();
     let dotted = small.replace('_', ".");
@@ -296,7 +296,7 @@ fn name_variants(name: &str) -> [String; 3] {
 /// Renders the variables as a Markdown table, for docs/reference/settings.md.
 pub fn nacos_variables_markdown() -> String {
     let mut text = String::from("| Nacos image variable | Reason, or replacement |\n|---|---|\n");
-    for same in VARIABLES.chunk_by(|one, next| one.advice == next.advice) {
+    for same in NACOS_ENV_VARIABLES.chunk_by(|one, next| one.advice == next.advice) {
         let names = same.iter().flat_map(|variable| variable.names);
         let names: Vec<_> = names.map(|name| format!("`{name}`")).collect();
         let rejection = match same {

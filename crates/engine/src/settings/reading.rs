@@ -20,7 +20,7 @@ const METADATA_LIMIT_MAX: u64 = 32_768;
 /// Minimum of `RNACOS_MEMORY`. A lower value is assumed to be missing its unit.
 const MEMORY_BYTES_MIN: u64 = 64 << 20;
 /// File descriptors not available to HTTP connections, reserved for logs, tables, peers and gRPC.
-const DESCRIPTORS_RESERVED: u64 = 1_024;
+const NON_HTTP_FILE_DESCRIPTORS: u64 = 1_024;
 /// Offset of the console port from the HTTP port, as in r-nacos.
 const CONSOLE_PORT_OFFSET: u16 = 2_000;
 
@@ -197,7 +197,7 @@ fn read_certificate_paths(sources: &mut Sources, names: [&'static str; 2]) -> Op
 fn default_connection_limit() -> usize {
     match crate::platform::open_files_max() {
         Some(files) => {
-            usize::try_from(files.saturating_sub(DESCRIPTORS_RESERVED).max(64)).unwrap_or(usize::MAX)
+            usize::try_from(files.saturating_sub(NON_HTTP_FILE_DESCRIPTORS).max(64)).unwrap_or(usize::MAX)
         }
         None => 10_000,
     }

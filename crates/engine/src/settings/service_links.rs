@@ -1,8 +1,8 @@
 //! Variables that Kubernetes sets in each pod for every Service of its namespace, unless `enableServiceLinks` is false.
 //!
 //! For a Service `rnacos-http` these are `RNACOS_HTTP_SERVICE_HOST`, `RNACOS_HTTP_SERVICE_PORT`,
-//! `RNACOS_HTTP_PORT=tcp://10.96.0.17:8848`, and others like `RNACOS_HTTP_PORT_8848_TCP`. Some have the name of a setting,
-//! but none is meant for this server.
+//! `RNACOS_HTTP_PORT=tcp://10.96.0.17:8848`, and others like `RNACOS_HTTP_PORT_8848_TCP`. Some have the name of a
+//! setting, but none is meant for this server.
 
 use std::collections::BTreeMap;
 

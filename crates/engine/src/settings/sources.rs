@@ -156,8 +156,8 @@ impl Sources {
         }
     }
 
-    /// Looks for data of an earlier version, which may affect how the settings are interpreted (`ExistingData`). `holds_data`
-    /// returns whether a node has used a directory.
+    /// Looks for data of an earlier version, which may affect how the settings are interpreted (`ExistingData`).
+    /// `holds_data` returns whether a node has used a directory.
     pub fn detect_existing_data(&mut self, holds_data: impl Fn(&Path) -> bool) {
         self.stored = ExistingData::detect(self, holds_data);
     }

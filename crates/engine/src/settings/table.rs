@@ -32,14 +32,14 @@ pub struct UnsupportedVariable {
     pub why: &'static str,
 }
 
-const NETWORK: &str = "Network";
-const STORAGE: &str = "Storage";
-const CLUSTER: &str = "Cluster";
-const CONFIG: &str = "Configuration store";
-const NAMING: &str = "Service registry";
-const DNS: &str = "DNS";
+const NETWORK_HELP_GROUP: &str = "Network";
+const STORAGE_HELP_GROUP: &str = "Storage";
+const CLUSTER_HELP_GROUP: &str = "Cluster";
+const CONFIG_HELP_GROUP: &str = "Configuration store";
+const NAMING_HELP_GROUP: &str = "Service registry";
+const DNS_HELP_GROUP: &str = "DNS";
 const ACCESS_HELP_GROUP: &str = "Authentication and permissions";
-const EXTERNAL_AUTH: &str = "SSO and LDAP";
+const EXTERNAL_AUTH_HELP_GROUP: &str = "SSO and LDAP";
 const OPERATION_HELP_GROUP: &str = "Operation";
 
 const fn define_setting(
@@ -66,7 +66,7 @@ const fn define_setting(
 /// Every setting, in the order `--help` shows them.
 pub const SETTINGS: &[Setting] = &[
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.1",
         "RNACOS_HTTP_PORT",
         "http-port",
@@ -75,7 +75,7 @@ pub const SETTINGS: &[Setting] = &[
         "Port of the HTTP API. 0 picks a free port.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.1",
         "RNACOS_GRPC_PORT",
         "grpc-port",
@@ -85,7 +85,7 @@ pub const SETTINGS: &[Setting] = &[
          also change it in the SDKs.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.2",
         "RNACOS_HTTP_CONSOLE_PORT",
         "http-console-port",
@@ -95,7 +95,7 @@ pub const SETTINGS: &[Setting] = &[
          The HTTP port also serves the console.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.2",
         "RNACOS_CONSOLE_HOST",
         "console-host",
@@ -104,7 +104,7 @@ pub const SETTINGS: &[Setting] = &[
         "Address that the console port listens on.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.1",
         "RNACOS_SDK_HOST",
         "sdk-host",
@@ -113,7 +113,7 @@ pub const SETTINGS: &[Setting] = &[
         "Address that the HTTP port and the gRPC port listen on. With 127.0.0.1, only this machine can connect. `::` listens on IPv6 too, and is the default if RNACOS_RAFT_NODE_ADDR is an IPv6 address.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.1",
         "RNACOS_HTTP_WORKERS",
         "http-workers",
@@ -122,7 +122,7 @@ pub const SETTINGS: &[Setting] = &[
         "Number of worker threads. HTTP, gRPC and peer connections share them.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.1",
         "RNACOS_HTTP_CONNECTIONS_MAX",
         "http-connections-max",
@@ -132,7 +132,7 @@ pub const SETTINGS: &[Setting] = &[
          excess connections get 503 and are closed. HTTP and gRPC connections also share the open file limit.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.3",
         "RNACOS_GRPC_CONNECTIONS_MAX",
         "grpc-connections-max",
@@ -142,7 +142,7 @@ pub const SETTINGS: &[Setting] = &[
          total. Other excess connections are closed.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.4",
         "RNACOS_COMPRESS",
         "compress",
@@ -152,7 +152,7 @@ pub const SETTINGS: &[Setting] = &[
          responses are never compressed.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.2",
         "RNACOS_TRUSTED_PROXIES",
         "trusted-proxies",
@@ -163,7 +163,7 @@ pub const SETTINGS: &[Setting] = &[
          each gRPC connection from such a proxy has its own quota.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.5.0",
         "RNACOS_HTTP_ALLOWED_ORIGINS",
         "http-allowed-origins",
@@ -173,7 +173,7 @@ pub const SETTINGS: &[Setting] = &[
          writes from any other origin get 403.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.5.0",
         "RNACOS_HTTP_ALLOWED_HOSTS",
         "http-allowed-hosts",
@@ -183,7 +183,7 @@ pub const SETTINGS: &[Setting] = &[
          dot, and names ending in `.localhost`, `.local`, `.internal` or `.test` are always allowed. By default, `rnacos dev` allows no other names.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.2",
         "RNACOS_PARAM_CHECK",
         "param-check",
@@ -194,7 +194,7 @@ pub const SETTINGS: &[Setting] = &[
          nodes.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.1",
         "RNACOS_GRPC_TLS_CERT_FILE",
         "grpc-tls-cert-file",
@@ -204,7 +204,7 @@ pub const SETTINGS: &[Setting] = &[
          when it changes, and on SIGHUP.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.1",
         "RNACOS_GRPC_TLS_KEY_FILE",
         "grpc-tls-key-file",
@@ -213,7 +213,7 @@ pub const SETTINGS: &[Setting] = &[
         "Private key (PEM) of the certificate in RNACOS_GRPC_TLS_CERT_FILE.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.1",
         "RNACOS_GRPC_TLS_REQUIRED",
         "grpc-tls-required",
@@ -223,7 +223,7 @@ pub const SETTINGS: &[Setting] = &[
          instead.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.3",
         "RNACOS_HTTP_TLS_REQUIRED",
         "http-tls-required",
@@ -232,7 +232,7 @@ pub const SETTINGS: &[Setting] = &[
         "Reject plaintext HTTP requests, except over loopback. Also applies to the console.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.2",
         "RNACOS_HTTP_TLS_CERT_FILE",
         "http-tls-cert-file",
@@ -242,7 +242,7 @@ pub const SETTINGS: &[Setting] = &[
          when it changes, and on SIGHUP.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.2",
         "RNACOS_HTTP_TLS_KEY_FILE",
         "http-tls-key-file",
@@ -251,7 +251,7 @@ pub const SETTINGS: &[Setting] = &[
         "Private key (PEM) of the certificate in RNACOS_HTTP_TLS_CERT_FILE.",
     ),
     define_setting(
-        NETWORK,
+        NETWORK_HELP_GROUP,
         "0.2",
         "RNACOS_TLS_CLIENT_CA_FILE",
         "tls-client-ca-file",
@@ -261,7 +261,7 @@ pub const SETTINGS: &[Setting] = &[
          present a certificate signed by one of these CAs. Other nodes are exempt.",
     ),
     define_setting(
-        STORAGE,
+        STORAGE_HELP_GROUP,
         "0.1",
         "RNACOS_DATA_DIR",
         "data-dir",
@@ -270,7 +270,7 @@ pub const SETTINGS: &[Setting] = &[
         "Data directory of this node. Takes precedence over RNACOS_CONFIG_DB_DIR.",
     ),
     define_setting(
-        STORAGE,
+        STORAGE_HELP_GROUP,
         "0.1",
         "RNACOS_CONFIG_DB_DIR",
         "config-db-dir",
@@ -279,7 +279,7 @@ pub const SETTINGS: &[Setting] = &[
         "Legacy name of RNACOS_DATA_DIR. A relative path is resolved against the working directory.",
     ),
     define_setting(
-        STORAGE,
+        STORAGE_HELP_GROUP,
         "0.1",
         "RNACOS_DISK_RESERVE",
         "disk-reserve",
@@ -290,7 +290,7 @@ pub const SETTINGS: &[Setting] = &[
          Units: KiB, MiB, GiB.",
     ),
     define_setting(
-        STORAGE,
+        STORAGE_HELP_GROUP,
         "0.5.0",
         "RNACOS_RETENTION_INTERVAL_MS",
         "retention-interval-ms",
@@ -300,7 +300,7 @@ pub const SETTINGS: &[Setting] = &[
          day of entries. After a jump of the system clock, cleanup pauses for one interval. Reduce it only for tests.",
     ),
     define_setting(
-        STORAGE,
+        STORAGE_HELP_GROUP,
         "0.2",
         "RNACOS_BACKUP_DIR",
         "backup-dir",
@@ -309,7 +309,7 @@ pub const SETTINGS: &[Setting] = &[
         "Directory for the scheduled backups of this node, preferably on another volume. Multiple nodes can share it.",
     ),
     define_setting(
-        STORAGE,
+        STORAGE_HELP_GROUP,
         "0.2",
         "RNACOS_BACKUP_EVERY",
         "backup-every",
@@ -318,7 +318,7 @@ pub const SETTINGS: &[Setting] = &[
         "Interval between scheduled backups. Units: m, h, d.",
     ),
     define_setting(
-        STORAGE,
+        STORAGE_HELP_GROUP,
         "0.2",
         "RNACOS_BACKUP_KEEP",
         "backup-keep",
@@ -329,7 +329,7 @@ pub const SETTINGS: &[Setting] = &[
     Setting {
         secret: true,
         ..define_setting(
-            STORAGE,
+            STORAGE_HELP_GROUP,
             "0.2",
             "RNACOS_BACKUP_TOKEN",
             "backup-token",
@@ -339,7 +339,7 @@ pub const SETTINGS: &[Setting] = &[
         )
     },
     define_setting(
-        CLUSTER,
+        CLUSTER_HELP_GROUP,
         "0.1",
         "RNACOS_RAFT_NODE_ID",
         "raft-node-id",
@@ -349,7 +349,7 @@ pub const SETTINGS: &[Setting] = &[
          node 1.",
     ),
     define_setting(
-        CLUSTER,
+        CLUSTER_HELP_GROUP,
         "0.1",
         "RNACOS_RAFT_NODE_ADDR",
         "raft-node-addr",
@@ -358,7 +358,7 @@ pub const SETTINGS: &[Setting] = &[
         "Address at which the other nodes reach the gRPC port of this node. The host can be a DNS name.",
     ),
     define_setting(
-        CLUSTER,
+        CLUSTER_HELP_GROUP,
         "0.4",
         "RNACOS_CLIENT_ADDR",
         "client-addr",
@@ -368,7 +368,7 @@ pub const SETTINGS: &[Setting] = &[
          lists these addresses without authentication, for SDKs configured with an `endpoint`.",
     ),
     define_setting(
-        CLUSTER,
+        CLUSTER_HELP_GROUP,
         "0.1",
         "RNACOS_RAFT_AUTO_INIT",
         "raft-auto-init",
@@ -379,7 +379,7 @@ pub const SETTINGS: &[Setting] = &[
          the first node once a second node has joined.",
     ),
     define_setting(
-        CLUSTER,
+        CLUSTER_HELP_GROUP,
         "0.1",
         "RNACOS_RAFT_JOIN_ADDR",
         "raft-join-addr",
@@ -389,7 +389,7 @@ pub const SETTINGS: &[Setting] = &[
          the members from its data directory.",
     ),
     define_setting(
-        CLUSTER,
+        CLUSTER_HELP_GROUP,
         "0.2",
         "RNACOS_RAFT_MEMBERS",
         "raft-members",
@@ -400,7 +400,7 @@ pub const SETTINGS: &[Setting] = &[
          bootstraps the cluster when all nodes are reachable. A node that has lost its disk rejoins automatically.",
     ),
     define_setting(
-        CLUSTER,
+        CLUSTER_HELP_GROUP,
         "0.3",
         "RNACOS_CLUSTER_NAME",
         "cluster-name",
@@ -410,7 +410,7 @@ pub const SETTINGS: &[Setting] = &[
          characters in any language. Use the same value on all nodes.",
     ),
     define_setting(
-        CLUSTER,
+        CLUSTER_HELP_GROUP,
         "0.3",
         "RNACOS_CLUSTER_COLOUR",
         "cluster-colour",
@@ -422,7 +422,7 @@ pub const SETTINGS: &[Setting] = &[
     Setting {
         secret: true,
         ..define_setting(
-            CLUSTER,
+            CLUSTER_HELP_GROUP,
             "0.1",
             "RNACOS_CLUSTER_TOKEN",
             "cluster-token",
@@ -434,7 +434,7 @@ pub const SETTINGS: &[Setting] = &[
         )
     },
     define_setting(
-        CLUSTER,
+        CLUSTER_HELP_GROUP,
         "0.2",
         "RNACOS_PEER_TLS",
         "peer-tls",
@@ -443,7 +443,7 @@ pub const SETTINGS: &[Setting] = &[
         "TLS between nodes. `prefer`: with nodes that have a certificate (`RNACOS_GRPC_TLS_CERT_FILE`). `require`: with all nodes on other machines.",
     ),
     define_setting(
-        CLUSTER,
+        CLUSTER_HELP_GROUP,
         "0.2",
         "RNACOS_FEATURE_LEVEL_MAX",
         "feature-level-max",
@@ -453,7 +453,7 @@ pub const SETTINGS: &[Setting] = &[
          downgrade to the previous version. It does not lower a level that the cluster has already reached.",
     ),
     define_setting(
-        CONFIG,
+        CONFIG_HELP_GROUP,
         "0.1",
         "RNACOS_CONFIG_MAX_CONTENT",
         "config-max-content",
@@ -462,7 +462,7 @@ pub const SETTINGS: &[Setting] = &[
         "Maximum size of the content of a config. Larger content is rejected. At most 10 MiB.",
     ),
     define_setting(
-        CONFIG,
+        CONFIG_HELP_GROUP,
         "0.1",
         "RNACOS_CONFIG_HISTORY_MAX",
         "config-history-max",
@@ -472,7 +472,7 @@ pub const SETTINGS: &[Setting] = &[
          also deleted.",
     ),
     define_setting(
-        CONFIG,
+        CONFIG_HELP_GROUP,
         "0.1",
         "RNACOS_CONFIG_DEFAULT_CONSISTENCY",
         "config-default-consistency",
@@ -483,7 +483,7 @@ pub const SETTINGS: &[Setting] = &[
          started; requires the leader.",
     ),
     define_setting(
-        NAMING,
+        NAMING_HELP_GROUP,
         "0.1",
         "RNACOS_NAMING_HEALTH_CHECKS",
         "naming-health-checks",
@@ -494,7 +494,7 @@ pub const SETTINGS: &[Setting] = &[
          status set at registration, or later by a client or operator.",
     ),
     define_setting(
-        NAMING,
+        NAMING_HELP_GROUP,
         "0.4",
         "RNACOS_NAMING_KEEP_LOST",
         "naming-keep-lost",
@@ -506,7 +506,7 @@ pub const SETTINGS: &[Setting] = &[
          the proxy is removed 2 s after its connection closes.",
     ),
     define_setting(
-        NAMING,
+        NAMING_HELP_GROUP,
         "0.1",
         "RNACOS_NAMING_HEALTH_CHECK_NETWORKS",
         "naming-health-check-networks",
@@ -516,7 +516,7 @@ pub const SETTINGS: &[Setting] = &[
          loopback, link-local, multicast and cloud metadata addresses are blocked.",
     ),
     define_setting(
-        NAMING,
+        NAMING_HELP_GROUP,
         "0.1",
         "RNACOS_NAMING_HEALTH_CHECK_PORTS",
         "naming-health-check-ports",
@@ -525,7 +525,7 @@ pub const SETTINGS: &[Setting] = &[
         "Ports that health checks may connect to, such as `80,8000-8999`.",
     ),
     define_setting(
-        NAMING,
+        NAMING_HELP_GROUP,
         "0.2",
         "RNACOS_NAMING_METADATA_MAX",
         "naming-metadata-max",
@@ -535,7 +535,7 @@ pub const SETTINGS: &[Setting] = &[
          the same value on all nodes. Corresponds to `nacos.naming.service.metadata.length` in Nacos.",
     ),
     define_setting(
-        NAMING,
+        NAMING_HELP_GROUP,
         "0.1",
         "RNACOS_NAMING_KEEP_EMPTY_SERVICES",
         "naming-keep-empty-services",
@@ -545,7 +545,7 @@ pub const SETTINGS: &[Setting] = &[
          settings after 60 s without an instance, as in Nacos.",
     ),
     define_setting(
-        DNS,
+        DNS_HELP_GROUP,
         "0.4",
         "RNACOS_DNS_PORT",
         "dns-port",
@@ -554,7 +554,7 @@ pub const SETTINGS: &[Setting] = &[
         "Port on which this node serves DNS queries for services over UDP and TCP, such as 5353. 0 disables it.",
     ),
     define_setting(
-        DNS,
+        DNS_HELP_GROUP,
         "0.4",
         "RNACOS_DNS_HOST",
         "dns-host",
@@ -564,7 +564,7 @@ pub const SETTINGS: &[Setting] = &[
          namespaces without authentication.",
     ),
     define_setting(
-        DNS,
+        DNS_HELP_GROUP,
         "0.4",
         "RNACOS_DNS_NAMESPACES",
         "dns-namespaces",
@@ -573,7 +573,7 @@ pub const SETTINGS: &[Setting] = &[
         "IDs of the namespaces whose services have DNS names, such as `public,dev`, or `*` for all.",
     ),
     define_setting(
-        DNS,
+        DNS_HELP_GROUP,
         "0.4",
         "RNACOS_DNS_TTL",
         "dns-ttl",
@@ -582,7 +582,7 @@ pub const SETTINGS: &[Setting] = &[
         "TTL of DNS responses: how long resolvers may cache them. At most 3600.",
     ),
     define_setting(
-        DNS,
+        DNS_HELP_GROUP,
         "0.4",
         "RNACOS_DNS_SUFFIX",
         "dns-suffix",
@@ -735,7 +735,7 @@ pub const SETTINGS: &[Setting] = &[
         )
     },
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_URL",
         "ldap-url",
@@ -745,7 +745,7 @@ pub const SETTINGS: &[Setting] = &[
          with commas. See [the LDAP guide](../guides/ldap.md) for all LDAP settings.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_STARTTLS",
         "ldap-starttls",
@@ -754,7 +754,7 @@ pub const SETTINGS: &[Setting] = &[
         "Use StartTLS on `ldap://` connections before sending anything else.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_CA_FILE",
         "ldap-ca-file",
@@ -763,7 +763,7 @@ pub const SETTINGS: &[Setting] = &[
         "CA certificates (PEM) for verifying the LDAP server, or the certificate of the LDAP server itself.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_BIND_DN",
         "ldap-bind-dn",
@@ -774,7 +774,7 @@ pub const SETTINGS: &[Setting] = &[
     Setting {
         secret: true,
         ..define_setting(
-            EXTERNAL_AUTH,
+            EXTERNAL_AUTH_HELP_GROUP,
             "0.3",
             "RNACOS_LDAP_BIND_PASSWORD",
             "ldap-bind-password",
@@ -784,7 +784,7 @@ pub const SETTINGS: &[Setting] = &[
         )
     },
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_BIND_PASSWORD_FILE",
         "ldap-bind-password-file",
@@ -794,7 +794,7 @@ pub const SETTINGS: &[Setting] = &[
          it needs the password.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_USER_BASE_DN",
         "ldap-user-base-dn",
@@ -803,7 +803,7 @@ pub const SETTINGS: &[Setting] = &[
         "Base DN under which LDAP users are searched.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_USER_FILTER",
         "ldap-user-filter",
@@ -813,7 +813,7 @@ pub const SETTINGS: &[Setting] = &[
          default applies only with RNACOS_LDAP_BIND_DN.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_USER_DN",
         "ldap-user-dn",
@@ -822,7 +822,7 @@ pub const SETTINGS: &[Setting] = &[
         "DN with which users bind if RNACOS_LDAP_BIND_DN is not set; `%s` is replaced by the username.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_GROUP_BASE_DN",
         "ldap-group-base-dn",
@@ -831,7 +831,7 @@ pub const SETTINGS: &[Setting] = &[
         "Base DN under which LDAP groups are searched.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_GROUP_FILTER",
         "ldap-group-filter",
@@ -841,7 +841,7 @@ pub const SETTINGS: &[Setting] = &[
          `(member=%s)`.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_ROLES",
         "ldap-roles",
@@ -852,7 +852,7 @@ pub const SETTINGS: &[Setting] = &[
          nodes.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_ENABLE",
         "ldap-enable",
@@ -861,7 +861,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility. With `false`, the other LDAP settings have no effect.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_USER_ADMIN_GROUP",
         "ldap-user-admin-group",
@@ -870,7 +870,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: LDAP groups mapped to ROLE_ADMIN.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_USER_DEVELOPER_GROUP",
         "ldap-user-developer-group",
@@ -879,7 +879,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: LDAP groups mapped to the role `developer`.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_LDAP_USER_DEFAULT_ROLE",
         "ldap-user-default-role",
@@ -888,7 +888,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: role of every user who logs in with LDAP: ROLE_ADMIN, `developer` or `visitor`.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OIDC_ISSUER",
         "oidc-issuer",
@@ -898,7 +898,7 @@ pub const SETTINGS: &[Setting] = &[
          [the SSO guide](../guides/sso.md) for the settings of several providers.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OIDC_CLIENT_ID",
         "oidc-client-id",
@@ -909,7 +909,7 @@ pub const SETTINGS: &[Setting] = &[
     Setting {
         secret: true,
         ..define_setting(
-            EXTERNAL_AUTH,
+            EXTERNAL_AUTH_HELP_GROUP,
             "0.3",
             "RNACOS_OIDC_CLIENT_SECRET",
             "oidc-client-secret",
@@ -919,7 +919,7 @@ pub const SETTINGS: &[Setting] = &[
         )
     },
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OIDC_CLIENT_SECRET_FILE",
         "oidc-client-secret-file",
@@ -929,7 +929,7 @@ pub const SETTINGS: &[Setting] = &[
          can be replaced without a restart.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OIDC_REDIRECT_URL",
         "oidc-redirect-url",
@@ -940,7 +940,7 @@ pub const SETTINGS: &[Setting] = &[
          serve it.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OIDC_SCOPES",
         "oidc-scopes",
@@ -949,7 +949,7 @@ pub const SETTINGS: &[Setting] = &[
         "Scopes to request from the identity provider, separated by spaces.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OIDC_USER_CLAIM",
         "oidc-user-claim",
@@ -958,7 +958,7 @@ pub const SETTINGS: &[Setting] = &[
         "Claim that contains the username for a new user.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OIDC_GROUPS_CLAIM",
         "oidc-groups-claim",
@@ -967,7 +967,7 @@ pub const SETTINGS: &[Setting] = &[
         "Claim that contains the groups, or a path to it, such as `realm_access.roles`.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OIDC_ROLES",
         "oidc-roles",
@@ -977,7 +977,7 @@ pub const SETTINGS: &[Setting] = &[
          `shop=client:shop-ci`. Use the same value on all nodes.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OIDC_BUTTON",
         "oidc-button",
@@ -986,7 +986,7 @@ pub const SETTINGS: &[Setting] = &[
         "Label of the SSO button on the login page.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OIDC_AUDIENCE",
         "oidc-audience",
@@ -996,7 +996,7 @@ pub const SETTINGS: &[Setting] = &[
          with such tokens.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_PASSWORD_LOGIN",
         "password-login",
@@ -1006,7 +1006,7 @@ pub const SETTINGS: &[Setting] = &[
          Applications are not affected.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OAUTH2_ENABLE",
         "oauth2-enable",
@@ -1016,7 +1016,7 @@ pub const SETTINGS: &[Setting] = &[
          settings have no effect.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OAUTH2_CLIENT_ID",
         "oauth2-client-id",
@@ -1027,7 +1027,7 @@ pub const SETTINGS: &[Setting] = &[
     Setting {
         secret: true,
         ..define_setting(
-            EXTERNAL_AUTH,
+            EXTERNAL_AUTH_HELP_GROUP,
             "0.3",
             "RNACOS_OAUTH2_CLIENT_SECRET",
             "oauth2-client-secret",
@@ -1037,7 +1037,7 @@ pub const SETTINGS: &[Setting] = &[
         )
     },
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OAUTH2_REDIRECT_URI",
         "oauth2-redirect-uri",
@@ -1047,7 +1047,7 @@ pub const SETTINGS: &[Setting] = &[
          `/rnacos/p/login` or `/v3/auth/oidc/callback`.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OAUTH2_SERVER_URL",
         "oauth2-server-url",
@@ -1056,7 +1056,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: base URL of the OAuth 2 provider.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OAUTH2_AUTHORIZATION_URL",
         "oauth2-authorization-url",
@@ -1065,7 +1065,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: URL of the authorization endpoint.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OAUTH2_TOKEN_URL",
         "oauth2-token-url",
@@ -1074,7 +1074,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: URL of the token endpoint.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OAUTH2_USERINFO_URL",
         "oauth2-userinfo-url",
@@ -1083,7 +1083,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: URL of the user info endpoint.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OAUTH2_SCOPES",
         "oauth2-scopes",
@@ -1092,7 +1092,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: scopes to request from the OAuth 2 provider.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OAUTH2_USERNAME_CLAIM_NAME",
         "oauth2-username-claim-name",
@@ -1101,7 +1101,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: OAuth 2 user info field that contains the username for a new user.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OAUTH2_NICKNAME_CLAIM_NAME",
         "oauth2-nickname-claim-name",
@@ -1110,7 +1110,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: OAuth 2 user info field that contains the display name shown in the console.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OAUTH2_USER_DEFAULT_ROLE",
         "oauth2-user-default-role",
@@ -1120,7 +1120,7 @@ pub const SETTINGS: &[Setting] = &[
          `visitor`.",
     ),
     define_setting(
-        EXTERNAL_AUTH,
+        EXTERNAL_AUTH_HELP_GROUP,
         "0.3",
         "RNACOS_OAUTH2_BUTTON",
         "oauth2-button",

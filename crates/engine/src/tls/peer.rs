@@ -31,7 +31,7 @@ pub type ChannelBinding = [u8; 32];
 const EXPORTER_LABEL: &[u8] = b"EXPORTER-rnacos-peer";
 
 /// Only TLS 1.3 is allowed: in older versions, exported keying material does not cover the entire handshake.
-const VERSIONS: &[&SupportedProtocolVersion] = &[&version::TLS13];
+const PEER_TLS_VERSIONS: &[&SupportedProtocolVersion] = &[&version::TLS13];
 
 /// Server name (SNI) that nodes send. Their certificates have other names, or none.
 pub const PEER_SERVER_NAME: &str = "rnacos";
@@ -99,7 +99,7 @@ impl Connector {
 }
 
 /// Returns the channel binding on the server side; `None` for a TLS version without a secure one.
-pub fn binding(connection: &rustls::ServerConnection) -> Option<ChannelBinding> {
+pub fn server_channel_binding(connection: &rustls::ServerConnection) -> Option<ChannelBinding> {
     let is_new = connection.protocol_version() == Some(rustls::ProtocolVersion::TLSv1_3);
     let binding = connection.export_keying_material(ChannelBinding::default(), EXPORTER_LABEL, None);
     binding.ok().filter(|_| is_new)
@@ -108,7 +108,7 @@ pub fn binding(connection: &rustls::ServerConnection) -> Option<ChannelBinding> 
 fn build_client_config(own: Option<Arc<CertificateKeyPair>>) -> io::Result<ClientConfig> {
     let provider = Arc::new(ring::default_provider());
     let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
-        .with_protocol_versions(VERSIONS)
+        .with_protocol_versions(PEER_TLS_VERSIONS)
         .map_err(io::Error::other)?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(AcceptAnyServerCertificate(provider)));

@@ -20,7 +20,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Related files may be replaced one after the other. New files that are invalid are therefore read again after this
 /// delay, before anything is logged.
-const RETRY_AFTER: Duration = Duration::from_secs(1);
+const RELOAD_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Number of file checks between repeated error logs while the files stay invalid.
 const CHECKS_PER_REPEATED_LOG: u32 = 24 * 3_600 / CHECK_INTERVAL.as_secs() as u32;
@@ -134,7 +134,7 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
             seen = now;
             let mut result = self.clone().try_reload(on_new.clone()).await;
             if has_changed && result.is_err() {
-                sleep(RETRY_AFTER).await;
+                sleep(RELOAD_RETRY_DELAY).await;
                 result = self.clone().try_reload(on_new.clone()).await;
             }
             match result {

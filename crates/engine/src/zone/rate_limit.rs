@@ -8,8 +8,8 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::net::{IpAddr, Ipv6Addr};
 
 /// A response of at most this many times the size of its query is always sent.
-pub const FREE_AMPLIFICATION_FACTOR: usize = 3;
-/// Rate limit for the response bytes that exceed [`FREE_AMPLIFICATION_FACTOR`] times the query size.
+pub const ALLOWED_AMPLIFICATION_FACTOR: usize = 3;
+/// Rate limit for the response bytes that exceed [`ALLOWED_AMPLIFICATION_FACTOR`] times the query size.
 const RESPONSE_BYTES_RATE: Rate = Rate {
     per_second: 32_000,
     burst: 64_000,
@@ -45,7 +45,7 @@ impl AddressRateLimits {
         question_bytes: usize,
         answer_bytes: usize,
     ) -> bool {
-        let excess = answer_bytes.saturating_sub(FREE_AMPLIFICATION_FACTOR * question_bytes);
+        let excess = answer_bytes.saturating_sub(ALLOWED_AMPLIFICATION_FACTOR * question_bytes);
         excess == 0
             || self
                 .bytes

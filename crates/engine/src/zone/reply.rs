@@ -14,7 +14,7 @@ use domain::naming::Host;
 /// Size of the header. The name of the question follows it.
 const HEADER_BYTES: usize = 12;
 /// Size of a record without its data, if its name is a compression pointer.
-pub(super) const RECORD_BYTES: usize = 12;
+pub(super) const DNS_RECORD_HEADER_BYTES: usize = 12;
 /// Size of an OPT record without options.
 const OPT_BYTES: usize = 11;
 /// A compression pointer can only refer to names that begin below this offset.
@@ -23,7 +23,7 @@ pub(super) const POINTER_OFFSET_LIMIT: usize = 0x4000;
 const NEGATIVE_TTL_S: u32 = 1;
 /// Serial, refresh, retry and expire of the SOA record. Only secondary servers read them, and this zone cannot be
 /// transferred.
-const SOA_TIMES: [u32; 4] = [1, 3_600, 600, 86_400];
+const SOA_SERIAL_AND_TIMERS: [u32; 4] = [1, 3_600, 600, 86_400];
 
 /// A response that is being written.
 pub(super) struct Reply<'a> {
@@ -217,13 +217,17 @@ impl<'a> Reply<'a> {
     }
 
     fn write_soa_record(&mut self) {
-        const MAILBOX: &[u8] = b"hostmaster";
+        const SOA_MAILBOX_LABEL: &[u8] = b"hostmaster";
         self.write_name_pointer(self.zone_at);
-        self.write_record_fields(RecordType::SOA, NEGATIVE_TTL_S, 2 + 1 + MAILBOX.len() + 2 + 5 * 4);
+        self.write_record_fields(
+            RecordType::SOA,
+            NEGATIVE_TTL_S,
+            2 + 1 + SOA_MAILBOX_LABEL.len() + 2 + 5 * 4,
+        );
         self.write_name_pointer(self.zone_at);
-        push_label(self.bytes, MAILBOX);
+        push_label(self.bytes, SOA_MAILBOX_LABEL);
         self.write_name_pointer(self.zone_at);
-        for number in SOA_TIMES.into_iter().chain([NEGATIVE_TTL_S]) {
+        for number in SOA_SERIAL_AND_TIMERS.into_iter().chain([NEGATIVE_TTL_S]) {
             self.bytes.extend(number.to_be_bytes());
         }
     }

@@ -9,7 +9,9 @@ use std::net::IpAddr;
 use rand::seq::SliceRandom as _;
 
 use super::Zone;
-use super::reply::{POINTER_OFFSET_LIMIT, RECORD_BYTES, Reply, address_labels_size, host_name_size};
+use super::reply::{
+    DNS_RECORD_HEADER_BYTES, POINTER_OFFSET_LIMIT, Reply, address_labels_size, host_name_size,
+};
 use domain::naming::{Host, SrvTarget, ring_indexes_for_client};
 
 /// Buffers that are reused for each response. They are bounded by the message size.
@@ -76,7 +78,7 @@ impl SrvSelectionBuffers {
             let Some(target) = targets.get(target_index) else {
                 break;
             };
-            let record_bytes = RECORD_BYTES + 6 + host_name_size(zone, &target.host);
+            let record_bytes = DNS_RECORD_HEADER_BYTES + 6 + host_name_size(zone, &target.host);
             end += record_bytes;
             let is_near = end <= POINTER_OFFSET_LIMIT;
             let address = match target.host {
@@ -85,7 +87,7 @@ impl SrvSelectionBuffers {
             };
             let address_bytes = address.map_or(0, |address| {
                 let name_bytes = if is_near { 0 } else { address_labels_size(address) };
-                name_bytes + RECORD_BYTES + if address.is_ipv4() { 4 } else { 16 }
+                name_bytes + DNS_RECORD_HEADER_BYTES + if address.is_ipv4() { 4 } else { 16 }
             });
             let Some(left) = room_bytes.checked_sub(record_bytes + address_bytes) else {
                 break;

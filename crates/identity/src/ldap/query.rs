@@ -22,23 +22,23 @@ use super::connection::{
 use super::groups::{ConfiguredGroups, MEMBER_OF};
 use crate::SetupError;
 use client::http::{Tls, TlsFiles, first_success};
-use domain::access::{Account, ExternalLogin, ExternalUser, LDAP};
+use domain::access::{Account, ExternalLogin, ExternalUser, LDAP_LOGIN_SOURCE};
 use engine::clock;
 use engine::settings::{self, LdapLogin, LdapUrl};
 
 /// Maximum number of concurrent LDAP queries, since the LDAP server is shared by an entire organisation.
-const QUERIES_MAX: usize = 16;
+const CONCURRENT_LDAP_QUERIES_MAX: usize = 16;
 
 /// LDAP result codes for a server that cannot respond now, or not over this connection.
 const UNAVAILABLE_CODES: [u32; 8] = [1, 2, 3, 8, 13, 51, 52, 80];
 
 /// The subset of [`UNAVAILABLE_CODES`] that may be specific to one user's entry, for example if another service
 /// verifies that user's password.
-const PER_ENTRY_CODES: [u32; 2] = [1, 80];
+const ENTRY_SPECIFIC_ERROR_CODES: [u32; 2] = [1, 80];
 
 /// LDAP result codes for exceeding the size limit, and for an invalid attribute value.
 const SIZE_LIMIT_EXCEEDED: u32 = 4;
-const INVALID_VALUE: u32 = 21;
+const INVALID_ATTRIBUTE_SYNTAX: u32 = 21;
 
 /// Messages of Active Directory for a disabled and an expired account, and of 389 Directory Server for a disabled one.
 const DISABLED_ACCOUNT_MESSAGES: [&str; 3] = ["data 533", "data 701", "Account inactivated"];
@@ -110,7 +110,7 @@ impl LdapClient {
             tls: tls.map_err(|error| SetupError(error.to_string()))?,
             groups: ConfiguredGroups::new(settings)?,
             settings: settings.clone(),
-            permits: Arc::new(Semaphore::new(QUERIES_MAX)),
+            permits: Arc::new(Semaphore::new(CONCURRENT_LDAP_QUERIES_MAX)),
             preferred_server: AtomicUsize::new(0),
         })
     }
@@ -352,7 +352,7 @@ impl LdapClient {
             user: user.to_lowercase().into(),
             external: ExternalUser {
                 account: Account {
-                    source: LDAP.into(),
+                    source: LDAP_LOGIN_SOURCE.into(),
                     id: id.into(),
                     name: truncate_name(&shown).into(),
                 },
@@ -388,7 +388,7 @@ async fn find_user_entry(
     }
     match result.rc {
         0 => Ok(entries.pop().map(|entry| Entry(SearchEntry::construct(entry)))),
-        INVALID_VALUE => Ok(None),
+        INVALID_ATTRIBUTE_SYNTAX => Ok(None),
         code if !ENTRY_NOT_FOUND_CODES.contains(&code) => Err(describe_result(&result)),
         // Some directories also return a "not found" code for an unknown name.
         _ if scope == Scope::Subtree && connection.is_entry_missing(base).await? => Err(format!(
@@ -429,7 +429,7 @@ async fn bind(
         .simple_bind(dn, &question.password)
         .await
         .map_err(describe_error)?;
-    if bound.rc == 0 || PER_ENTRY_CODES.contains(&bound.rc) {
+    if bound.rc == 0 || ENTRY_SPECIFIC_ERROR_CODES.contains(&bound.rc) {
         question.has_reached_entry.store(true, Ordering::Relaxed);
     }
     match bound.rc {

@@ -281,7 +281,7 @@ async fn cached_users_log_in_during_outage() {
         try_login(&logins, "ann", "password of 1").await,
         (LdapOutcome::Unavailable, None)
     );
-    tokio::time::advance(BACKOFF).await;
+    tokio::time::advance(LDAP_RETRY_BACKOFF).await;
     tokio::time::resume();
     let _directory = MockDirectory::start_at_address(address, &entries).await;
     assert!(try_login(&logins, "bob", "password of 2").await.1.is_some());

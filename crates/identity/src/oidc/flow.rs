@@ -16,7 +16,7 @@ pub const LOGIN_COOKIE_TTL_S: u64 = 600;
 pub(super) const CLOCK_SKEW_S: u64 = 60;
 
 /// Maximum length of the console path to return to after login, in bytes.
-const PAGE_BYTES_MAX: usize = 1_000;
+const RETURN_PATH_BYTES_MAX: usize = 1_000;
 
 /// The key from which `state`, `nonce` and the PKCE verifier are derived.
 pub type FlowKey = [u8; 32];
@@ -75,7 +75,7 @@ impl LoginFlow {
     }
 
     /// The console page to return to: the URL fragment after the `#`.
-    pub(super) fn return_page(&self) -> &str {
+    pub(super) fn return_path(&self) -> &str {
         &self.page
     }
 
@@ -112,14 +112,14 @@ impl LoginFlow {
 /// True for a path within the console. It is used as a URL fragment, so it cannot redirect elsewhere.
 fn is_console_path(text: &str) -> bool {
     let is_plain = |sign: u8| sign.is_ascii_graphic() && !matches!(sign, b'"' | b'<' | b'>' | b'\\' | b'#');
-    text.starts_with('/') && text.len() <= PAGE_BYTES_MAX && text.bytes().all(is_plain)
+    text.starts_with('/') && text.len() <= RETURN_PATH_BYTES_MAX && text.bytes().all(is_plain)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const KEY: FlowKey = [7; 32];
+    const SAMPLE_FLOW_KEY: FlowKey = [7; 32];
     const NOW_S: u64 = 1_800_000_000;
 
     #[test]
@@ -127,23 +127,23 @@ mod tests {
         let flow = LoginFlow::begin("/configs?name=a%20b", NOW_S);
         let back = LoginFlow::from_cookie(flow.cookie(), NOW_S + 300).unwrap();
         assert_eq!(
-            (back.state(&KEY), back.nonce(&KEY)),
-            (flow.state(&KEY), flow.nonce(&KEY))
+            (back.state(&SAMPLE_FLOW_KEY), back.nonce(&SAMPLE_FLOW_KEY)),
+            (flow.state(&SAMPLE_FLOW_KEY), flow.nonce(&SAMPLE_FLOW_KEY))
         );
-        assert_eq!(back.return_page(), "/configs?name=a%20b");
-        assert_eq!(flow.pkce_verifier(&KEY).len(), 43);
+        assert_eq!(back.return_path(), "/configs?name=a%20b");
+        assert_eq!(flow.pkce_verifier(&SAMPLE_FLOW_KEY).len(), 43);
         let all = [
-            flow.state(&KEY),
-            flow.nonce(&KEY),
-            flow.pkce_verifier(&KEY),
-            flow.pkce_challenge(&KEY),
+            flow.state(&SAMPLE_FLOW_KEY),
+            flow.nonce(&SAMPLE_FLOW_KEY),
+            flow.pkce_verifier(&SAMPLE_FLOW_KEY),
+            flow.pkce_challenge(&SAMPLE_FLOW_KEY),
         ];
         let different: std::collections::HashSet<_> = all.iter().collect();
         assert_eq!(different.len(), 4);
-        assert_ne!(flow.state(&[8; 32]), flow.state(&KEY));
+        assert_ne!(flow.state(&[8; 32]), flow.state(&SAMPLE_FLOW_KEY));
         assert_ne!(
-            LoginFlow::begin("/", NOW_S).state(&KEY),
-            LoginFlow::begin("/", NOW_S).state(&KEY)
+            LoginFlow::begin("/", NOW_S).state(&SAMPLE_FLOW_KEY),
+            LoginFlow::begin("/", NOW_S).state(&SAMPLE_FLOW_KEY)
         );
     }
 
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn return_page_stays_within_console() {
+    fn return_path_stays_within_console() {
         for foreign in [
             "https://evil.example",
             "//evil.example",
@@ -175,12 +175,12 @@ mod tests {
             "/a#b",
             "/<b>",
         ] {
-            let page = LoginFlow::begin(foreign, NOW_S).return_page().to_owned();
+            let page = LoginFlow::begin(foreign, NOW_S).return_path().to_owned();
             // Two slashes in a URL fragment do not cause a redirect.
             assert!(page == "/" || page == "//evil.example", "{foreign}: {page}");
         }
         assert_eq!(
-            LoginFlow::begin(&format!("/{}", "x".repeat(1_000)), NOW_S).return_page(),
+            LoginFlow::begin(&format!("/{}", "x".repeat(1_000)), NOW_S).return_path(),
             "/"
         );
     }
@@ -191,7 +191,7 @@ mod tests {
         let (number, _) = flow.cookie().split_once('.').unwrap();
         let other_page = format!("{number}.{}", URL_SAFE_NO_PAD.encode("/b"));
         let changed = LoginFlow::from_cookie(&other_page, NOW_S).unwrap();
-        assert_ne!(changed.state(&KEY), flow.state(&KEY));
+        assert_ne!(changed.state(&SAMPLE_FLOW_KEY), flow.state(&SAMPLE_FLOW_KEY));
         for broken in ["", ".", "a.b", number, "AAAA.Lw"] {
             assert_eq!(LoginFlow::from_cookie(broken, NOW_S), None, "{broken}");
         }

@@ -19,7 +19,7 @@ use engine::settings::Proxy;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Timeouts and response size limit of a request to the provider.
-const LIMITS: Limits = Limits {
+const PROVIDER_REQUEST_LIMITS: Limits = Limits {
     connect: Duration::from_secs(3),
     response: REQUEST_TIMEOUT,
     body_bytes: 1 << 20,
@@ -76,7 +76,7 @@ impl Transport {
     fn routes(&self, url: &str) -> ProviderResult<Vec<Route>> {
         let direct = Route {
             tls: self.tls.clone(),
-            limits: LIMITS,
+            limits: PROVIDER_REQUEST_LIMITS,
             ..Route::direct(url_origin(url)?)
         };
         let proxy = self.proxy.as_ref();

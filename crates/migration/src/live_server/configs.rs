@@ -3,7 +3,7 @@
 use client::{ClientError, is_cipher_data_id};
 
 use super::{ServerReader, SourceProduct};
-use crate::item::{self, Config, GrayVersionItem, Item, Name, Rule, SkippedItem, SourceEvent};
+use crate::item::{self, Config, GrayVersionItem, Item, ItemName, Rule, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::skipped_data;
 use crate::source::Result;
@@ -15,7 +15,7 @@ impl ServerReader<'_> {
     pub(super) async fn read_configs(&mut self, namespace: &str) -> Result<()> {
         let mut variants = 0;
         for listed in self.client.configs(namespace, "", "").await? {
-            let name = Name::new(namespace, &listed.group, &listed.data_id);
+            let name = ItemName::new(namespace, &listed.group, &listed.data_id);
             variants += self.read_config(name).await?;
         }
         if !self.is_rnacos {
@@ -38,7 +38,7 @@ impl ServerReader<'_> {
     }
 
     /// Emits a config and its gray versions. Returns the number of gray versions.
-    async fn read_config(&mut self, name: Name) -> Result<usize> {
+    async fn read_config(&mut self, name: ItemName) -> Result<usize> {
         let (config, was_decrypted) = match self.read_stored_config(&name).await {
             Ok(Some(read)) => read,
             // The config was deleted after it was listed.
@@ -93,7 +93,10 @@ impl ServerReader<'_> {
     }
 
     /// The gray versions of a config; `None` if the server does not expose them.
-    async fn read_gray_versions(&mut self, name: &Name) -> Result<Option<Vec<client::RemoteGrayVersion>>> {
+    async fn read_gray_versions(
+        &mut self,
+        name: &ItemName,
+    ) -> Result<Option<Vec<client::RemoteGrayVersion>>> {
         if self.kind == SourceProduct::RNacos {
             return Ok(None);
         }
@@ -112,7 +115,10 @@ impl ServerReader<'_> {
 
     /// Reads a config as ciphertext or, if requested, as plaintext. Also returns whether the server's admin
     /// API decrypts it.
-    async fn read_stored_config(&mut self, name: &Name) -> client::Result<Option<(client::Config, bool)>> {
+    async fn read_stored_config(
+        &mut self,
+        name: &ItemName,
+    ) -> client::Result<Option<(client::Config, bool)>> {
         let mut attempt = 1;
         loop {
             let Some(config) = self.client.get_config(name.key()).await? else {
@@ -122,7 +128,7 @@ impl ServerReader<'_> {
             if self.decrypts {
                 return Ok(Some((config, was_decrypted)));
             }
-            match self.client.fetch_stored_form(name.key(), config).await {
+            match self.client.fetch_encrypted_config(name.key(), config).await {
                 Err(ClientError::Conflict(_)) if attempt < ENCRYPTED_READ_ATTEMPTS => attempt += 1,
                 read => return Ok(Some((read?, was_decrypted))),
             }
@@ -130,7 +136,7 @@ impl ServerReader<'_> {
     }
 }
 
-fn convert_gray_version(name: Name, it: client::RemoteGrayVersion) -> SourceEvent {
+fn convert_gray_version(name: ItemName, it: client::RemoteGrayVersion) -> SourceEvent {
     let rule = match serde_json::from_value::<Rule>(it.rule) {
         Ok(rule) => rule,
         Err(error) => {

@@ -7,14 +7,14 @@ use domain::model::address;
 use serde_json::Value;
 
 use super::{ServerReader, SourceProduct};
-use crate::item::{self, Item, Name, Service, SkippedItem, SourceEvent};
+use crate::item::{self, Item, ItemName, Service, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::source::{Result, SourceError};
 
 impl ServerReader<'_> {
     pub(super) async fn read_services(&mut self, namespace: &str) -> Result<()> {
         for service in self.client.services(namespace, "").await? {
-            let name = Name::new(namespace, &service.group, &service.name);
+            let name = ItemName::new(namespace, &service.group, &service.name);
             match self.read_service(&name).await {
                 Err(SourceError::Client(ClientError::Refused(reason))) => {
                     self.emit(SkippedItem::failure_event(format!("service {name}"), reason))
@@ -28,7 +28,7 @@ impl ServerReader<'_> {
         Ok(())
     }
 
-    async fn read_service(&mut self, name: &Name) -> Result<()> {
+    async fn read_service(&mut self, name: &ItemName) -> Result<()> {
         let instances = self.client.instances(name.key()).await?;
         let (persistent, others): (Vec<_>, Vec<_>) = instances.iter().partition(|it| it.ephemeral == "false");
         if self.kind == SourceProduct::Nacos {
@@ -97,7 +97,7 @@ fn compatibility_notices(set: &ServiceSettings, persistent: &[&Instance]) -> BTr
     topics
 }
 
-fn convert_persistent_instance(name: &Name, it: &Instance) -> SourceEvent {
+fn convert_persistent_instance(name: &ItemName, it: &Instance) -> SourceEvent {
     let numbers = it.port.parse().ok().zip(it.weight.parse().ok());
     let Some((port, weight)) = numbers else {
         return SkippedItem::skip_event(

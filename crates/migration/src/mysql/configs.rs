@@ -11,7 +11,7 @@ use mysql_async::prelude::Queryable as _;
 
 use super::rows::{config_attributes, config_content, parse_past_change, string_column};
 use super::{DatabaseReader, mysql_error, name_from_row};
-use crate::item::{Config, HISTORY_BYTES_MAX, Item, Name, PastChange, SkippedItem, SourceEvent};
+use crate::item::{Config, ConfigHistoryEntry, HISTORY_BYTES_MAX, Item, ItemName, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::source::Result;
 
@@ -23,9 +23,9 @@ const CONFIGS_PER_QUERY: usize = 500;
 /// Total content size at which a read batch is full, in bytes.
 const BYTES_PER_QUERY: usize = 16 << 20;
 /// Maximum number of history rows read with one query.
-const CHANGES_PER_QUERY: usize = 5_000;
+const HISTORY_ROWS_PER_QUERY: usize = 5_000;
 /// Maximum number of history rows read per config.
-const CHANGES_MAX: usize = 1_000;
+const HISTORY_ROWS_PER_CONFIG_MAX: usize = 1_000;
 
 const CONFIG_LIST_QUERY: &str =
     "SELECT id, data_id, group_id, tenant_id, LENGTH(content) AS bytes FROM config_info";
@@ -67,8 +67,8 @@ impl DatabaseReader<'_> {
         self.read_config_page(page, &tags).await
     }
 
-    async fn read_tags(&mut self) -> Result<BTreeMap<Name, Vec<String>>> {
-        let mut tags: BTreeMap<Name, Vec<String>> = BTreeMap::new();
+    async fn read_tags(&mut self) -> Result<BTreeMap<ItemName, Vec<String>>> {
+        let mut tags: BTreeMap<ItemName, Vec<String>> = BTreeMap::new();
         for row in self.read_table("config_tags_relation").await?.unwrap_or_default() {
             let tags = tags.entry(name_from_row(&row)).or_default();
             let tag = string_column(&row, "tag_name");
@@ -81,7 +81,7 @@ impl DatabaseReader<'_> {
     }
 
     /// Locates the rows of each config, without duplicates.
-    async fn locate_configs(&mut self) -> Result<BTreeMap<Name, ConfigRows>> {
+    async fn locate_configs(&mut self) -> Result<BTreeMap<ItemName, ConfigRows>> {
         let found = self
             .connection
             .query_fold(CONFIG_LIST_QUERY, BTreeMap::new(), |mut found, row: Row| {
@@ -103,7 +103,7 @@ impl DatabaseReader<'_> {
             .connection
             .query_fold(HISTORY_LIST_QUERY, found, |mut found, row: Row| {
                 match found.get_mut(&name_from_row(&row)) {
-                    Some(place) if place.changes.len() < CHANGES_MAX => {
+                    Some(place) if place.changes.len() < HISTORY_ROWS_PER_CONFIG_MAX => {
                         place.changes.push(number_column(&row, "nid"))
                     }
                     Some(place) => place.dropped += 1,
@@ -118,8 +118,8 @@ impl DatabaseReader<'_> {
     /// Reads one page of configs with their history.
     async fn read_config_page(
         &mut self,
-        mut places: BTreeMap<Name, ConfigRows>,
-        tags: &BTreeMap<Name, Vec<String>>,
+        mut places: BTreeMap<ItemName, ConfigRows>,
+        tags: &BTreeMap<ItemName, Vec<String>>,
     ) -> Result<()> {
         if places.is_empty() {
             return Ok(());
@@ -177,7 +177,7 @@ impl DatabaseReader<'_> {
     /// The content sizes of the history rows, by row ID.
     async fn read_change_sizes(
         &mut self,
-        places: &BTreeMap<Name, ConfigRows>,
+        places: &BTreeMap<ItemName, ConfigRows>,
     ) -> Result<BTreeMap<u64, usize>> {
         let ids: Vec<u64> = places
             .values()
@@ -185,7 +185,7 @@ impl DatabaseReader<'_> {
             .copied()
             .collect();
         let mut sizes = BTreeMap::new();
-        for part in ids.chunks(CHANGES_PER_QUERY) {
+        for part in ids.chunks(HISTORY_ROWS_PER_QUERY) {
             let ids = join_ids(part);
             let query =
                 format!("SELECT nid, LENGTH(content) AS bytes FROM his_config_info WHERE nid IN ({ids})");
@@ -200,10 +200,10 @@ impl DatabaseReader<'_> {
 
     /// Emits the pending configs with their selected history rows.
     async fn emit_with_history(&mut self, waiting: &mut Vec<Config>, wanted: &mut Vec<u64>) -> Result<()> {
-        let mut changes: BTreeMap<Name, Vec<PastChange>> = BTreeMap::new();
+        let mut changes: BTreeMap<ItemName, Vec<ConfigHistoryEntry>> = BTreeMap::new();
         // Sorting by ID puts the oldest change first.
         wanted.sort_unstable();
-        for part in wanted.chunks(CHANGES_PER_QUERY) {
+        for part in wanted.chunks(HISTORY_ROWS_PER_QUERY) {
             let query = format!(
                 "SELECT h.*, CAST(UNIX_TIMESTAMP(h.gmt_modified) * 1000 AS SIGNED) AS at_ms FROM his_config_info h \
                  WHERE nid IN ({}) ORDER BY nid",

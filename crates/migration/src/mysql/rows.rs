@@ -2,7 +2,7 @@
 
 use mysql_async::Row;
 
-use crate::item::{Operation, PastChange, Rule};
+use crate::item::{ConfigHistoryEntry, Operation, Rule};
 use client::Attributes;
 
 /// The text in a column; empty for NULL, and if there is no such column.
@@ -49,7 +49,7 @@ pub(super) fn config_attributes(row: &Row) -> Attributes {
 }
 
 /// Parses a config history row; `None` if it concerns a gray version or is not UTF-8.
-pub(super) fn parse_past_change(row: &Row) -> Option<PastChange> {
+pub(super) fn parse_past_change(row: &Row) -> Option<ConfigHistoryEntry> {
     let operation = match string_column(row, "op_type").trim() {
         "I" => Operation::Insert,
         "U" => Operation::Update,
@@ -59,7 +59,7 @@ pub(super) fn parse_past_change(row: &Row) -> Option<PastChange> {
     if string_column(row, "publish_type") == "gray" {
         return None;
     }
-    Some(PastChange {
+    Some(ConfigHistoryEntry {
         operation,
         content: config_content(row).ok()?,
         attributes: config_attributes(row),

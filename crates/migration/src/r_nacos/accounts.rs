@@ -10,7 +10,7 @@ use crate::item::{self, Item, Permission, Role, SkippedItem, SourceEvent};
 use crate::source::{ItemCallback, Result};
 
 /// Name of the administrator role.
-const ADMINISTRATOR: &str = "ROLE_ADMIN";
+const ADMIN_ROLE_NAME: &str = "ROLE_ADMIN";
 
 /// The r-nacos users, and the known namespaces against which their deny lists are resolved.
 #[derive(Debug, Default)]
@@ -81,7 +81,7 @@ impl Accounts {
     ) -> std::result::Result<(String, Vec<Permission>), &'static str> {
         let has = |role: &str| user.roles.iter().any(|one| one == role);
         let (shared, action) = if has("0") {
-            return Ok((ADMINISTRATOR.to_owned(), Vec::new()));
+            return Ok((ADMIN_ROLE_NAME.to_owned(), Vec::new()));
         } else if has("1") {
             ("developer", "rw")
         } else if has("2") {

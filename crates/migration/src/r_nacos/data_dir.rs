@@ -12,9 +12,9 @@ use super::replay::ReplayState;
 use crate::source::{ItemCallback, Result, SourceError};
 
 /// Size of the header of an r-nacos Raft log file.
-const LOG_HEAD_BYTES: u64 = 4_096;
+const LOG_FILE_HEADER_BYTES: u64 = 4_096;
 /// Size of the header of the `index` file.
-const INDEX_HEAD_BYTES: u64 = 8;
+const INDEX_FILE_HEADER_BYTES: u64 = 8;
 
 /// Reads the latest snapshot of a node and the log entries after it.
 ///
@@ -28,7 +28,7 @@ pub fn read_data_dir(dir: &Path, each: ItemCallback<'_>) -> Result<()> {
 /// Reads a copy of a data directory, without taking the lock.
 pub(super) fn read_data_dir_unlocked(dir: &Path, each: ItemCallback<'_>) -> Result<()> {
     let index_file = dir.join("index");
-    let index = read_messages(&index_file, INDEX_HEAD_BYTES)?.next();
+    let index = read_messages(&index_file, INDEX_FILE_HEADER_BYTES)?.next();
     let index = index.ok_or_else(|| corrupt_file_error(&index_file, &"the file is empty"))??;
     let index = RaftIndex::decode(&*index).map_err(|error| corrupt_file_error(&index_file, &error))?;
     let mut replay = ReplayState::default();
@@ -49,7 +49,7 @@ pub(super) fn read_data_dir_unlocked(dir: &Path, each: ItemCallback<'_>) -> Resu
     }
     for log in index.logs.iter().filter(|log| !log.is_removed) {
         let file = dir.join(format!("log_{}", log.id));
-        for record in read_messages(&file, LOG_HEAD_BYTES)? {
+        for record in read_messages(&file, LOG_FILE_HEADER_BYTES)? {
             let record = LogRecord::decode(&*record?).map_err(|error| corrupt_file_error(&file, &error))?;
             if record.index > last {
                 replay.apply(&record.value)?;

@@ -9,7 +9,7 @@ use super::messages::{ALL_NAMESPACES_ALLOWED, NAMESPACE_LISTS_ENABLED};
 use crate::item::{Permission, Role, User, namespace_or_empty};
 
 /// Name of the administrator role.
-const ADMINISTRATOR: &str = "ROLE_ADMIN";
+const ADMINISTRATOR_ROLE_NAME: &str = "ROLE_ADMIN";
 
 /// Wildcard for all namespaces in the resource of a permission.
 const ALL_NAMESPACES_WILDCARD: &str = "*";
@@ -27,7 +27,7 @@ impl Grants {
     pub(super) fn has_non_admin_roles(&self, user: &str) -> bool {
         self.roles
             .iter()
-            .any(|role| role.user == user && role.role != ADMINISTRATOR)
+            .any(|role| role.user == user && role.role != ADMINISTRATOR_ROLE_NAME)
     }
 
     /// The r-nacos role, the namespace access flags, and the IDs of the namespaces that the user may access.
@@ -36,7 +36,7 @@ impl Grants {
         user: &str,
     ) -> Result<(&'static str, u32, Vec<String>), String> {
         let roles: Vec<_> = self.roles.iter().filter(|role| role.user == user).collect();
-        if roles.iter().any(|role| role.role == ADMINISTRATOR) {
+        if roles.iter().any(|role| role.role == ADMINISTRATOR_ROLE_NAME) {
             return Ok(("0", NAMESPACE_LISTS_ENABLED | ALL_NAMESPACES_ALLOWED, Vec::new()));
         }
         let mut namespaces: BTreeMap<&str, (bool, bool)> = BTreeMap::new();

@@ -4,7 +4,7 @@ use prost::Message;
 
 use super::accounts::Accounts;
 use super::messages::{Config, Instance, Namespace, User, Version};
-use crate::item::{self, Item, Name, Operation, PastChange, SkippedItem, SourceEvent};
+use crate::item::{self, ConfigHistoryEntry, Item, ItemName, Operation, SkippedItem, SourceEvent};
 use crate::source::{ItemCallback, Result, SourceError};
 use client::Attributes;
 use domain::model::address;
@@ -13,7 +13,7 @@ use domain::model::address;
 const INTERNAL_TABLES: &[&str] = &["T_SEQUENCE", "T_CACHE", "T_DIRECT_CACHE", ""];
 
 /// ID of the marker namespace with which r-nacos records that it has migrated the data of an older version.
-const ALREADY_SYNCED_NAMESPACE_ID: &str = "__already_sync";
+const MIGRATION_MARKER_NAMESPACE_ID: &str = "__already_sync";
 
 /// Separates the parts of a config's key.
 const SEPARATOR: char = '\u{2}';
@@ -30,7 +30,7 @@ pub struct RecordConverter {
 impl RecordConverter {
     /// Creates a converter for a source that does not store which namespaces a user may access.
     #[cfg(feature = "sqlite")]
-    pub(super) fn without_scopes() -> RecordConverter {
+    pub(super) fn without_namespace_permissions() -> RecordConverter {
         let mut records = RecordConverter::default();
         records.accounts.scopes_missing = true;
         records
@@ -102,7 +102,7 @@ impl RecordConverter {
         } else {
             row.id
         };
-        if item::namespace_or_empty(&id).is_empty() || id == ALREADY_SYNCED_NAMESPACE_ID {
+        if item::namespace_or_empty(&id).is_empty() || id == MIGRATION_MARKER_NAMESPACE_ID {
             return Ok(());
         }
         self.accounts.namespaces.push(id.clone());
@@ -132,7 +132,7 @@ fn convert_config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()>
     let mut parts = key.split(SEPARATOR);
     let mut next = || parts.next().unwrap_or_default();
     let (data_id, group, namespace) = (next(), next(), next());
-    let name = Name::new(namespace, group, data_id);
+    let name = ItemName::new(namespace, group, data_id);
     let attributes = Attributes {
         kind: row.kind.unwrap_or_default(),
         description: row.description.unwrap_or_default(),
@@ -149,7 +149,7 @@ fn convert_config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()>
 
 /// Converts r-nacos config versions into history entries. r-nacos stores each version with its author. Nacos and rnacos
 /// store each update with its author and the content before the update.
-fn versions_to_history(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
+fn versions_to_history(versions: Vec<Version>, attributes: &Attributes) -> Vec<ConfigHistoryEntry> {
     let mut changes = Vec::with_capacity(versions.len());
     let mut before: Option<String> = None;
     for version in versions {
@@ -157,7 +157,7 @@ fn versions_to_history(versions: Vec<Version>, attributes: &Attributes) -> Vec<P
             None => (Operation::Insert, version.content.clone()),
             Some(before) => (Operation::Update, before),
         };
-        changes.push(PastChange {
+        changes.push(ConfigHistoryEntry {
             operation,
             content,
             attributes: Attributes {
@@ -174,7 +174,7 @@ fn versions_to_history(versions: Vec<Version>, attributes: &Attributes) -> Vec<P
 }
 
 fn convert_instance(row: Instance) -> SourceEvent {
-    let name = Name::new(&row.namespace, &row.group, &row.service);
+    let name = ItemName::new(&row.namespace, &row.group, &row.service);
     let shown = format!(
         "instance {} of {name}",
         address::join_host_port(&row.ip, row.port)

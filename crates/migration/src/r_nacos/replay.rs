@@ -22,7 +22,7 @@ pub(super) struct ReplayState {
 }
 
 #[derive(Deserialize)]
-struct ConfigSet {
+struct SetConfigCommand {
     key: String,
     value: String,
     config_type: Option<String>,
@@ -41,7 +41,7 @@ struct KeyAndValue {
 }
 
 #[derive(Deserialize)]
-struct ConfigRemove {
+struct RemoveConfigCommand {
     key: String,
 }
 
@@ -115,7 +115,7 @@ impl ReplayState {
                     self.records.insert((CONFIG_TABLE.to_owned(), key), value);
                 }
                 "ConfigRemove" => {
-                    let ConfigRemove { key } = parse_entry_data(data)?;
+                    let RemoveConfigCommand { key } = parse_entry_data(data)?;
                     self.remove(CONFIG_TABLE, key.into_bytes());
                 }
                 "TableManagerReq" => self.apply_table_entry(data)?,
@@ -131,7 +131,7 @@ impl ReplayState {
         self.records.remove(&(table.to_owned(), key));
     }
 
-    fn set_config(&mut self, set: ConfigSet) -> Result<()> {
+    fn set_config(&mut self, set: SetConfigCommand) -> Result<()> {
         let place = (CONFIG_TABLE.to_owned(), set.key.into_bytes());
         let known = self
             .records

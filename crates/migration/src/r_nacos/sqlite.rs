@@ -27,7 +27,7 @@ const USERS_QUERY: &str = "SELECT username, nickname, password_hash, enabled, ro
 pub(super) fn read_sqlite(path: &Path, each: ItemCallback<'_>) -> Result<()> {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let database = Connection::open_with_flags(path, flags).map_err(sqlite_error)?;
-    let mut records = RecordConverter::without_scopes();
+    let mut records = RecordConverter::without_namespace_permissions();
     let mut versions = database.prepare(VERSIONS_QUERY).map_err(sqlite_error)?;
     for_each_row(&database, CONFIGS_QUERY, |row| {
         let config = Config {

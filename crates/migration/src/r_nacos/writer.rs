@@ -11,7 +11,7 @@ use super::messages::{
     Config, ExportFileHeader, ExportFileRecord, Instance, Namespace, TableName, User, VERSIONS_MAX, Version,
 };
 use crate::item::{self, Item, Operation, SkippedItem, namespace_or_public};
-use client::{Attributes, DATA_KEYS_UNSUPPORTED};
+use client::{Attributes, DATA_KEYS_UNSUPPORTED_REASON};
 
 /// The tables of an r-nacos export file. Records refer to them by their 1-based index in this array.
 const TABLES: [&str; 4] = [CONFIG_TABLE, NAMESPACE_TABLE, USER_TABLE, INSTANCE_TABLE];
@@ -21,10 +21,10 @@ const USER_TABLE: &str = "T_USER";
 const INSTANCE_TABLE: &str = "T_NAMING_INSTANCE";
 
 /// The r-nacos type code of a user-created namespace.
-const USER_CREATED_KIND: &str = "2";
+const USER_CREATED_NAMESPACE_TYPE: &str = "2";
 
 /// The reason reported when an empty namespace is skipped.
-const EMPTY_NAMESPACE_REASON: &str = "r-nacos imports a namespace only if it contains a config or a persistent instance; create the namespace in \
+const EMPTY_NAMESPACE_SKIP_REASON: &str = "r-nacos imports a namespace only if it contains a config or a persistent instance; create the namespace in \
      r-nacos";
 
 /// The result of writing an item to an r-nacos export file.
@@ -43,7 +43,7 @@ pub struct ExportFileWriter<W> {
     /// Number of config versions written so far, which is also the ID of the newest one.
     versions: u64,
     /// Service and address of each instance written so far.
-    addresses: BTreeSet<(item::Name, String, u16)>,
+    addresses: BTreeSet<(item::ItemName, String, u16)>,
     /// Namespaces of the configs and instances in the file.
     used_namespaces: BTreeSet<String>,
     /// Namespaces that are not written yet.
@@ -92,7 +92,7 @@ impl<W: Write> ExportFileWriter<W> {
                 self.namespaces.push(it);
                 return Ok(None);
             }
-            Item::Config(it) if it.attributes.is_encrypted() => left(DATA_KEYS_UNSUPPORTED),
+            Item::Config(it) if it.attributes.is_encrypted() => left(DATA_KEYS_UNSUPPORTED_REASON),
             Item::Config(it) => self.write_config(*it)?,
             Item::Variant(_) => left("r-nacos does not support gray releases"),
             Item::Resource(_) => left(super::PROMPTS_AND_SKILLS_UNSUPPORTED),
@@ -131,7 +131,7 @@ impl<W: Write> ExportFileWriter<W> {
             let shown = format!("namespace {}", it.id);
             let written = match self.used_namespaces.contains(&it.id) {
                 true => self.write_namespace(it)?,
-                false => ItemWriteResult::Skipped(skipped_item(shown.clone(), EMPTY_NAMESPACE_REASON)),
+                false => ItemWriteResult::Skipped(skipped_item(shown.clone(), EMPTY_NAMESPACE_SKIP_REASON)),
             };
             done.push((shown, written));
         }
@@ -174,7 +174,7 @@ impl<W: Write> ExportFileWriter<W> {
         let row = Namespace {
             id: it.id.clone(),
             name: it.name,
-            kind: USER_CREATED_KIND.to_owned(),
+            kind: USER_CREATED_NAMESPACE_TYPE.to_owned(),
         };
         self.write_record(NAMESPACE_TABLE, it.id.into_bytes(), row.encode_to_vec())?;
         Ok(ItemWriteResult::WrittenWithout(lost))
@@ -243,7 +243,7 @@ fn skipped_item(what: String, reason: &str) -> SkippedItem {
     SkippedItem {
         what,
         why: reason.to_owned(),
-        is_failure: reason == DATA_KEYS_UNSUPPORTED,
+        is_failure: reason == DATA_KEYS_UNSUPPORTED_REASON,
     }
 }
 
@@ -293,7 +293,7 @@ mod tests {
                 ..item::Namespace::default()
             })
         };
-        let name = item::Name {
+        let name = item::ItemName {
             namespace: "a".to_owned(),
             group: "g".to_owned(),
             name: "d".to_owned(),

@@ -171,14 +171,19 @@ pub(super) fn arbitrary_command(kind: usize, input: &mut FuzzInput<'_>) -> Comma
         }),
         _ => Command::Naming(NamingCommand::Sweep {
             services: (0..input.number_below(4))
-                .map(|_| (arbitrary_service_key(input), Index(input.read_number())))
+                .map(|_| {
+                    (
+                        arbitrary_service_key(input),
+                        Index(input.read_mostly_small_number()),
+                    )
+                })
                 .collect(),
             overrides: (0..input.number_below(4))
                 .map(|_| {
                     (
                         arbitrary_service_key(input),
                         arbitrary_endpoint(input),
-                        Index(input.read_number()),
+                        Index(input.read_mostly_small_number()),
                     )
                 })
                 .collect(),

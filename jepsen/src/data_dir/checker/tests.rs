@@ -4,7 +4,7 @@ use super::*;
 use crate::data_dir::case::{INJECTED_ERRORS, SyscallSite};
 use crate::data_dir::sample::SampleKind;
 
-const TABLE: &str = "state/keyspaces/1/tables/3";
+const SAMPLE_SST_PATH: &str = "state/keyspaces/1/tables/3";
 const CORRUPTION_LOG_LINE: &str = "12:00 ERROR the table 3 is damaged";
 
 fn running_start_attempt(served: ServedData, output: &str) -> StartAttempt {
@@ -40,7 +40,7 @@ fn failing_syscall_case(call: &str) -> FaultCase {
 }
 
 fn corruption_case(sample_kind: SampleKind, damage: Corruption) -> FaultCase {
-    let fault = Fault::Damage(damage, TABLE.into());
+    let fault = Fault::Damage(damage, SAMPLE_SST_PATH.into());
     FaultCase { sample_kind, fault }
 }
 
@@ -265,7 +265,7 @@ fn serving_single_node_must_report_remaining_corruption() {
     silent.damaged_table_stays = true;
     assert_rejected(&case, &silent, "does not report the corruption");
     let mut merged = observed_behavior(&[serving_start_attempt(), serving_start_attempt()]);
-    merged.lost.push(TABLE.into());
+    merged.lost.push(SAMPLE_SST_PATH.into());
     assert_accepted(&case, &merged);
     merged.quarantined.push("000001-state".into());
     assert_rejected(&case, &merged, "were deleted");
@@ -292,7 +292,7 @@ fn inspect_must_find_corrupt_table_and_delete_nothing() {
     assert_rejected(&case, &inspected(CORRUPTION_LOG_LINE, false, &[]), "hangs");
     assert_rejected(
         &case,
-        &inspected(CORRUPTION_LOG_LINE, true, &[TABLE]),
+        &inspected(CORRUPTION_LOG_LINE, true, &[SAMPLE_SST_PATH]),
         "inspect` deleted",
     );
 }

@@ -5,11 +5,11 @@ use super::*;
 use crate::chaos::history::{FaultSpan, Outage};
 
 /// Builds a test history of one service on three nodes. Times are in milliseconds.
-struct RecordBuilder(RunRecord);
+struct RunRecordBuilder(RunRecord);
 
 const MS: Micros = 1_000;
 
-impl RecordBuilder {
+impl RunRecordBuilder {
     fn new() -> Self {
         Self(RunRecord::default())
     }
@@ -79,7 +79,7 @@ impl RecordBuilder {
         self
     }
 
-    fn with_unknown_request(mut self, at: u64) -> Self {
+    fn with_indeterminate_request(mut self, at: u64) -> Self {
         self.0.doubts.push(IndeterminateRequest {
             instance: 7,
             at: at * MS,
@@ -106,7 +106,7 @@ impl RecordBuilder {
 
 #[test]
 fn valid_registration_is_checked_and_passes() {
-    let created = RecordBuilder::new()
+    let created = RunRecordBuilder::new()
         .with_registration(1, ClientProtocol::Http, 1000)
         .with_heartbeats(1, 2000, 20_000)
         .with_registration_end(1, EndReason::Deregistered, 20_000)
@@ -120,25 +120,25 @@ fn valid_registration_is_checked_and_passes() {
 
 #[test]
 fn live_instance_missing_from_list_is_violation() {
-    let lost = |created: RecordBuilder| {
+    let lost = |created: RunRecordBuilder| {
         created
             .with_registration(1, ClientProtocol::Http, 1000)
             .with_heartbeats(1, 2000, 20_000)
             .with_lists(1, Some(1), 1100, 4000)
             .with_lists(1, None, 4000, 4100)
     };
-    lost(RecordBuilder::new()).assert_fails("missing instance");
+    lost(RunRecordBuilder::new()).assert_fails("missing instance");
     // A missing instance is a violation even if a link is cut or another node crashed.
-    lost(RecordBuilder::new().with_outage(Outage::Cut(0, 1), 3000, 4050)).assert_fails("missing instance");
-    lost(RecordBuilder::new().with_outage(Outage::Dead(0), 3000, 4050)).assert_fails("missing instance");
+    lost(RunRecordBuilder::new().with_outage(Outage::Cut(0, 1), 3000, 4050)).assert_fails("missing instance");
+    lost(RunRecordBuilder::new().with_outage(Outage::Dead(0), 3000, 4050)).assert_fails("missing instance");
     // An instance may be missing if the queried node itself crashed, until the node's links are healed.
-    lost(RecordBuilder::new().with_outage(Outage::Dead(1), 3000, 3990)).assert_passes();
+    lost(RunRecordBuilder::new().with_outage(Outage::Dead(1), 3000, 3990)).assert_passes();
 }
 
 #[test]
 fn instance_must_be_listed_after_fault_free_period() {
     let made = |faults: bool| {
-        let made = RecordBuilder::new()
+        let made = RunRecordBuilder::new()
             .with_registration(1, ClientProtocol::Grpc, 1000)
             .with_lists(1, None, 1100, 9000);
         if faults {
@@ -157,7 +157,7 @@ fn instance_must_be_listed_after_fault_free_period() {
 #[test]
 fn instance_without_heartbeats_may_expire() {
     let made = |beats_to| {
-        RecordBuilder::new()
+        RunRecordBuilder::new()
             .with_registration(1, ClientProtocol::Http, 1000)
             .with_heartbeats(1, 2000, beats_to)
             .with_lists(1, Some(1), 1100, 20_000)
@@ -171,7 +171,7 @@ fn instance_without_heartbeats_may_expire() {
 #[test]
 fn heartbeat_for_known_instance_must_not_return_20404() {
     let made = |at: u64| {
-        RecordBuilder::new()
+        RunRecordBuilder::new()
             .with_registration(1, ClientProtocol::Http, 1000)
             .with_heartbeats(1, 2000, at)
             .with_registration_end(1, EndReason::Forgotten, at)
@@ -190,7 +190,7 @@ fn heartbeat_for_known_instance_must_not_return_20404() {
 #[test]
 fn restarted_node_must_not_return_empty_list() {
     let made = |instances: u32, empty_at| {
-        let mut made = RecordBuilder::new();
+        let mut made = RunRecordBuilder::new();
         for keeper in 1..=instances {
             made = made.with_registration(keeper, ClientProtocol::Grpc, 1000);
             let life = made.0.lives.get_mut(&keeper).expect("registered");
@@ -221,7 +221,7 @@ fn restarted_node_must_not_return_empty_list() {
 #[test]
 fn instance_must_stay_listed_if_its_node_died() {
     let made = |dead| {
-        let made = RecordBuilder::new()
+        let made = RunRecordBuilder::new()
             .with_registration(1, ClientProtocol::Grpc, 1000)
             .with_registration_end(1, EndReason::Broken, 4000)
             .with_lists(1, Some(1), 1100, 4000)
@@ -243,7 +243,7 @@ fn instance_must_stay_listed_if_its_node_died() {
 
 #[test]
 fn reappearing_deregistered_instance_is_violation() {
-    let ghost = |created: RecordBuilder| {
+    let ghost = |created: RunRecordBuilder| {
         created
             .with_registration(1, ClientProtocol::Http, 1000)
             .with_registration_end(1, EndReason::Deregistered, 2000)
@@ -252,31 +252,31 @@ fn reappearing_deregistered_instance_is_violation() {
             .with_lists(1, None, 2100, 3000)
             .with_lists(1, Some(1), 3000, 3200)
     };
-    ghost(RecordBuilder::new()).assert_fails("stale instance");
+    ghost(RunRecordBuilder::new()).assert_fails("stale instance");
     // A request with an unknown outcome may have registered the instance again.
-    ghost(RecordBuilder::new().with_unknown_request(1500)).assert_passes();
+    ghost(RunRecordBuilder::new().with_indeterminate_request(1500)).assert_passes();
     // Another node acknowledged a heartbeat shortly before the deregistration. If the two nodes are disconnected, that
     // heartbeat may have the higher timestamp.
-    ghost(RecordBuilder::new())
+    ghost(RunRecordBuilder::new())
         .with_heartbeats(1, 1980, 1990)
         .assert_passes();
-    ghost(RecordBuilder::new())
+    ghost(RunRecordBuilder::new())
         .with_heartbeats(1, 1900, 1910)
         .assert_fails("stale instance");
     // The instance may reappear, because the client is registering it again.
-    ghost(RecordBuilder::new())
+    ghost(RunRecordBuilder::new())
         .with_registration(2, ClientProtocol::Http, 2950)
         .assert_passes();
     // The restarted node may have loaded instances from a node that missed the deregistration, or the tombstone was
     // lost when its node crashed.
-    ghost(RecordBuilder::new().with_outage(Outage::Dead(1), 2950, 2990)).assert_passes();
-    ghost(RecordBuilder::new().with_outage(Outage::Dead(0), 2500, 2990)).assert_passes();
+    ghost(RunRecordBuilder::new().with_outage(Outage::Dead(1), 2950, 2990)).assert_passes();
+    ghost(RunRecordBuilder::new().with_outage(Outage::Dead(0), 2500, 2990)).assert_passes();
 }
 
 #[test]
 fn late_registration_may_be_listed_until_removal_arrives() {
     let made = |shown_to| {
-        RecordBuilder::new()
+        RunRecordBuilder::new()
             .with_registration(1, ClientProtocol::Grpc, 1000)
             .with_registration_end(1, EndReason::Deregistered, 5000)
             .with_outage(Outage::Cut(0, 1), 500, 6000)
@@ -290,7 +290,7 @@ fn late_registration_may_be_listed_until_removal_arrives() {
 #[test]
 fn dead_instance_must_not_reappear_after_fault_free_period() {
     let made = |lacked_until| {
-        RecordBuilder::new()
+        RunRecordBuilder::new()
             .with_registration(1, ClientProtocol::Grpc, 1000)
             .with_registration_end(1, EndReason::Died, 2000)
             .with_outage(Outage::Cut(0, 1), 1500, 4000)
@@ -300,33 +300,33 @@ fn dead_instance_must_not_reappear_after_fault_free_period() {
     // The node may have been missing the instance only because of the cut link.
     made(8000).assert_passes();
     made(30_000).assert_fails("stale instance");
-    made(30_000).with_unknown_request(1900).assert_passes();
+    made(30_000).with_indeterminate_request(1900).assert_passes();
 }
 
 #[test]
 fn instance_listed_past_removal_deadline_is_violation() {
-    let late = |created: RecordBuilder, to| {
+    let late = |created: RunRecordBuilder, to| {
         created
             .with_registration(1, ClientProtocol::Grpc, 1000)
             .with_registration_end(1, EndReason::Died, 2000)
             .with_lists(1, Some(1), 1100, to)
     };
-    late(RecordBuilder::new(), 7000).assert_passes();
-    late(RecordBuilder::new(), 20_000).assert_fails("stale instance");
+    late(RunRecordBuilder::new(), 7000).assert_passes();
+    late(RunRecordBuilder::new(), 20_000).assert_fails("stale instance");
     // After a fault, the instance may stay listed for its heartbeat timeout plus the grace period.
     late(
-        RecordBuilder::new().with_outage(Outage::Cut(0, 1), 1500, 9000),
+        RunRecordBuilder::new().with_outage(Outage::Cut(0, 1), 1500, 9000),
         20_000,
     )
     .assert_passes();
     late(
-        RecordBuilder::new().with_outage(Outage::Cut(0, 1), 1500, 9000),
+        RunRecordBuilder::new().with_outage(Outage::Cut(0, 1), 1500, 9000),
         100_000,
     )
     .assert_fails("stale instance");
     // The instance may also stay listed while the other nodes still retain the instances of a node that died earlier.
     let kept = |to| {
-        RecordBuilder::new()
+        RunRecordBuilder::new()
             .with_registration(1, ClientProtocol::Grpc, 200)
             .with_registration_end(1, EndReason::Broken, 900)
             .with_registration(2, ClientProtocol::Grpc, 1000)
@@ -335,7 +335,7 @@ fn instance_listed_past_removal_deadline_is_violation() {
     };
     kept(20_000).assert_passes();
     kept(100_000).assert_fails("stale instance");
-    let deregistered = RecordBuilder::new()
+    let deregistered = RunRecordBuilder::new()
         .with_registration(1, ClientProtocol::Http, 1000)
         .with_registration_end(1, EndReason::Deregistered, 2000)
         .with_outage(Outage::Cut(0, 1), 1500, 9000)
@@ -346,7 +346,7 @@ fn instance_listed_past_removal_deadline_is_violation() {
 #[test]
 fn timestamps_are_monotonic_and_increase_on_change() {
     let with = |stamps: [i64; 2], keepers: [u32; 2]| {
-        let mut created = RecordBuilder::new();
+        let mut created = RunRecordBuilder::new();
         for (at, (stamp, keeper)) in (0..).zip(stamps.into_iter().zip(keepers)) {
             created.0.seen.push(ObservedList {
                 node: 0,
@@ -383,7 +383,7 @@ fn pushes_are_monotonic_and_match_lists() {
         hosts: vec![(9, keeper, true)],
     };
     let with = |pushes: &[ObservedList]| {
-        let mut created = RecordBuilder::new();
+        let mut created = RunRecordBuilder::new();
         created.0.seen.extend_from_slice(pushes);
         created
     };
@@ -394,7 +394,7 @@ fn pushes_are_monotonic_and_match_lists() {
 
 #[test]
 fn only_unavailable_nodes_may_fail_to_respond() {
-    let with = |created: RecordBuilder, wrong: Option<&str>| {
+    let with = |created: RunRecordBuilder, wrong: Option<&str>| {
         let mut created = created;
         created.0.asked.push(RecordedRequest {
             node: 1,
@@ -407,21 +407,21 @@ fn only_unavailable_nodes_may_fail_to_respond() {
         created
     };
     let alone = || {
-        RecordBuilder::new()
+        RunRecordBuilder::new()
             .with_outage(Outage::Cut(0, 1), 4000, 7000)
             .with_outage(Outage::Cut(1, 0), 4000, 7000)
             .with_outage(Outage::Cut(2, 1), 4000, 7000)
             .with_outage(Outage::Cut(1, 2), 4000, 7000)
     };
-    with(RecordBuilder::new(), Some("500")).assert_fails("unavailable");
+    with(RunRecordBuilder::new(), Some("500")).assert_fails("unavailable");
     with(alone(), Some("500")).assert_fails("unavailable");
     with(
-        RecordBuilder::new().with_outage(Outage::Paused(1), 4500, 5500),
+        RunRecordBuilder::new().with_outage(Outage::Paused(1), 4500, 5500),
         Some("500"),
     )
     .assert_passes();
     with(
-        RecordBuilder::new().with_outage(Outage::Dead(1), 3000, 4500),
+        RunRecordBuilder::new().with_outage(Outage::Dead(1), 3000, 4500),
         Some("503"),
     )
     .assert_passes();

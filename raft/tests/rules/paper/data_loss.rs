@@ -2,7 +2,7 @@
 //! conflicts.
 
 use super::*;
-use raft::{AcknowledgedEntry, Conflict, Heartbeat, ReadId};
+use raft::{AcknowledgedEntry, Heartbeat, LogConflict, ReadId};
 
 /// A node that has committed "a" and "b" in term 1, and is contacted by a leader of term 5.
 fn node_with_two_committed_entries() -> NodeUnderTest {
@@ -18,7 +18,7 @@ fn node_with_two_committed_entries() -> NodeUnderTest {
 #[test]
 fn conflict_with_committed_entry_is_reported() {
     let found = |index, leader_term| {
-        Some(Conflict {
+        Some(LogConflict {
             index: Index(index),
             own_term: Term(1),
             leader_term: Term(leader_term),
@@ -94,7 +94,7 @@ fn restart_with_truncated_log(cluster: &mut Cluster, id: u64, last: usize) {
 }
 
 fn three_node_cluster_with_four_entries() -> Cluster {
-    let mut cluster = Cluster::new(&[1, 2, 3], small_config());
+    let mut cluster = Cluster::new(&[1, 2, 3], config_with_small_limits());
     cluster.elect(1);
     cluster.propose(1, &["a", "b", "c"]);
     cluster.deliver_all_messages();
@@ -157,7 +157,7 @@ fn match_index_is_reconfirmed_after_each_restart() {
         "only this node is known to have it"
     );
     node.take_sent_messages();
-    node.tick(cluster::small_config().heartbeat_ticks);
+    node.tick(cluster::config_with_small_limits().heartbeat_ticks);
     let held = AcknowledgedEntry {
         incarnation: Incarnation(20),
         entry: entry_id(1, 2),

@@ -286,7 +286,7 @@ fn leader_without_quorum_steps_down() {
 /// A node without a membership neither campaigns nor votes.
 #[test]
 fn empty_node_neither_campaigns_nor_votes() {
-    let mut cluster = Cluster::new(&[1], small_config());
+    let mut cluster = Cluster::new(&[1], config_with_small_limits());
     cluster.start(4, cluster::Disk::default(), Boot(1));
     cluster.tick(4, 100);
     cluster.step(
@@ -308,7 +308,7 @@ fn empty_node_neither_campaigns_nor_votes() {
 /// A single voter does not wait for an election timeout.
 #[test]
 fn single_voter_becomes_leader_on_first_tick() {
-    let mut cluster = Cluster::new(&[1], small_config());
+    let mut cluster = Cluster::new(&[1], config_with_small_limits());
     cluster.tick(1, 1);
     let status = cluster.node(1).raft.status();
     assert_eq!((status.role, status.applied), (RoleKind::Leader, Index(1)));

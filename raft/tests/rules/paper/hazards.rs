@@ -2,7 +2,8 @@
 
 use super::*;
 use raft::{
-    Config, DataLossRepaired, HeartbeatReply, Proposal, ProposalId, ProposalOutcome, Raft, ReadId, Refusal,
+    Config, DataLossRepaired, HeartbeatReply, Proposal, ProposalId, ProposalOutcome, Raft, ReadId,
+    RejectionReason,
 };
 
 fn heartbeat_reply(round: u64) -> Body {
@@ -113,7 +114,7 @@ fn member_with_full_disk_is_not_flooded_with_queries() {
         space: DiskSpaceLevel::Critical,
         ..sender(3)
     };
-    let election_ticks = cluster::small_config().election_ticks;
+    let election_ticks = cluster::config_with_small_limits().election_ticks;
     for _ in 0..election_ticks - 1 {
         node.receive_message_from(full, 1, Body::AppendReply(AppendReply::NoSpace));
         node.receive_message(2, 1, heartbeat_reply(0));
@@ -152,7 +153,7 @@ fn decreasing_terms_are_ignored() {
     node.receive_message(
         2,
         5,
-        Body::Append(raft::Append {
+        Body::Append(raft::AppendRequest {
             previous: entry_id(3, 8),
             entries: vec![before.clone(), after],
             commit: Index(0),
@@ -210,7 +211,7 @@ fn snapshot_with_invalid_membership_is_ignored() {
 fn entries_after_conflict_are_validated() {
     let mut node = NodeUnderTest::new();
     let append = |entries: [Entry; 2]| {
-        Body::Append(raft::Append {
+        Body::Append(raft::AppendRequest {
             previous: entry_id(0, 0),
             entries: entries.into(),
             commit: Index(0),
@@ -382,7 +383,7 @@ fn data_loss_flag_clears_only_on_matching_message_and_after_sync() {
 /// After a restart, applying resumes at the state machine's applied index. See `Bug::R16`.
 #[test]
 fn applying_resumes_at_applied_index() {
-    let mut cluster = Cluster::new(&[1], small_config());
+    let mut cluster = Cluster::new(&[1], config_with_small_limits());
     cluster.tick(1, 1);
     cluster.propose(1, &["a", "b"]);
     cluster.crash(1);
@@ -422,11 +423,11 @@ fn proposals_over_limits_are_rejected_immediately() {
             .find(|line| line.contains("proposal"))
             .unwrap()
     };
-    assert!(propose(&mut node, 513).contains(&Refusal::TooLarge.to_string()));
+    assert!(propose(&mut node, 513).contains(&RejectionReason::TooLarge.to_string()));
     for _ in 0..3 {
         assert!(propose(&mut node, 512).contains("is "));
     }
-    assert!(propose(&mut node, 512).contains(&Refusal::Overloaded.to_string()));
+    assert!(propose(&mut node, 512).contains(&RejectionReason::Overloaded.to_string()));
     node.receive_message(2, 1, accepted_reply(4));
     assert!(propose(&mut node, 512).contains("is "));
 }
@@ -444,7 +445,7 @@ fn proposal_forwarded_to_non_leader_is_rejected() {
     node.receive_message(2, 0, Body::Forward(vec![proposal]));
     let outcome = ProposalOutcome {
         id: ProposalId(5),
-        result: Err(Refusal::NoLeader),
+        result: Err(RejectionReason::NoLeader),
     };
     assert_eq!(
         node.take_sent_messages(),
@@ -575,7 +576,7 @@ fn reads_fail_when_no_op_cannot_commit() {
     assert_eq!(node.status().role, RoleKind::Leader, "it is heard");
     assert_eq!(reported.0.len(), 1, "{reported:?}");
     assert!(reported.0[0].contains("refused"), "{reported:?}");
-    let rejected = Err(Refusal::TermNotCommitted);
+    let rejected = Err(RejectionReason::TermNotCommitted);
     assert_eq!(reported.1, [(3, vec![ReadId(8)], rejected)]);
 }
 

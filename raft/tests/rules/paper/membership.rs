@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::cluster::{describe_configuration, member, voters};
-use raft::{Change, Configuration, ProposalId, Refusal};
+use raft::{Change, Configuration, ProposalId, RejectionReason};
 
 fn request_change(node: &mut NodeUnderTest, change: Change) {
     node.cluster.step(
@@ -30,7 +30,7 @@ fn change_is_rejected_before_no_op_commits() {
     request_change(&mut node, Change::Remove(NodeId(3)));
     assert_eq!(
         take_rejection(&mut node),
-        Some(Refusal::TermNotCommitted.to_string())
+        Some(RejectionReason::TermNotCommitted.to_string())
     );
 }
 
@@ -45,7 +45,7 @@ fn changes_do_not_overlap() {
     request_change(&mut node, Change::Add(member(4)));
     assert_eq!(
         take_rejection(&mut node),
-        Some(Refusal::ChangeInProgress.to_string())
+        Some(RejectionReason::ChangeInProgress.to_string())
     );
     node.receive_message(2, 1, accepted_reply(2));
     assert!(
@@ -55,7 +55,7 @@ fn changes_do_not_overlap() {
     request_change(&mut node, Change::Add(member(4)));
     assert_eq!(
         take_rejection(&mut node),
-        Some(Refusal::ChangeInProgress.to_string())
+        Some(RejectionReason::ChangeInProgress.to_string())
     );
     node.receive_message(2, 1, accepted_reply(3));
     request_change(&mut node, Change::Add(member(4)));
@@ -75,7 +75,7 @@ fn membership_is_rolled_back_on_truncation() {
         wider.encode(),
         Checksum(0),
     );
-    let append = Append {
+    let append = AppendRequest {
         previous: EntryId::default(),
         entries: vec![entry],
         commit: Index(0),
@@ -176,7 +176,7 @@ fn slow_learner_is_not_promoted() {
 /// not contain its promotion yet. See `Bug::R6`.
 #[test]
 fn learner_votes_when_candidate_counts_it_as_voter() {
-    let mut cluster = Cluster::new(&[2, 3], small_config());
+    let mut cluster = Cluster::new(&[2, 3], config_with_small_limits());
     let mut disk = cluster.node(2).disk.clone();
     disk.base_configuration.members.insert(NodeId(1), member(1));
     cluster.start(OWN_ID, disk, Boot(1));
@@ -196,28 +196,28 @@ fn contradictory_changes_are_rejected() {
     let three = voters(&[1, 2, 3]);
     assert_eq!(
         three.with_change(&Change::Add(other.clone())),
-        Err(Refusal::OtherIncarnation(NodeId(2)))
+        Err(RejectionReason::OtherIncarnation(NodeId(2)))
     );
     assert_eq!(
         three.with_change(&Change::Readdress(other)),
-        Err(Refusal::OtherIncarnation(NodeId(2)))
+        Err(RejectionReason::OtherIncarnation(NodeId(2)))
     );
     assert_eq!(
         three.with_change(&Change::Add(moved.clone())),
-        Err(Refusal::AddressTaken(NodeId(3)))
+        Err(RejectionReason::AddressTaken(NodeId(3)))
     );
     assert_eq!(
         three.with_change(&Change::Readdress(moved)),
-        Err(Refusal::UnknownMember(NodeId(4)))
+        Err(RejectionReason::UnknownMember(NodeId(4)))
     );
     assert_eq!(
         three.with_change(&Change::Remove(NodeId(4))),
-        Err(Refusal::UnknownMember(NodeId(4)))
+        Err(RejectionReason::UnknownMember(NodeId(4)))
     );
     assert_eq!(three.with_change(&Change::Add(member(2))), Ok(None));
     assert_eq!(
         voters(&[1]).with_change(&Change::Remove(NodeId(1))),
-        Err(Refusal::LastVoter)
+        Err(RejectionReason::LastVoter)
     );
     let mut elsewhere = member(2);
     elsewhere.address = "elsewhere:1".to_owned();

@@ -20,7 +20,7 @@ fn sent_appends(output: &[(u64, Body)], to: u64) -> Vec<(u64, Vec<u64>, u64)> {
 /// immediately announces the commit index.
 #[test]
 fn three_nodes_elect_replicate_and_apply() {
-    let mut cluster = Cluster::new(&[1, 2, 3], small_config());
+    let mut cluster = Cluster::new(&[1, 2, 3], config_with_small_limits());
     cluster.elect(1);
     cluster.propose(1, &["a", "b"]);
     cluster.deliver_all_messages();
@@ -48,7 +48,7 @@ fn append_after_gap_or_term_mismatch_is_rejected() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 5, append_request(&[1, 1, 4, 4], 0, 0));
     node.take_sent_messages();
-    let at = |asked| Append {
+    let at = |asked| AppendRequest {
         previous: asked,
         entries: Vec::new(),
         commit: Index(9),

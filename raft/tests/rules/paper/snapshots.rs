@@ -17,7 +17,7 @@ fn force_compaction(cluster: &mut Cluster, index: u64) {
 /// `Bug::R15`.
 #[test]
 fn compaction_waits_for_pending_snapshot() {
-    let mut cluster = Cluster::new(&[1, 2, 3], small_config());
+    let mut cluster = Cluster::new(&[1, 2, 3], config_with_small_limits());
     cluster.elect(1);
     cluster.crash(3);
     cluster.propose(1, &["a", "b", "c"]);
@@ -125,7 +125,7 @@ fn write_and_compact(cluster: &mut Cluster, texts: &[&str]) {
 /// one installation is enough. The log is compacted when the member has caught up.
 #[test]
 fn slow_install_is_not_repeated() {
-    let mut cluster = Cluster::new(&[1, 2, 3], small_config());
+    let mut cluster = Cluster::new(&[1, 2, 3], config_with_small_limits());
     cluster.elect(1);
     cluster.crash(3);
     cluster.propose(1, &["a", "b", "c"]);
@@ -135,7 +135,7 @@ fn slow_install_is_not_repeated() {
     let mut installs = 0;
     for _ in 0..3 {
         cluster.set_snapshots_paused(3, true);
-        for step in 0..60 * small_config().election_ticks {
+        for step in 0..60 * config_with_small_limits().election_ticks {
             cluster.tick_all(1);
             if step % 10 == 0 {
                 write_and_compact(&mut cluster, &["x"]);
@@ -148,7 +148,7 @@ fn slow_install_is_not_repeated() {
     let (leader, member) = (cluster.node(1).raft.status(), cluster.node(3).raft.status());
     assert_eq!(member.last, leader.last);
     write_and_compact(&mut cluster, &["x"]);
-    cluster.tick_all(2 * small_config().election_ticks);
+    cluster.tick_all(2 * config_with_small_limits().election_ticks);
     let leader = cluster.node(1).raft.status();
     assert_eq!(leader.base, leader.last, "nobody needs the log any more");
 }
@@ -156,7 +156,7 @@ fn slow_install_is_not_repeated() {
 /// Free disk space limits how much log is retained for a member.
 #[test]
 fn oversized_log_is_compacted_despite_lagging_member() {
-    let mut cluster = Cluster::new(&[1, 2, 3], small_config());
+    let mut cluster = Cluster::new(&[1, 2, 3], config_with_small_limits());
     cluster.elect(1);
     cluster.crash(3);
     cluster.propose(1, &["a", "b", "c"]);
@@ -226,7 +226,7 @@ impl SlowLink {
 /// Transfers a snapshot over a slow link. Returns the number of chunks in the snapshot and the number of chunks
 /// transmitted.
 fn transfer_over_slow_link(ticks_per_chunk: u32, is_receiver_old: bool) -> (u64, u64) {
-    let mut cluster = Cluster::new(&[1, 2, 3], small_config());
+    let mut cluster = Cluster::new(&[1, 2, 3], config_with_small_limits());
     cluster.elect(1);
     cluster.crash(3);
     for n in 0..40 {
@@ -253,14 +253,16 @@ fn transfer_over_slow_link(ticks_per_chunk: u32, is_receiver_old: bool) -> (u64,
         assert!(timeout > 0, "the snapshot never arrives");
     }
     let (meta, _) = cluster.node(1).disk.snapshot.as_ref().expect("one was made");
-    let needed = meta.size_bytes.div_ceil(small_config().chunk_bytes_max as u64);
+    let needed = meta
+        .size_bytes
+        .div_ceil(config_with_small_limits().chunk_bytes_max as u64);
     (needed, link.chunks)
 }
 
 /// On a slow link, a snapshot chunk takes longer than an election timeout. This delay must not cause a retransmission.
 #[test]
 fn slow_link_transfers_each_chunk_once() {
-    let Config { election_ticks, .. } = small_config();
+    let Config { election_ticks, .. } = config_with_small_limits();
     for ticks_per_piece in [
         1,
         election_ticks,
@@ -308,13 +310,13 @@ fn late_response_does_not_abort_snapshot_transfer() {
     assert_eq!(first, 0);
     leader.receive_message_from(restarted_sender(3), 1, answer(0, 0));
     let mut reached = 0;
-    while reached < 10 * small_config().chunk_bytes_max as u64 {
+    while reached < 10 * config_with_small_limits().chunk_bytes_max as u64 {
         let (_, offset) = take_sent_chunks(&mut leader).pop().expect("a next piece");
-        reached = offset + small_config().chunk_bytes_max as u64;
+        reached = offset + config_with_small_limits().chunk_bytes_max as u64;
         leader.receive_message_from(restarted_sender(3), 1, answer(reached, offset));
     }
     take_sent_chunks(&mut leader);
-    let early = small_config().chunk_bytes_max as u64;
+    let early = config_with_small_limits().chunk_bytes_max as u64;
     leader.receive_message_from(restarted_sender(3), 1, answer(early, reached));
     let (_, repeated) = take_sent_chunks(&mut leader)
         .pop()

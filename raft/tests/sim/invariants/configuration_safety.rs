@@ -32,7 +32,7 @@ impl Memberships {
     }
 
     /// Index of the membership in effect.
-    pub(crate) fn index(&self) -> Index {
+    pub(crate) fn effective_entry_index(&self) -> Index {
         self.entries.last().map_or(Index(0), |(index, _)| *index)
     }
 
@@ -69,7 +69,7 @@ impl Memberships {
     /// Records an appended membership entry. Returns the index of the previous membership entry.
     pub(crate) fn append(&mut self, entry: &Entry) -> Result<Index, Violation> {
         let next = decode_configuration(&entry.payload);
-        let before = self.index();
+        let before = self.effective_entry_index();
         if let Some(previous) = self.effective() {
             check_transition(previous, &next)?;
         }

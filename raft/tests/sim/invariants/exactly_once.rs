@@ -7,12 +7,12 @@ use super::super::state_machine::ApplyOutcome;
 use super::{CheckResult, IntegerMap, Violation};
 
 #[derive(Debug, Default)]
-pub(crate) struct ExactlyOnce {
+pub(crate) struct ExactlyOnceChecker {
     /// Index at which each client write took effect, by its unique ID (`stamp`).
     effects: IntegerMap<u64, Index>,
 }
 
-impl ExactlyOnce {
+impl ExactlyOnceChecker {
     /// Records the outcome when an entry is first applied on any node. [`super::state_machine_safety`]
     /// ensures that the other nodes get the same outcome.
     pub(crate) fn record_applied_outcome(&mut self, index: Index, outcome: ApplyOutcome) -> CheckResult {

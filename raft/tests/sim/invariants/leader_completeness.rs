@@ -2,7 +2,7 @@
 //! leader of a later term. Also checks that a leader's first commit is an entry of its own term (paper,
 //! figure 8; see `Bug::R3`).
 
-use raft::{Index, LogBase, Term};
+use raft::{Index, LogPosition, Term};
 
 use super::state_machine_safety::History;
 use super::{CheckResult, Violation};
@@ -13,7 +13,7 @@ pub(crate) fn check(
     history: &History,
     term: Term,
     base: Index,
-    held: impl FnOnce(Index) -> Option<LogBase>,
+    held: impl FnOnce(Index) -> Option<LogPosition>,
 ) -> CheckResult {
     // Find the newest entry known to be committed before this term. The terms in which entries were first applied are
     // nearly ordered by index (except for entries in flight), so a short backward scan is enough.

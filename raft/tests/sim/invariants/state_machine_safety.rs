@@ -1,14 +1,14 @@
 //! State Machine Safety (Raft paper, figure 3; §5.4.3): no two nodes apply different entries at an index.
 //! Also checks determinism (see `Bug::R16`): state machines that have applied the same entries are identical.
 
-use raft::{Entry, EntryId, Index, LogBase, Term};
+use raft::{Entry, EntryId, Index, LogPosition, Term};
 
 use super::super::state_machine::StateMachine;
 use super::{CheckResult, Violation};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CommittedEntry {
-    pub(crate) at: LogBase,
+    pub(crate) at: LogPosition,
     /// The term of the node that applied the entry first; the commit happened in this term or before.
     pub(crate) seen_in: Term,
     fingerprint: u64,
@@ -39,7 +39,7 @@ impl History {
         machine: &StateMachine,
         term: Term,
     ) -> Result<bool, Violation> {
-        let at = LogBase {
+        let at = LogPosition {
             id: entry.id,
             checksum: entry.checksum,
         };
@@ -79,7 +79,7 @@ impl History {
     }
 }
 
-fn check_state_matches_history(first: CommittedEntry, at: LogBase, fingerprint: u64) -> CheckResult {
+fn check_state_matches_history(first: CommittedEntry, at: LogPosition, fingerprint: u64) -> CheckResult {
     if first.at != at {
         let text = format!(
             "index {}: {:?} was applied, now {:?}",

@@ -37,7 +37,7 @@ const ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The handler entry for listen requests. Its response borrows from the changed configs, which live only as
 /// long as the handler.
-pub(super) const ROWS: &[HandlerEntry] = &[HandlerEntry {
+pub(super) const HANDLERS: &[HandlerEntry] = &[HandlerEntry {
     name: ConfigBatchListenRequest::TYPE,
     run: listen,
 }];
@@ -72,7 +72,7 @@ async fn find_changed_configs(
     }
     // Check for a pending redirect here too: the Python SDK repeats its listen request every 5 s instead of sending
     // health checks.
-    call.check_not_asked_to_reconnect()?;
+    call.reject_if_redirected_and_lagging()?;
     let permissions = call.client_permissions();
     if !permissions.is_authenticated() {
         admitted.clone()?;
@@ -126,7 +126,8 @@ fn listen_response(changed: &[ListenedConfig]) -> ConfigChangeBatchListenRespons
     }
 }
 
-/// Records that the client reads a config over its connection. Returns whether [`record_received_version`] must be called.
+/// Records that the client reads a config over its connection. Returns whether [`record_received_version`] must be
+/// called.
 pub(super) fn record_read(call: &Call, key: &ConfigKey) -> bool {
     let listening = call.client.find_extension::<ConfigListenerState>();
     listening.is_some_and(|listening| listening.watch.record_read(key))

@@ -12,7 +12,7 @@ use proto::nacos::{Message, Text, TextMap};
 use serde::Serialize;
 use tokio::sync::oneshot;
 
-use super::SERVICE_INFO;
+use super::SERVICE_INFO_FIELD;
 use crate::grpc::connection::Client;
 use crate::grpc::dispatch::{Call, Failure};
 use crate::grpc::push::PushError;
@@ -108,7 +108,8 @@ impl NamingPusher for NamingStreamPusher {
     fn send_notification(&self, service: SharedJson) -> impl Future<Output = bool> + Send + use<> {
         let client = Arc::clone(&self.0);
         async move {
-            let pushed = client.push_with_json_field(ACK_TIMEOUT, Notification::new, SERVICE_INFO, service);
+            let pushed =
+                client.push_with_json_field(ACK_TIMEOUT, Notification::new, SERVICE_INFO_FIELD, service);
             pushed.await.is_ok()
         }
     }

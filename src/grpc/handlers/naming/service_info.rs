@@ -8,7 +8,7 @@ use proto::nacos::naming::{
 use proto::nacos::{self, Message, Response, Text};
 
 use super::client_state::NamingClientState;
-use super::{SERVICE_INFO, ensure_service_ready, parse_service_key};
+use super::{SERVICE_INFO_FIELD, ensure_service_ready, parse_service_key};
 use crate::grpc::dispatch::{Call, EncodedResponse, Failure, HandlerEntry, malformed_body_response};
 use crate::grpc::guard;
 use crate::service::naming::client::ResponseFormat;
@@ -24,7 +24,7 @@ const STALE_TIMESTAMP: i64 = 1;
 
 /// Error responses contain a service without hosts: SDKs cannot parse these response types without a service, and treat
 /// an `ErrorResponse` as a broken connection.
-pub(super) const ROWS: &[HandlerEntry] = &[
+pub(super) const HANDLERS: &[HandlerEntry] = &[
     HandlerEntry {
         name: ServiceQueryRequest::TYPE,
         run: query,
@@ -71,7 +71,7 @@ async fn build_service_response<R: ServiceRequest>(call: &Call, request: &R) -> 
     let failure = match request.service_json(call).await {
         Ok(json) => {
             let response = <R::Response<'_>>::ok().with_request_id(id);
-            return call.response_with_field(&response, SERVICE_INFO, &json);
+            return call.response_with_field(&response, SERVICE_INFO_FIELD, &json);
         }
         Err(failure) => failure,
     };
@@ -79,14 +79,14 @@ async fn build_service_response<R: ServiceRequest>(call: &Call, request: &R) -> 
     let frame = match failure.into_response::<R::Response<'_>>() {
         Ok(response) => nacos::frame_with_rendered_field(
             &response.with_request_id(id),
-            SERVICE_INFO,
+            SERVICE_INFO_FIELD,
             &request
                 .requested_service()
                 .json_without_hosts(response_format(call)),
         ),
         Err(error) => nacos::frame(&error.with_request_id(id)),
     };
-    EncodedResponse::failed(frame, is_temporary)
+    EncodedResponse::from_failure_frame(frame, is_temporary)
 }
 
 impl ServiceRequest for ServiceQueryRequest<'_> {

@@ -160,7 +160,7 @@ async fn head_timeout_is_shorter_than_idle_timeout() {
     let idle = clock::now();
     exchange_2.end_request(Some(0), idle);
     assert_eq!(read_available_bytes(&mut wire).await.len(), 0);
-    assert_eq!(clock::now() - idle, KEEP_ALIVE);
+    assert_eq!(clock::now() - idle, KEEP_ALIVE_TIMEOUT);
 }
 
 #[test]

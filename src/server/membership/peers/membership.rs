@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use raft::{Change, EntryId, Member, NodeId, Refusal};
+use raft::{Change, EntryId, Member, NodeId, RejectionReason};
 
 use super::{AttachedRaftCore, PeerHandler};
 use engine::clock;
@@ -50,7 +50,7 @@ impl PeerHandler {
             Some(_) => {
                 let id = member.id;
                 return CallReply::rejection(
-                    CallRejectionReason::Core(Refusal::OtherIncarnation(id)),
+                    CallRejectionReason::Core(RejectionReason::OtherIncarnation(id)),
                     format!(
                         "node {id} is already a member, with a different data directory: if that node no longer \
                          exists, run `rnacos cluster remove {id}` on a member and restart this node; if it still \
@@ -118,7 +118,7 @@ impl PeerHandler {
             // the change predates its term. Otherwise another leader may have overwritten that index. Because this node
             // may have lost and regained leadership, also check that the membership contains the change.
             Ok(())
-                if has_led_since_entry(&handle.status(), at)
+                if is_leader_since_entry(&handle.status(), at)
                     && membership_includes_change(&handle.status(), &change) =>
             {
                 return self.membership_changed_reply(handle, Some(at));
@@ -168,7 +168,7 @@ pub(super) fn feature_level_rejection(level: u32, from: &PeerIdentity) -> Option
     })
 }
 
-fn has_led_since_entry(status: &NodeStatus, at: EntryId) -> bool {
+fn is_leader_since_entry(status: &NodeStatus, at: EntryId) -> bool {
     status.leads() && status.raft.term >= at.term
 }
 
@@ -214,13 +214,13 @@ fn quorum_loss_reason(status: &NodeStatus, id: NodeId) -> Option<String> {
     ))
 }
 
-fn rejection_reply(handle: &Handle, rejection: Refusal) -> CallReply {
+fn rejection_reply(handle: &Handle, rejection: RejectionReason) -> CallReply {
     match rejection {
-        Refusal::NotLeader(_) | Refusal::NoLeader => not_leader_reply(&handle.status()),
-        Refusal::ChangeInProgress
-        | Refusal::TermNotCommitted
-        | Refusal::Transferring
-        | Refusal::Overloaded => CallReply::rejection(
+        RejectionReason::NotLeader(_) | RejectionReason::NoLeader => not_leader_reply(&handle.status()),
+        RejectionReason::ChangeInProgress
+        | RejectionReason::TermNotCommitted
+        | RejectionReason::Transferring
+        | RejectionReason::Overloaded => CallReply::rejection(
             CallRejectionReason::Unavailable,
             format!("{rejection}: try again"),
         ),
@@ -236,17 +236,23 @@ fn rejection_reply(handle: &Handle, rejection: Refusal) -> CallReply {
 
 /// Advice for the operator after the Raft core has permanently rejected a membership change or leadership
 /// transfer.
-fn rejection_advice(rejection: Refusal) -> Option<&'static str> {
+fn rejection_advice(rejection: RejectionReason) -> Option<&'static str> {
     Some(match rejection {
-        Refusal::LastVoter => "to shut down a single-node cluster, stop the node instead of removing it",
-        Refusal::CannotLead(_) => {
+        RejectionReason::LastVoter => {
+            "to shut down a single-node cluster, stop the node instead of removing it"
+        }
+        RejectionReason::CannotLead(_) => {
             "the new leader must be a reachable voter that has caught up, has enough disk space and has not lost data; \
              see `rnacos cluster status`"
         }
-        Refusal::UnknownMember(_) => "see `rnacos cluster status`",
-        Refusal::AddressTaken(_) => "give each node a unique RNACOS_RAFT_NODE_ADDR, or remove the other node",
-        Refusal::LowOnSpace => "free up space on the data volumes",
-        Refusal::TooLarge => "a cluster can have at most 64 members, and an address at most 512 bytes",
+        RejectionReason::UnknownMember(_) => "see `rnacos cluster status`",
+        RejectionReason::AddressTaken(_) => {
+            "give each node a unique RNACOS_RAFT_NODE_ADDR, or remove the other node"
+        }
+        RejectionReason::LowOnSpace => "free up space on the data volumes",
+        RejectionReason::TooLarge => {
+            "a cluster can have at most 64 members, and an address at most 512 bytes"
+        }
         _ => return None,
     })
 }

@@ -66,7 +66,7 @@ async fn order_is_preserved_and_waits_are_bounded() {
                 let arrived = clock::now();
                 let turn = admission.admit(slot, &arrival).await;
                 assert!(
-                    clock::now() <= arrived + WAIT_MAX + ADMISSION_LATENESS_MAX,
+                    clock::now() <= arrived + THROTTLE_DELAY_MAX + ADMISSION_GRACE_PERIOD,
                     "seed {seed}"
                 );
                 let Ok(turn) = turn else {
@@ -116,7 +116,7 @@ async fn connection_queue_is_bounded_and_probes_bypass_it() {
     let ends = join_all(lifelines.map(enter)).await;
     assert_eq!(
         ends[..QUEUED_PER_CONNECTION_MAX],
-        [(false, WAIT_MAX); QUEUED_PER_CONNECTION_MAX]
+        [(false, THROTTLE_DELAY_MAX); QUEUED_PER_CONNECTION_MAX]
     );
     assert_eq!(
         ends[QUEUED_PER_CONNECTION_MAX..],

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raft::{Boot, Configuration, Conflict, Incarnation, Index, NodeId};
+use raft::{Boot, Configuration, Incarnation, Index, LogConflict, NodeId};
 
 use domain::state::DigestAtIndex;
 use engine::cluster::Divergence;
@@ -240,7 +240,7 @@ impl MemberPair {
 pub(super) fn add_log_conflict(
     found: &mut Vec<Divergence>,
     node: NodeId,
-    conflict: Conflict,
+    conflict: LogConflict,
     leader_applied: Option<Index>,
 ) {
     let from_majority = leader_applied.is_some_and(|applied| applied >= conflict.index);

@@ -120,11 +120,15 @@ impl ConfigStateSource for ScriptedNode {
         seen
     }
 
-    fn moment(&self) -> ReadPoint {
+    fn current_read_point(&self) -> ReadPoint {
         self.read_index.read_point()
     }
 
-    async fn caught_up(&self, since: ReadPoint, deadline: Instant) -> std::result::Result<(), ReadError> {
+    async fn wait_until_caught_up(
+        &self,
+        since: ReadPoint,
+        deadline: Instant,
+    ) -> std::result::Result<(), ReadError> {
         let round = |ends| async move {
             let mut leader = self.leader.subscribe();
             let responses = tokio::time::timeout_at(ends, leader.wait_for(|leader| *leader));

@@ -38,7 +38,7 @@ pub(super) fn recheck_permissions(
     watch: &ConfigWatch,
     may_read: &mut dyn FnMut(&ConfigKey) -> bool,
 ) -> PermissionRecheckCounts {
-    let asked = truth.moment();
+    let asked = truth.current_read_point();
     let mut reviewed = PermissionRecheckCounts::default();
     let mut lost = watch.keys();
     lost.retain(|key| !may_read(key));

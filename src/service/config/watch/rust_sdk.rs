@@ -25,7 +25,7 @@ const RUST_SDK_PREFIX: &str = "Nacos-Rust-Client";
 
 /// Time after which a Rust SDK client has certainly sent a listen request for all its configs. It does so
 /// every 60 s.
-const REPORT_DEADLINE: Duration = Duration::from_secs(70);
+const LISTEN_REQUEST_DEADLINE: Duration = Duration::from_secs(70);
 
 /// Maximum number of speculative notifications, for configs that a client has not reported. The client finds additional
 /// changes at its next comparison. Notifying it of everything in a busy namespace would be too expensive.
@@ -71,7 +71,8 @@ pub(super) struct UnreportedListens {
     spelling: Box<str>,
     /// Time by which the client will have sent listen requests for all its configs.
     until: Instant,
-    /// Subscription to the config changes for a newly connected client. Taken by [`UnreportedListens::take_speculative_changes`].
+    /// Subscription to the config changes for a newly connected client. Taken by
+    /// [`UnreportedListens::take_speculative_changes`].
     subscription: Mutex<Option<ClientWithoutListeners>>,
 }
 
@@ -82,7 +83,7 @@ impl UnreportedListens {
         who.delays_listen_requests().then(|| UnreportedListens {
             namespace: NamespaceId::new(who.namespace),
             spelling: who.namespace.into(),
-            until: clock::now() + REPORT_DEADLINE,
+            until: clock::now() + LISTEN_REQUEST_DEADLINE,
             subscription: Mutex::new(Some(push.register_new_client(who.namespace))),
         })
     }

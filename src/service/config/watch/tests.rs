@@ -28,7 +28,7 @@ fn open_test_watch(node: &ScriptedNode, ip: &str) -> ConfigWatch {
         agent: "Nacos-Java-Client:v3.0.3",
         ..ListenerInfo::default()
     };
-    ConfigWatch::new(&node.push, &who, node.moment())
+    ConfigWatch::new(&node.push, &who, node.current_read_point())
 }
 
 fn listened_config(name: &str, content: &str) -> ListenedConfig {
@@ -94,7 +94,7 @@ impl ConfigPusher for FakeClient {
     }
 
     fn send_notification(&self, notice: ConfigNotification<'_>) -> impl Future<Output = bool> + Send + use<> {
-        let at = START.with(|start| {
+        let at = TEST_START_TIME.with(|start| {
             clock::now()
                 .saturating_duration_since(start.get().unwrap())
                 .as_secs()
@@ -126,7 +126,7 @@ impl ConfigPusher for FakeClient {
 }
 
 thread_local! {
-    static START: std::cell::Cell<Option<Instant>> = const { std::cell::Cell::new(None) };
+    static TEST_START_TIME: std::cell::Cell<Option<Instant>> = const { std::cell::Cell::new(None) };
 }
 
 /// Runs `script` together with the config push task and the client's notification task.
@@ -136,7 +136,7 @@ async fn run_with_pusher<R>(
     client: &FakeClient,
     script: impl Future<Output = R>,
 ) -> R {
-    START.with(|start| start.set(Some(clock::now())));
+    TEST_START_TIME.with(|start| start.set(Some(clock::now())));
     tokio::select! {
         biased;
         done = script => done,
@@ -432,7 +432,7 @@ async fn unresponsive_client_is_dropped_after_fifty_retries() {
         never_acked: vec!["deaf"],
         ..FakeClient::default()
     };
-    START.with(|start| start.set(Some(clock::now())));
+    TEST_START_TIME.with(|start| start.set(Some(clock::now())));
     assert_eq!(
         send_listen_request(&node, &watch, &[("deaf", "0")]).await,
         ok_with_data_ids(&[])

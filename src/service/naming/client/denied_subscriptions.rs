@@ -11,7 +11,7 @@ use domain::model::ServiceKey;
 use domain::naming::Filter;
 
 /// Maximum number of denied subscriptions that are tracked for an unauthenticated client.
-const UNAUTHENTICATED_WITHHELD_MAX: usize = 100;
+const ANONYMOUS_DENIED_SUBSCRIPTIONS_MAX: usize = 100;
 
 impl NamingClient {
     /// Records a subscription to a service that the client may not read. `is_known` is true for an authenticated
@@ -23,7 +23,7 @@ impl NamingClient {
             < if is_known {
                 SUBSCRIPTIONS_PER_CONNECTION_MAX
             } else {
-                UNAUTHENTICATED_WITHHELD_MAX
+                ANONYMOUS_DENIED_SUBSCRIPTIONS_MAX
             }
         {
             withheld.insert(service.clone(), filter);

@@ -102,7 +102,7 @@ impl TestNode {
     }
 
     fn instance_ports(&self) -> Vec<u16> {
-        ports(
+        parse_instance_ports(
             &self
                 .discovery
                 .query(&service(), &Filter::default(), ResponseFormat::Grpc),
@@ -110,7 +110,7 @@ impl TestNode {
     }
 }
 
-fn ports(bytes: &[u8]) -> Vec<u16> {
+fn parse_instance_ports(bytes: &[u8]) -> Vec<u16> {
     let info: Value = serde_json::from_slice(bytes).expect("JSON");
     let hosts = info["hosts"].as_array().expect("hosts").iter();
     hosts
@@ -168,7 +168,9 @@ impl NamingPusher for FakePusher {
                 let first = carried.in_flight.insert(name.clone());
                 assert!(first, "two pushes of one service at a time");
                 let stamp = info["lastRefTime"].as_u64().expect("a stamp");
-                carried.pushed.push((clock::now(), ports(&bytes), stamp));
+                carried
+                    .pushed
+                    .push((clock::now(), parse_instance_ports(&bytes), stamp));
                 carried.ack
             };
             tokio::time::sleep(ack.unwrap_or(5 * SECOND)).await;
@@ -201,7 +203,7 @@ async fn subscriber_is_notified_only_of_changes() {
     let (subscriber, pusher) = world.connect_with_push_loop("s");
     pusher.set_ack_delay(Some(MILLISECOND));
     let response = subscriber.subscribe(&service(), Filter::default()).expect("room");
-    assert_eq!(ports(&response.into_bytes()), [1]);
+    assert_eq!(parse_instance_ports(&response.into_bytes()), [1]);
     tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0], "it knows that");
     publisher
@@ -398,7 +400,7 @@ async fn nothing_is_pushed_before_registry_is_ready() {
 fn deregister_on_other_node(world: &TestNode, node: u64) {
     let origin = Origin { node, boot: 1 };
     let mut other = Registry::new(origin, TimestampClock::new(1, 0));
-    world.discovery.update(|registry, now_ms| {
+    world.discovery.update_registry(|registry, now_ms| {
         let (floor, all) = (Default::default(), usize::MAX);
         let batch = registry.change_batch(floor, all).expect("everything");
         other.apply_batch(now_ms, batch).expect("the first");
@@ -513,7 +515,7 @@ async fn all_subscribers_converge_to_current_list() {
             match next(6) {
                 0 => {
                     let response = client.subscribe(&service(), Filter::default()).expect("room");
-                    known.insert(who, ports(&response.into_bytes()));
+                    known.insert(who, parse_instance_ports(&response.into_bytes()));
                 }
                 1 => {
                     pusher.set_ack_delay([None, Some(MILLISECOND), Some(800 * MILLISECOND)][next(3) as usize])
@@ -600,6 +602,6 @@ async fn large_batch_is_delivered_in_small_parts_during_a_storm() {
     }
     assert_eq!(
         (pusher.take().len(), in_flight_max),
-        (30, STORM_UNACKNOWLEDGED_MAX)
+        (30, STORM_UNACKED_PUSHES_MAX)
     );
 }

@@ -32,7 +32,7 @@ impl MetadataFile {
         let text = match fs::read(&path) {
             Ok(text) => text,
             Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-            Err(error) => return Err(Failure::file(&path)(error)),
+            Err(error) => return Err(Failure::file_error_mapper(&path)(error)),
         };
         let configs = read_manifest(&text)
             .map_err(|reason| Failure::Failed(format!("nothing was changed: {}: {reason}", dir.display())))?;
@@ -80,7 +80,9 @@ impl MetadataFile {
         self.configs.retain(|path, _| dir.join(path).exists());
         if self.configs.is_empty() {
             return match fs::remove_file(&self.path) {
-                Err(error) if error.kind() != ErrorKind::NotFound => Err(Failure::file(&self.path)(error)),
+                Err(error) if error.kind() != ErrorKind::NotFound => {
+                    Err(Failure::file_error_mapper(&self.path)(error))
+                }
                 _ => Ok(()),
             };
         }

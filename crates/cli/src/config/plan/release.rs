@@ -8,9 +8,9 @@ use client::{
 };
 
 /// Maximum number of configs that a server changes atomically.
-const CHANGES_MAX: usize = 1_000;
+const BATCH_CONFIGS_MAX: usize = 1_000;
 /// Maximum total content size of one request, in bytes. A log entry is limited to 12 MiB, and a request to 32 MiB.
-const BYTES_MAX: usize = 8 << 20;
+const BATCH_CONTENT_BYTES_MAX: usize = 8 << 20;
 
 /// A batch of changes that fits in one request.
 #[derive(Default)]
@@ -27,7 +27,8 @@ fn current_or_new_batch<'p, 'a>(
     bytes: usize,
 ) -> &'p mut ReleaseBatch<'a> {
     let has_room = |part: &ReleaseBatch<'_>| {
-        part.published.len() + part.deleted.len() < CHANGES_MAX && part.bytes + bytes <= BYTES_MAX
+        part.published.len() + part.deleted.len() < BATCH_CONFIGS_MAX
+            && part.bytes + bytes <= BATCH_CONTENT_BYTES_MAX
     };
     if !parts.last().is_some_and(has_room) {
         parts.push(ReleaseBatch::default());
@@ -71,9 +72,9 @@ impl PublishPlan {
         let parts = self.batches();
         if route.becomes_proposal() && parts.len() > 1 {
             return Err(Failure::Failed(format!(
-                "nothing was changed: a proposal is limited to {CHANGES_MAX} configs and {} MiB; propose fewer \
+                "nothing was changed: a proposal is limited to {BATCH_CONFIGS_MAX} configs and {} MiB; propose fewer \
                  configs at a time",
-                BYTES_MAX >> 20
+                BATCH_CONTENT_BYTES_MAX >> 20
             )));
         }
         let (mut route, mut all) = (route.clone(), ReleaseResult::default());
@@ -84,7 +85,7 @@ impl PublishPlan {
                 Ok(Some(released)) => released,
                 Ok(None) if position == 0 => return Ok(None),
                 Ok(None) => {
-                    return Err(partial_failure(
+                    return Err(partial_publish_error(
                         position,
                         parts.len(),
                         "the server accepted the first batch of config changes but now reports that it does not \
@@ -92,7 +93,7 @@ impl PublishPlan {
                     ));
                 }
                 Err(error) if position > 0 && !route.is_dry_run => {
-                    return Err(partial_failure(position, parts.len(), &error.to_string()));
+                    return Err(partial_publish_error(position, parts.len(), &error.to_string()));
                 }
                 Err(error @ ClientError::Unreachable(_)) if is_alone && !route.is_dry_run => {
                     return Err(Failure::Failed(format!(
@@ -110,7 +111,7 @@ impl PublishPlan {
     }
 }
 
-fn partial_failure(created: usize, parts: usize, reason: &str) -> Failure {
+fn partial_publish_error(created: usize, parts: usize, reason: &str) -> Failure {
     Failure::Failed(format!(
         "wrote only {created} of {parts} batches; it is safe to run the command again: {reason}"
     ))

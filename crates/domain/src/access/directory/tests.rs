@@ -169,7 +169,7 @@ fn permission_applies_only_while_role_is_bound() {
 }
 
 #[test]
-fn password_change_revokes_tokens_unless_kept() {
+fn password_change_revokes_tokens_unless_keep_tokens_is_set() {
     let mut directory = directory_with_administrator();
     apply_edit(&mut directory, 5, create_user_edit("bob")).unwrap();
     let set = |keep_tokens| DirectoryEdit::SetPassword {

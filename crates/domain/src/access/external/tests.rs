@@ -27,7 +27,7 @@ fn directory_with_administrator() -> Directory {
 
 fn account(id: &str) -> Account {
     Account {
-        source: LDAP.into(),
+        source: LDAP_LOGIN_SOURCE.into(),
         id: id.into(),
         name: "Ann".into(),
     }
@@ -58,10 +58,15 @@ fn login_keeps_user_and_replaces_mapped_roles() {
         Ok(1)
     );
     assert_eq!(
-        directory.user_of_account(LDAP, "1").map(AsRef::as_ref),
+        directory
+            .user_for_external_account(LDAP_LOGIN_SOURCE, "1")
+            .map(AsRef::as_ref),
         Some("ann")
     );
-    assert_eq!(directory.login_source("ann").map(AsRef::as_ref), Some(LDAP));
+    assert_eq!(
+        directory.login_source("ann").map(AsRef::as_ref),
+        Some(LDAP_LOGIN_SOURCE)
+    );
     assert_eq!(directory.login_source("nacos"), None);
     // A repeated login writes nothing, even if the account was renamed at the source.
     assert_eq!(
@@ -87,7 +92,7 @@ fn login_keeps_user_and_replaces_mapped_roles() {
         apply_edit(&mut directory, 6, &DirectoryEdit::DeleteUser("ann".into())),
         Ok(1)
     );
-    assert_eq!(directory.user_of_account(LDAP, "1"), None);
+    assert_eq!(directory.user_for_external_account(LDAP_LOGIN_SOURCE, "1"), None);
     assert!(directory.accounts.is_empty());
 }
 

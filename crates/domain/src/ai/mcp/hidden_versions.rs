@@ -6,7 +6,7 @@
 
 use serde_json::{Value, json};
 
-use super::{McpServerSummary, SHARED_FIELDS};
+use super::{MCP_SUMMARY_FIELDS, McpServerSummary};
 use crate::ai::resource::State;
 use crate::ai::version::Version;
 use crate::ai::{array_field, format_utc_timestamp, string_field};
@@ -46,7 +46,7 @@ impl McpServerSummary {
     pub fn next_version(&self) -> String {
         let greatest = self
             .version_states()
-            .filter_map(|(version, _)| Version::parse_short(version))
+            .filter_map(|(version, _)| Version::parse_lenient(version))
             .max();
         greatest
             .map_or_else(Version::first, |version| version.next_patch())
@@ -113,7 +113,7 @@ impl McpServerSummary {
         self.remove_hidden_version(version);
         if !self.remove_version(version) {
             self.0
-                .retain(|name, _| name == "name" || !SHARED_FIELDS.contains(&name.as_str()));
+                .retain(|name, _| name == "name" || !MCP_SUMMARY_FIELDS.contains(&name.as_str()));
         }
         let hidden = json!({"version": version, "status": state.as_str(), "release_date": format_utc_timestamp(now_ms)});
         match self
@@ -145,9 +145,9 @@ impl McpServerSummary {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ai::Object;
+    use crate::ai::JsonObject;
 
-    fn server_specification(version: &str) -> Object {
+    fn server_specification(version: &str) -> JsonObject {
         let server =
             json!({"name": "weather", "frontProtocol": "mcp-sse", "versionDetail": {"version": version}});
         server.as_object().cloned().unwrap_or_default()

@@ -10,7 +10,7 @@ use super::{
     MCP_ENDPOINT_GROUP, MCP_SERVER_GROUP, ServiceRef, derive_server_id, server_name_from_service,
     service_references,
 };
-use crate::ai::{Object, string_field};
+use crate::ai::{JsonObject, string_field};
 use crate::model::NamespaceId;
 
 const NAMESPACE_FIELD: &str = "namespaceId";
@@ -26,12 +26,12 @@ pub fn relocate_config_content(
     if group != MCP_SERVER_GROUP {
         return None;
     }
-    let mut server: Object = serde_json::from_str(content).ok()?;
+    let mut server: JsonObject = serde_json::from_str(content).ok()?;
     relocate_specification(&mut server, from, to).then(|| Value::Object(server).to_string())
 }
 
 /// Like [`relocate_config_content`], for an MCP server specification. Returns whether it was modified.
-pub fn relocate_specification(server: &mut Object, from: Option<&NamespaceId>, to: &NamespaceId) -> bool {
+pub fn relocate_specification(server: &mut JsonObject, from: Option<&NamespaceId>, to: &NamespaceId) -> bool {
     let mut own: Vec<_> = original_namespace(server)
         .into_iter()
         .chain(from.cloned())
@@ -52,14 +52,14 @@ pub fn relocate_specification(server: &mut Object, from: Option<&NamespaceId>, t
 }
 
 /// Records the namespace of an MCP server version that refers to services.
-pub fn set_original_namespace(server: &mut Object, namespace: &NamespaceId) {
+pub fn set_original_namespace(server: &mut JsonObject, namespace: &NamespaceId) {
     if !service_references(server).is_empty() {
         server.insert(NAMESPACE_FIELD.to_owned(), namespace.as_public_str().into());
     }
 }
 
 /// Returns the namespace in which the MCP server specification was originally stored.
-fn original_namespace(server: &Object) -> Option<NamespaceId> {
+fn original_namespace(server: &JsonObject) -> Option<NamespaceId> {
     if let Some(named) = string_field(server, NAMESPACE_FIELD) {
         return Some(NamespaceId::new(named));
     }
@@ -75,7 +75,7 @@ fn original_namespace(server: &Object) -> Option<NamespaceId> {
     Some(NamespaceId::new(&own.namespace))
 }
 
-fn service_refs_mut(server: &mut Object) -> Vec<&mut Object> {
+fn service_refs_mut(server: &mut JsonObject) -> Vec<&mut JsonObject> {
     let remote = server
         .get_mut("remoteServerConfig")
         .and_then(Value::as_object_mut);

@@ -7,7 +7,7 @@ use super::{
     relocate_specification, resources_data_id, server_name_from_service, set_original_namespace,
     set_service_ref, specification_version, tools_data_id,
 };
-use crate::ai::{Object, format_utc_timestamp, string_field, without_nulls};
+use crate::ai::{JsonObject, format_utc_timestamp, string_field, without_nulls};
 use crate::model::{NamespaceId, validate};
 
 /// Field with the direct address for which the registry creates a service. It is stored so that the service can be
@@ -41,11 +41,11 @@ pub fn generated_service(namespace: &NamespaceId, name: &str, version: &str) -> 
 
 /// The instance address to register in [`generated_service`], if the MCP server version was released with a direct
 /// address.
-pub fn direct_address(server: &Object) -> Option<Address> {
+pub fn direct_address(server: &JsonObject) -> Option<Address> {
     parse_address(server.get(DIRECT_ENDPOINT_FIELD)?.as_object()?)
 }
 
-fn parse_address(data: &Object) -> Option<Address> {
+fn parse_address(data: &JsonObject) -> Option<Address> {
     let port = match data.get("port")? {
         Value::String(port) => port.trim().parse().ok()?,
         port => u16::try_from(port.as_u64()?).ok()?,
@@ -58,10 +58,10 @@ fn parse_address(data: &Object) -> Option<Address> {
 /// # Errors
 /// See [`InvalidEndpointSpec`].
 pub fn add_service_reference(
-    given: &Object,
-    endpoint: Option<&Object>,
+    given: &JsonObject,
+    endpoint: Option<&JsonObject>,
     namespace: &NamespaceId,
-) -> Result<Object, InvalidEndpointSpec> {
+) -> Result<JsonObject, InvalidEndpointSpec> {
     let mut server = without_nulls(given.clone());
     // Clients read an MCP server, modify it and send the entire object back, possibly to another namespace.
     if string_field(&server, "namespaceId").is_some() {
@@ -119,7 +119,7 @@ enum Endpoint {
     Direct(Address, Option<String>),
 }
 
-fn read_endpoint(endpoint: &Object) -> Result<Endpoint, InvalidEndpointSpec> {
+fn read_endpoint(endpoint: &JsonObject) -> Result<Endpoint, InvalidEndpointSpec> {
     let data = endpoint.get("data");
     match string_field(endpoint, "type")
         .map(str::to_ascii_uppercase)
@@ -145,7 +145,7 @@ fn read_endpoint(endpoint: &Object) -> Result<Endpoint, InvalidEndpointSpec> {
 
 /// Adds the ID, the timestamp, and the references to its tools and resources to an MCP server specification.
 pub fn add_generated_fields(
-    server: &mut Object,
+    server: &mut JsonObject,
     id: &str,
     has_tools: bool,
     has_resources: bool,
@@ -187,7 +187,7 @@ mod tests {
     use super::*;
     use crate::ai::mcp::backend_service_ref;
 
-    fn json_object(value: &Value) -> Object {
+    fn json_object(value: &Value) -> JsonObject {
         value.as_object().cloned().expect("an object")
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::distro::{CLIENT_REDO_WAIT_MS, CLOCK_START_MS, Distro, GRACE_PERIOD_MS, OutgoingMessage};
+use crate::distro::{CLOCK_START_MS, Distro, GRACE_PERIOD_MS, OutgoingMessage, REREGISTRATION_WAIT_MS};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::naming::{Filter, Instance, LogicalTimes, Origin, Owner, Registry, Timestamp, TimestampClock};
 
@@ -167,7 +167,7 @@ fn only_full_cluster_restart_waits_for_clients() {
         nodes.start_node(id, 3);
         nodes.with_node(id, |node, now_ms| {
             node.distro
-                .set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
+                .set_reregistration_deadline(now_ms + REREGISTRATION_WAIT_MS)
         });
     }
     nodes.advance_time(1_000);
@@ -177,14 +177,14 @@ fn only_full_cluster_restart_waits_for_clients() {
     for id in 1..=3 {
         assert!(!nodes.is_loading(id) && awaits(&mut nodes, id), "node {id}");
     }
-    nodes.advance_time(CLIENT_REDO_WAIT_MS);
+    nodes.advance_time(REREGISTRATION_WAIT_MS);
     assert!((1..=3).all(|id| !awaits(&mut nodes, id)));
     nodes.advance_time(6_000);
     nodes.stop_node(2);
     nodes.start_node(2, 3);
     nodes.with_node(2, |node, now_ms| {
         node.distro
-            .set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
+            .set_reregistration_deadline(now_ms + REREGISTRATION_WAIT_MS)
     });
     nodes.advance_time(1_000);
     assert!(!awaits(&mut nodes, 2), "the others have told it");
@@ -192,7 +192,7 @@ fn only_full_cluster_restart_waits_for_clients() {
 }
 
 #[test]
-fn local_drop_is_not_timestamped_newer_by_other_nodes() {
+fn dropping_failed_node_records_keeps_timestamps_equal() {
     let mut nodes = DistroTestCluster::with_node_count(3);
     nodes.register(3, &Owner::Connection("c".into()), 3);
     nodes.register(1, &Owner::Connection("d".into()), 1);
@@ -288,7 +288,7 @@ fn wiped_node_waits_for_clients_as_long_as_peers() {
         nodes.start_node(id, 3);
         nodes.with_node(id, |node, now_ms| {
             node.distro
-                .set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
+                .set_reregistration_deadline(now_ms + REREGISTRATION_WAIT_MS)
         });
     }
     // The node restarts either immediately, or long after the other nodes have found that no node has complete data.
@@ -380,7 +380,7 @@ fn deregistration_wins_despite_peer_clock_ahead() {
 fn node_with_unreachable_members_waits_for_clients() {
     let mut nodes = DistroTestCluster::default();
     nodes.start_node(1, 3);
-    nodes.advance_time(CLIENT_REDO_WAIT_MS - 100);
+    nodes.advance_time(REREGISTRATION_WAIT_MS - 100);
     let awaits = |nodes: &mut DistroTestCluster| {
         nodes.with_node(1, |node, now_ms| node.distro.is_waiting_for_clients(now_ms))
     };
@@ -414,7 +414,7 @@ fn reregistration_wait_ends_on_timeout_or_full_load_from_peer() {
         nodes.start_node(id, 3);
         nodes.with_node(id, |node, now_ms| {
             node.distro
-                .set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
+                .set_reregistration_deadline(now_ms + REREGISTRATION_WAIT_MS)
         });
     };
     start(&mut nodes, 1);

@@ -19,19 +19,19 @@ use rand::{RngExt, SeedableRng};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::naming::injected_bugs::{Bug, set_enabled_bug};
 use crate::naming::{
-    Batch, Clocks, Digest, Filter, HeartbeatResult, Instance, Origin, Owner, Registry, RegistryEvent,
+    Batch, Digest, Filter, HeartbeatResult, Instance, Origin, Owner, Registry, RegistryClocks, RegistryEvent,
     Revision, Timestamp, TimestampClock,
 };
 
 use crate::distro::{
-    CLIENT_REDO_WAIT_MS, CLOCK_START_MS, Distro, Message, OutgoingMessage, responsible_member,
+    CLOCK_START_MS, Distro, Message, OutgoingMessage, REREGISTRATION_WAIT_MS, responsible_member,
 };
 
-const NODES: u64 = 3;
-const SERVICES: u64 = 6;
+const SIMULATED_NODE_COUNT: u64 = 3;
+const SIMULATED_SERVICE_COUNT: u64 = 6;
 const STEP_MS: u64 = 100;
 /// Amount by which a node's logical clock for instance lists jumps ahead on restart, in milliseconds.
-const CLOCK_RESERVATION_MS: u64 = 60_000;
+const RESTART_CLOCK_LEAD_MS: u64 = 60_000;
 /// Faults and client changes are injected until this time.
 const FAULT_PHASE_MS: u64 = 120_000;
 /// Time after which all nodes must agree.
@@ -126,13 +126,13 @@ fn wall_clock_ms(now_ms: u64, skew_ms: u64) -> u64 {
 fn new_simulated_node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: PersistedClockState) -> Node {
     let me = Origin { node: id, boot };
     let wall_ms = wall_clock_ms(now_ms, skew_ms);
-    let clocks = Clocks {
+    let clocks = RegistryClocks {
         lists: TimestampClock::new(wall_ms.max(mark.reserved), CLOCK_START_MS),
         records: TimestampClock::new(wall_ms + mark.ahead_ms, CLOCK_START_MS),
     };
     Node {
         registry: Registry::new(me, clocks),
-        distro: Distro::new(me, 1..=NODES, CLOCK_START_MS),
+        distro: Distro::new(me, 1..=SIMULATED_NODE_COUNT, CLOCK_START_MS),
         up: true,
         boot,
         started_ms: now_ms,
@@ -152,7 +152,7 @@ impl Node {
 impl DistroSimulation {
     fn new(seed: u64) -> DistroSimulation {
         let mut random = StdRng::seed_from_u64(seed);
-        let nodes = (1..=NODES).map(|id| {
+        let nodes = (1..=SIMULATED_NODE_COUNT).map(|id| {
             let skew_ms = random.random_range(0..20_000);
             (
                 id,
@@ -172,7 +172,7 @@ impl DistroSimulation {
             connections: 0,
             highest_timestamps: BTreeMap::new(),
             last_views: BTreeMap::new(),
-            services: (0..SERVICES).map(service).collect(),
+            services: (0..SIMULATED_SERVICE_COUNT).map(service).collect(),
             clients_max: if seed.is_multiple_of(3) { 4 } else { 60 },
             persists_records: false,
             trace: std::env::var_os("DISTRO_TRACE").is_some(),
@@ -251,18 +251,20 @@ impl DistroSimulation {
                 }
             }
         }
-        let id = self.random.random_range(1..=NODES);
-        if self.random_chance(3) && self.nodes.values().filter(|node| node.up).count() == NODES as usize {
+        let id = self.random.random_range(1..=SIMULATED_NODE_COUNT);
+        if self.random_chance(3)
+            && self.nodes.values().filter(|node| node.up).count() == SIMULATED_NODE_COUNT as usize
+        {
             let all = self.random_chance(200);
             let wiped = self.random_chance(200);
-            for other in (1..=NODES).filter(|other| all || *other == id) {
+            for other in (1..=SIMULATED_NODE_COUNT).filter(|other| all || *other == id) {
                 self.crash(other, wiped && other == id);
             }
         }
         if self.random_chance(10) {
             self.restart();
         }
-        let other = id % NODES + 1;
+        let other = id % SIMULATED_NODE_COUNT + 1;
         if self.random_chance(6) {
             // The partition is shorter than the grace period, so no instance records may be dropped.
             let until = self.now_ms + self.random.random_range(100..12_000);
@@ -273,7 +275,7 @@ impl DistroSimulation {
 
     fn heal_faults(&mut self) {
         self.cut.clear();
-        for id in 1..=NODES {
+        for id in 1..=SIMULATED_NODE_COUNT {
             self.restart_node(id);
         }
     }
@@ -344,8 +346,8 @@ impl DistroSimulation {
     }
 
     fn connect_streams(&mut self) {
-        for a in 1..=NODES {
-            for b in a + 1..=NODES {
+        for a in 1..=SIMULATED_NODE_COUNT {
+            for b in a + 1..=SIMULATED_NODE_COUNT {
                 if self.streams.contains(&(a, b)) || !self.can_nodes_communicate(a, b) {
                     continue;
                 }
@@ -400,12 +402,12 @@ impl DistroSimulation {
         let mut all_told = true;
         if let Some(node) = self.nodes.get_mut(&id) {
             let sizes = node.distro.stats(&node.registry);
-            all_told = sizes.behind == 0 && sizes.peers as u64 == NODES - 1;
+            all_told = sizes.behind == 0 && sizes.peers as u64 == SIMULATED_NODE_COUNT - 1;
             node.up = false;
             node.wiped = wiped;
         }
         self.streams.retain(|(a, b)| *a != id && *b != id);
-        let others: Vec<u64> = (1..=NODES).filter(|other| *other != id).collect();
+        let others: Vec<u64> = (1..=SIMULATED_NODE_COUNT).filter(|other| *other != id).collect();
         for other in others {
             if let Some(node) = self.nodes.get_mut(&other) {
                 node.distro.on_disconnected(id);
@@ -443,7 +445,7 @@ impl DistroSimulation {
             } else {
                 let times = old.registry.logical_times(clock);
                 PersistedClockState {
-                    reserved: times.lists.0 + CLOCK_RESERVATION_MS,
+                    reserved: times.lists.0 + RESTART_CLOCK_LEAD_MS,
                     ahead_ms: times.records.0.saturating_sub(wall_clock_ms(now, old.skew_ms)),
                 }
             };
@@ -454,7 +456,7 @@ impl DistroSimulation {
             old.last_known = (held && self.persists_records).then_some(disk);
             if held {
                 old.distro
-                    .set_reregistration_deadline(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
+                    .set_reregistration_deadline(CLOCK_START_MS + REREGISTRATION_WAIT_MS);
             }
         }
     }
@@ -462,7 +464,7 @@ impl DistroSimulation {
     // Client behavior.
 
     fn new_client(&mut self) {
-        let place = self.random.random_range(0..SERVICES);
+        let place = self.random.random_range(0..SIMULATED_SERVICE_COUNT);
         let transport = if self.random_chance(500) {
             ClientTransport::Heartbeats { next_ms: 0 }
         } else {
@@ -486,7 +488,7 @@ impl DistroSimulation {
 
     /// A node that a client can connect to.
     fn pick_available_node(&mut self) -> Option<u64> {
-        let id = self.random.random_range(1..=NODES);
+        let id = self.random.random_range(1..=SIMULATED_NODE_COUNT);
         let node = &self.nodes[&id];
         (node.up && !node.distro.is_loading()).then_some(id)
     }
@@ -501,7 +503,7 @@ impl DistroSimulation {
 
     /// Replicates a new instance record to the node that forwarded the write, ahead of all other nodes. Returns false
     /// if that node does not know the record's origin node.
-    fn deliver_to_forwarder(
+    fn deliver_to_forwarding_node(
         &mut self,
         asked: u64,
         by: u64,
@@ -553,7 +555,7 @@ impl DistroSimulation {
                     );
                     registered.expect("ephemeral");
                 }
-                let reported = self.deliver_to_forwarder(id, handler, &service, &endpoint);
+                let reported = self.deliver_to_forwarding_node(id, handler, &service, &endpoint);
                 assert!(
                     !reported
                         || beat != HeartbeatResult::Unknown
@@ -675,10 +677,10 @@ impl DistroSimulation {
         match connection {
             Some(connection) => node
                 .registry
-                .deregister_grpc(there, &connection, &service, &endpoint),
+                .deregister_via_grpc(there, &connection, &service, &endpoint),
             None => drop(node.registry.deregister(there, &service, &endpoint)),
         }
-        self.deliver_to_forwarder(asked, id, &service, &endpoint);
+        self.deliver_to_forwarding_node(asked, id, &service, &endpoint);
         self.clients[place].alive = false;
         self.clients[place].deregistered = Some((now, id));
         self.disconnect(place);
@@ -869,7 +871,7 @@ fn nodes_converge_under_random_faults() {
 }
 
 /// Seeds that found bugs which most seeds miss. They are tried first, because a search takes minutes.
-const PRIORITY_SEEDS: [u64; 6] = [251, 14, 19, 8, 7, 0];
+const BUG_TRIGGERING_SEEDS: [u64; 6] = [251, 14, 19, 8, 7, 0];
 
 #[test]
 fn injected_bugs_are_detected() {
@@ -877,7 +879,7 @@ fn injected_bugs_are_detected() {
     let missed: Vec<Bug> = Bug::ALL
         .into_iter()
         .filter(|bug| {
-            let found = PRIORITY_SEEDS.into_iter().chain(0..SEEDS).find(|seed| {
+            let found = BUG_TRIGGERING_SEEDS.into_iter().chain(0..SEEDS).find(|seed| {
                 // Run each seed on a separate thread, so that a panic leaves no thread-local state behind for the next
                 // seed.
                 let (bug, seed) = (*bug, *seed);

@@ -14,7 +14,7 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use self::cluster::Cluster;
 use self::nacos::{Client, Nacos};
-use crate::follow::{Registered, Side};
+use crate::follow::{Registered, SyncSide};
 use crate::model::Endpoint;
 use crate::naming::{Instance, MetadataPatch, OverridePatch};
 
@@ -32,7 +32,7 @@ struct Application {
     endpoint: Endpoint,
     client: Client,
     /// The registry on which the application runs.
-    side: Option<Side>,
+    side: Option<SyncSide>,
     version: u32,
     /// The weight that an operator last set.
     weight: f64,
@@ -108,7 +108,7 @@ impl MigrationSimulation {
         for one in self
             .applications
             .iter()
-            .filter(|one| one.side == Some(Side::Remote))
+            .filter(|one| one.side == Some(SyncSide::Remote))
         {
             if is_beat && !self.nacos.heartbeat(&one.endpoint, one.client) {
                 self.nacos
@@ -150,41 +150,41 @@ impl MigrationSimulation {
         }
     }
 
-    fn start_application(&mut self, number: usize, side: Side) {
+    fn start_application(&mut self, number: usize, side: SyncSide) {
         let one = &mut self.applications[number];
         (one.side, one.version) = (Some(side), one.version + 1);
         let (endpoint, instance, healthy) = (one.endpoint.clone(), one.instance(), true);
         let sides = &mut self.cluster.sides;
         match (side, one.client) {
-            (Side::Remote, client) => self.nacos.register(&endpoint, client, instance, false),
-            (Side::Local, Client::Persistent) => drop(
+            (SyncSide::Remote, client) => self.nacos.register(&endpoint, client, instance, false),
+            (SyncSide::Local, Client::Persistent) => drop(
                 sides
                     .persistent
                     .insert(endpoint, Registered { instance, healthy }),
             ),
-            (Side::Local, _) => drop(sides.clients.insert(endpoint, Registered { instance, healthy })),
+            (SyncSide::Local, _) => drop(sides.clients.insert(endpoint, Registered { instance, healthy })),
         }
     }
 
     fn stop_application(&mut self, number: usize) {
         let one = &mut self.applications[number];
         match (one.side.take(), one.client) {
-            (Some(Side::Remote), client) => drop(self.nacos.deregister(&one.endpoint, client)),
+            (Some(SyncSide::Remote), client) => drop(self.nacos.deregister(&one.endpoint, client)),
             (_, Client::Persistent) => drop(self.cluster.sides.persistent.remove(&one.endpoint)),
             _ => drop(self.cluster.sides.clients.remove(&one.endpoint)),
         }
     }
 
     /// Simulates an operator's edit in a console, which submits the entire row.
-    fn edit_in_console(&mut self, number: usize, side: Side) {
+    fn edit_in_console(&mut self, number: usize, side: SyncSide) {
         let one = &mut self.applications[number];
         let row = match side {
-            Side::Remote => self.nacos.visible_instance(&one.endpoint),
-            Side::Local => self.cluster.visible_instance(&one.endpoint),
+            SyncSide::Remote => self.nacos.visible_instance(&one.endpoint),
+            SyncSide::Local => self.cluster.visible_instance(&one.endpoint),
         };
         // The registry sync worker cannot distinguish this console edit from the expiry of a Nacos instance
         // override; docs/guides/sync-behavior.md documents the limitation.
-        let is_unclear = side == Side::Remote && self.nacos.is_override_expiring(&one.endpoint);
+        let is_unclear = side == SyncSide::Remote && self.nacos.is_override_expiring(&one.endpoint);
         let Some(row) = row.filter(|_| !is_unclear) else {
             return;
         };
@@ -195,7 +195,7 @@ impl MigrationSimulation {
         one.is_edit_synced = false;
         let (weight, enabled, metadata) = (one.weight, !one.is_offline, row.metadata.clone());
         match side {
-            Side::Remote => {
+            SyncSide::Remote => {
                 let row = Instance {
                     weight,
                     enabled,
@@ -203,7 +203,7 @@ impl MigrationSimulation {
                 };
                 self.nacos.edit_instance(&one.endpoint, Arc::new(row));
             }
-            Side::Local => {
+            SyncSide::Local => {
                 let patch = OverridePatch {
                     weight: Some(weight),
                     enabled: Some(enabled),
@@ -238,7 +238,7 @@ impl MigrationSimulation {
         // changes since the previous leader's last sync as concurrent.
         let is_alike = there == here
             && (now_ms >= self.fault_end_ms || one.touched_ms + CONVERGENCE_MS < self.fault_start_ms);
-        let side = [Side::Remote, Side::Local][self.random.random_range(0..2)];
+        let side = [SyncSide::Remote, SyncSide::Local][self.random.random_range(0..2)];
         let what = match one.side {
             None if one.client == Client::Persistent && !is_agreed => return,
             // Startup takes at least one second.

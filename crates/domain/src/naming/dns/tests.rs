@@ -49,16 +49,16 @@ fn add_instance(registry: &mut Registry, service: &ServiceKey, place: Endpoint, 
 
 fn resolve_name(registry: &mut Registry, name: &str) -> String {
     match registry.dns_entry(name) {
-        DnsEntry::Service(service) => service.key.to_string(),
-        DnsEntry::Srv(service) => format!("ports of {}", service.key),
-        DnsEntry::EmptyNonTerminal => "above".to_owned(),
-        DnsEntry::Missing => "missing".to_owned(),
+        DnsLookupResult::Service(service) => service.key.to_string(),
+        DnsLookupResult::Srv(service) => format!("ports of {}", service.key),
+        DnsLookupResult::EmptyNonTerminal => "above".to_owned(),
+        DnsLookupResult::Missing => "missing".to_owned(),
     }
 }
 
 fn service(registry: &mut Registry, name: &str) -> Arc<DnsService> {
     match registry.dns_entry(name) {
-        DnsEntry::Service(service) => service,
+        DnsLookupResult::Service(service) => service,
         other => panic!("{name} is {other:?}"),
     }
 }
@@ -211,7 +211,7 @@ fn targets_match_sdk_selection() {
 }
 
 #[test]
-fn change_adds_at_most_one_instance_to_client_subset() {
+fn instance_change_adds_at_most_one_instance_to_dns_response() {
     let (mut registry, wide) = (registry_with_services(&[]), key("", DEFAULT_GROUP_NAME, "wide"));
     let part = |registry: &mut Registry, requester: u8| -> BTreeSet<u16> {
         let found = service(registry, "wide");
@@ -278,7 +278,7 @@ fn assert_matches_model(registry: &mut Registry, model: &Model, names: &BTreeSet
     for name in names {
         let Some(key) = expected_service(model, name) else {
             assert!(
-                !matches!(registry.dns_entry(name), DnsEntry::Service(_)),
+                !matches!(registry.dns_entry(name), DnsLookupResult::Service(_)),
                 "seed {seed}: {name}"
             );
             continue;

@@ -6,10 +6,10 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::super::operator_settings::OperatorSettings;
 use super::super::record::Origin;
-use super::super::service::{Entry, InstanceView};
+use super::super::service::{InstanceEntry, InstanceView};
 use super::super::timestamp::{LogicalTimes, Timestamp};
 use super::super::view::{Filter, ServiceCounts, ServiceSnapshot, View};
-use super::{Kind, Registry};
+use super::{InstanceKind, Registry};
 
 impl Registry {
     /// Returns a reader's view of a service; `None` if the service is unknown or was removed.
@@ -37,7 +37,7 @@ impl Registry {
     /// The highest timestamp of all records of an instance; the lowest possible timestamp if there are none.
     pub fn highest_timestamp(&self, service: &ServiceKey, endpoint: &Endpoint) -> Timestamp {
         let entry = self.instance_entry(service, endpoint);
-        entry.map(Entry::highest_timestamp).unwrap_or_default()
+        entry.map(InstanceEntry::highest_timestamp).unwrap_or_default()
     }
 
     /// Returns the origin of the winning record of an instance.
@@ -129,21 +129,21 @@ impl Registry {
     /// as their clients keep them alive, but no new ones are accepted.
     ///
     /// [`Registry::listed_service_kind`] also covers a service that has just lost its last instance.
-    pub fn service_kind(&self, service: &ServiceKey) -> Option<Kind> {
+    pub fn service_kind(&self, service: &ServiceKey) -> Option<InstanceKind> {
         let service = self.services.get(service)?;
         let ephemeral = match service.is_ephemeral() {
             Some(ephemeral) => ephemeral,
             None => service.overlay.service.as_ref()?.ephemeral,
         };
         Some(match ephemeral {
-            true => Kind::Ephemeral,
-            false => Kind::Persistent,
+            true => InstanceKind::Ephemeral,
+            false => InstanceKind::Persistent,
         })
     }
 
     /// Returns whether a service in the service list is ephemeral or persistent; an empty service has the kind of its
     /// last instance. Returns `None` for any other service.
-    pub fn listed_service_kind(&self, service: &ServiceKey) -> Option<Kind> {
+    pub fn last_known_service_kind(&self, service: &ServiceKey) -> Option<InstanceKind> {
         self.service_kind(service)
             .or_else(|| self.services.get(service).and_then(|service| service.last_kind))
     }

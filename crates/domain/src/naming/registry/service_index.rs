@@ -114,7 +114,7 @@ impl Registry {
     }
 
     /// Namespaces with a listed service.
-    pub fn listed_namespaces(&self) -> impl Iterator<Item = NamespaceId> {
+    pub fn namespaces_with_services(&self) -> impl Iterator<Item = NamespaceId> {
         self.index.services.keys().map(|id| NamespaceId::new(id))
     }
 
@@ -177,7 +177,7 @@ impl Registry {
 mod tests {
     use super::*;
     use crate::model::Endpoint;
-    use crate::naming::{Instance, Kind, Origin, Owner, ServiceMetadata, TimestampClock};
+    use crate::naming::{Instance, InstanceKind, Origin, Owner, ServiceMetadata, TimestampClock};
 
     fn key(namespace: &str, group: &str, name: &str) -> ServiceKey {
         ServiceKey::new(&NamespaceId::new(namespace), group, name)
@@ -237,7 +237,7 @@ mod tests {
                 .next(),
             None
         );
-        let namespaces: Vec<_> = registry.listed_namespaces().collect();
+        let namespaces: Vec<_> = registry.namespaces_with_services().collect();
         assert_eq!(namespaces, [NamespaceId::default(), NamespaceId::new("dev")]);
     }
 
@@ -264,7 +264,10 @@ mod tests {
             (2, 0)
         );
         assert_eq!(registry.service_kind(&used), None, "it may take either");
-        assert_eq!(registry.listed_service_kind(&used), Some(Kind::Ephemeral));
+        assert_eq!(
+            registry.last_known_service_kind(&used),
+            Some(InstanceKind::Ephemeral)
+        );
         registry.sweep_empty_services(60_000);
         assert!(registry.is_listed(&used));
         registry.sweep_empty_services(60_001);
@@ -276,6 +279,6 @@ mod tests {
             (registry.listed_service_count(), listed_names(&registry, "", None)),
             (0, vec![])
         );
-        assert_eq!(registry.listed_namespaces().count(), 0);
+        assert_eq!(registry.namespaces_with_services().count(), 0);
     }
 }

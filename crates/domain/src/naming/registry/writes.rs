@@ -5,13 +5,13 @@ use crate::model::{Endpoint, ServiceKey};
 use super::super::injected_bugs::{Bug, is_bug_enabled};
 use super::super::operator_settings::OperatorSettings;
 use super::super::record::{Owner, Record, RecordBody};
-use super::super::service::{Entry, Service};
+use super::super::service::{InstanceEntry, Service};
 use super::super::timestamp::{Timestamp, TimestampClock};
 use super::service_index::ServiceIndex;
-use super::{InstanceKindMismatch, Kind, Registry, RegistryEvent};
+use super::{InstanceKind, InstanceKindMismatch, Registry, RegistryEvent};
 
 impl Registry {
-    pub(crate) fn instance_entry(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<&Entry> {
+    pub(crate) fn instance_entry(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<&InstanceEntry> {
         self.services.get(service)?.entries.get(endpoint)
     }
 
@@ -38,16 +38,16 @@ impl Registry {
             seen.is_some_and(|seen| seen.ephemeral)
         };
         match self.service_kind(service) {
-            Some(Kind::Persistent) if !endpoints.all(is_there) => Err(InstanceKindMismatch {
+            Some(InstanceKind::Persistent) if !endpoints.all(is_there) => Err(InstanceKindMismatch {
                 service: service.clone(),
-                holds: Kind::Persistent,
+                holds: InstanceKind::Persistent,
             }),
             _ => Ok(()),
         }
     }
 
     /// Records client activity without changing anything else.
-    pub(super) fn record_activity(
+    pub(super) fn record_client_activity(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
@@ -75,7 +75,7 @@ impl Registry {
     ) {
         let highest = self
             .instance_entry(service, endpoint)
-            .map(Entry::highest_timestamp)
+            .map(InstanceEntry::highest_timestamp)
             .unwrap_or_default();
         let stamp = self.clocks.records.next_timestamp(now_ms, highest);
         self.write_local_record(now_ms, service, endpoint, owner, stamp, body);
@@ -83,13 +83,13 @@ impl Registry {
 
     /// Modifies the registry entry of an instance and emits events if the change is visible to readers. The service's
     /// new timestamp is then at least `stamp`.
-    pub(in crate::naming) fn edit_entry(
+    pub(in crate::naming) fn update_instance_entry(
         &mut self,
         now_ms: u64,
         key: &ServiceKey,
         endpoint: &Endpoint,
         stamp: Timestamp,
-        edit: impl FnOnce(&mut Entry),
+        edit: impl FnOnce(&mut InstanceEntry),
     ) {
         let started = self.clocks.lists.now(now_ms);
         let new = || Service::new(key.clone(), now_ms, started);
@@ -100,7 +100,7 @@ impl Registry {
             clock: &mut self.clocks.lists,
             restamped: (!self.is_single_node).then_some(&mut self.restamped),
         };
-        shown.edit_entry(now_ms, service, endpoint, stamp, edit);
+        shown.update_instance_entry(now_ms, service, endpoint, stamp, edit);
     }
 
     /// Raises the timestamp of a service after a visible change and emits the event.
@@ -149,18 +149,18 @@ pub(in crate::naming) struct ViewUpdater<'a> {
 
 impl ViewUpdater<'_> {
     /// Modifies the registry entry of an instance and emits events if the change is visible to readers; see
-    /// [`Registry::edit_entry`].
-    pub(in crate::naming) fn edit_entry(
+    /// [`Registry::update_instance_entry`].
+    pub(in crate::naming) fn update_instance_entry(
         &mut self,
         now_ms: u64,
         service: &mut Service,
         endpoint: &Endpoint,
         stamp: Timestamp,
-        edit: impl FnOnce(&mut Entry),
+        edit: impl FnOnce(&mut InstanceEntry),
     ) {
         let (was_empty, instances) = (service.empty_since.is_some(), service.live);
         let all_bytes = &mut self.index.entry_bytes;
-        let edited = service.edit_entry(endpoint, now_ms, |entry| {
+        let edited = service.update_instance_entry(endpoint, now_ms, |entry| {
             *all_bytes -= entry.memory_bytes();
             edit(entry);
             *all_bytes += entry.memory_bytes();

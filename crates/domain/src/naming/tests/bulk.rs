@@ -51,7 +51,7 @@ fn peer_recovering_while_its_records_are_dropped_is_resynced() {
 }
 
 #[test]
-fn tombstone_hiding_record_survives_bulk_drop() {
+fn tombstone_that_hides_live_record_survives_bulk_removal() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register_instances(&mut a, &connection("c"), 2_000);
     register(&mut b, 0, &connection("d"), "covered", 1);
@@ -178,7 +178,7 @@ fn paged_bucket_sync_tolerates_concurrent_changes() {
     assert_eq!(b.origin_digest(LOCAL_ORIGIN), Some(a.local_records_digest()));
     // Instances are removed before the first page and after the last one, and added anywhere.
     for port in [2, 20, 38] {
-        a.deregister_grpc(2, &"c".into(), &service("s"), &endpoint_with_port(port));
+        a.deregister_via_grpc(2, &"c".into(), &service("s"), &endpoint_with_port(port));
     }
     for port in [1, 9, 39] {
         register(&mut a, 2, &connection("c"), "s", port);
@@ -188,8 +188,8 @@ fn paged_bucket_sync_tolerates_concurrent_changes() {
     assert!(after.is_some());
     b.apply_bucket_page(3, first).unwrap();
     // Instances change between two pages, both before and after the part that was already sent.
-    a.deregister_grpc(4, &"c".into(), &service("s"), &endpoint_with_port(1));
-    a.deregister_grpc(4, &"c".into(), &service("s"), &endpoint_with_port(30));
+    a.deregister_via_grpc(4, &"c".into(), &service("s"), &endpoint_with_port(1));
+    a.deregister_via_grpc(4, &"c".into(), &service("s"), &endpoint_with_port(30));
     let through = a.newest_revision();
     while let Some(behind) = after {
         let page = a.bucket_page(LOCAL_ORIGIN, bucket, Some(&behind));

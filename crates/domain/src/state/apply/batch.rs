@@ -3,7 +3,7 @@
 use raft::Index;
 
 use super::{ApplyError, PendingChanges, allocate_ids};
-use crate::config::batch::{self, Step, ValidatedStep};
+use crate::config::batch::{self, BatchStep, ValidatedBatchStep};
 use crate::state::State;
 use crate::state::outcome::Outcome;
 
@@ -12,7 +12,7 @@ impl State {
     pub(super) fn apply_config_batch(
         &mut self,
         pending: &mut PendingChanges,
-        steps: &[Step],
+        steps: &[BatchStep],
         index: Index,
     ) -> Result<Outcome, ApplyError> {
         let decided = batch::evaluate_batch(
@@ -28,7 +28,7 @@ impl State {
             }
         };
         let count = u32::try_from(decided.len()).unwrap_or(u32::MAX);
-        for ValidatedStep {
+        for ValidatedBatchStep {
             before,
             edit,
             authorship,

@@ -11,7 +11,7 @@ use crate::state::event::Event;
 use crate::state::row_codec::lock as rows;
 
 impl State {
-    pub(super) fn edit_lock(
+    pub(super) fn apply_lock_operation(
         &mut self,
         pending: &mut PendingChanges,
         edit: LockEdit,
@@ -23,26 +23,26 @@ impl State {
                 requester,
                 lease_ms,
                 wait_ms,
-            } => self.change_lock(pending, &key, index, |lock| {
+            } => self.update_lock_row(pending, &key, index, |lock| {
                 lock.acquire(key.kind, requester, lease_ms, wait_ms, index.0)
             }),
-            LockEdit::Release { lock: key, owner } => self.change_lock(pending, &key, index, |lock| {
+            LockEdit::Release { lock: key, owner } => self.update_lock_row(pending, &key, index, |lock| {
                 lock.release(key.kind, &owner, index.0)
             }),
             LockEdit::Renew {
                 lock: key,
                 requester,
                 lease_ms,
-            } => self.change_lock(pending, &key, index, |lock| {
+            } => self.update_lock_row(pending, &key, index, |lock| {
                 lock.renew(requester, lease_ms, index.0)
             }),
-            LockEdit::CancelWait { lock: key, owner } => self.change_lock(pending, &key, index, |lock| {
+            LockEdit::CancelWait { lock: key, owner } => self.update_lock_row(pending, &key, index, |lock| {
                 lock.cancel_wait(&owner, index.0);
                 LockOutcome::Done
             }),
             LockEdit::Expire(ends) => {
                 for (key, since) in ends {
-                    let _done = self.change_lock(pending, &key, index, |lock| {
+                    let _done = self.update_lock_row(pending, &key, index, |lock| {
                         lock.expire(since, index.0);
                         LockOutcome::Done
                     })?;
@@ -52,7 +52,7 @@ impl State {
         }
     }
 
-    fn change_lock(
+    fn update_lock_row(
         &mut self,
         pending: &mut PendingChanges,
         key: &LockKey,

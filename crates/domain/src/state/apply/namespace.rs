@@ -12,7 +12,7 @@ use crate::state::{State, row_codec};
 
 impl State {
     /// Creates, renames or deletes a namespace and writes the result.
-    pub(super) fn change_namespace(
+    pub(super) fn apply_namespace_change(
         &self,
         pending: &mut PendingChanges,
         id: &NamespaceId,

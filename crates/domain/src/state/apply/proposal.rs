@@ -8,7 +8,7 @@ use raft::Index;
 use super::{ApplyError, PendingChanges};
 use crate::access::{Directory, DirectoryEdit as AccessEdit};
 use crate::config::Authorship;
-use crate::config::batch::{BatchStepError, Step, StepPrecondition};
+use crate::config::batch::{BatchStep, BatchStepError, BatchStepPrecondition};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::{
     Actor, ApprovalContext, EMERGENCY_ROLE, Edit, Proposal, ProposalError, ProposalStatus, ProposedChange,
@@ -21,7 +21,7 @@ use crate::state::{Feature, State, audit};
 
 /// Whether a change is allowed without an approved proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Approval {
+pub(super) enum ApprovalRequirement {
     /// No rule requires approval.
     NotRequired,
     /// A rule requires approval, but the author declared an emergency.
@@ -43,8 +43,9 @@ impl Rules {
             Command::Resource(put) => self.required_approvals_for_resource(&put.key) > 0,
             Command::NamespaceDelete(id) => self.namespace_requires_approval(id),
             Command::Proposal(edit) => match &edit.edit {
-                Edit::SetRules(wanted) => !self
-                    .are_new_rules_at_least_as_strict(&NamespaceId::new(&wanted.namespace_id), &wanted.rules),
+                Edit::SetRules(wanted) => {
+                    !self.is_at_least_as_strict(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
+                }
                 _ => false,
             },
             _ => false,
@@ -60,37 +61,37 @@ impl State {
         pending: &PendingChanges,
         command: &mut Command,
         author: Option<&Author>,
-    ) -> Approval {
+    ) -> ApprovalRequirement {
         if !self.rules.command_requires_approval(command) {
-            return Approval::NotRequired;
+            return ApprovalRequirement::NotRequired;
         }
         let Some(author) = author else {
-            return Approval::Missing;
+            return ApprovalRequirement::Missing;
         };
         let is_emergency = match author.author_type {
             // Changes synced from a remote registry bypass the approval rules, because that registry enforces
             // its own.
-            AuthorType::SyncWorker => return Approval::NotRequired,
+            AuthorType::SyncWorker => return ApprovalRequirement::NotRequired,
             AuthorType::Program => false,
             AuthorType::Person => {
                 let has_role = |directory: &Directory| directory.has_role(&author.user, EMERGENCY_ROLE);
-                !author.emergency.is_empty() && self.query_user_directory(pending, has_role)
+                !author.emergency.is_empty() && self.with_user_directory(pending, has_role)
             }
         };
         if !is_emergency {
-            return Approval::Missing;
+            return ApprovalRequirement::Missing;
         }
-        for authorship in change_authors_mut(command) {
+        for authorship in command_authorships_mut(command) {
             authorship.message = match &*authorship.message {
                 "" => emergency_reason(author),
                 reason => format!("{}; {reason}", emergency_reason(author)),
             };
         }
-        Approval::Emergency
+        ApprovalRequirement::Emergency
     }
 
     /// Queries users and permissions, including changes made by the log entries being applied.
-    fn query_user_directory<Answer>(
+    fn with_user_directory<Answer>(
         &self,
         pending: &PendingChanges,
         question: impl FnOnce(&Directory) -> Answer,
@@ -103,14 +104,14 @@ impl State {
 
     /// Queries users and permissions for the checks of a proposal, including changes made by the log entries being
     /// applied.
-    fn query_approvers<Answer>(
+    fn with_approval_context<Answer>(
         &self,
         pending: &PendingChanges,
         now_ms: i64,
         question: impl FnOnce(ApprovalContext<'_>) -> Answer,
     ) -> Answer {
         let has_ids = Feature::ProposalChecks.is_enabled_at_level(self.level);
-        self.query_user_directory(pending, |directory| {
+        self.with_user_directory(pending, |directory| {
             question(ApprovalContext {
                 directory,
                 now_ms,
@@ -119,18 +120,18 @@ impl State {
         })
     }
 
-    pub(super) fn edit_proposal(
+    pub(super) fn apply_proposal_command(
         &mut self,
         pending: &mut PendingChanges,
         edit: ProposalEdit,
         author: &Author,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let (created, account) = self.query_approvers(pending, author.now_ms, |people| {
+        let (created, account) = self.with_approval_context(pending, author.now_ms, |people| {
             let user = people.directory.user(&author.user);
             (user.map(|user| user.created), people.account_id(&author.user))
         });
-        let login = pending.read(rows::CREDENTIAL_INDEXES, author.user.clone().into_bytes())?;
+        let login = pending.read(rows::CREDENTIAL_CHANGE_INDEXES, author.user.clone().into_bytes())?;
         let who = Actor {
             name: &author.user,
             account,
@@ -159,7 +160,7 @@ impl State {
         else {
             return match edit {
                 Edit::SetRules(wanted) => self.set_rules(pending, &wanted),
-                edit => self.change_proposal(pending, edit, (configs, texts), who, index),
+                edit => self.update_existing_proposal(pending, edit, (configs, texts), who, index),
             };
         };
         if let Err(rejection) = self.proposals.check_open_proposal_limit(who.name, account) {
@@ -195,7 +196,7 @@ impl State {
         live.map(|live| live.attributes_md5()).unwrap_or_default()
     }
 
-    fn change_proposal(
+    fn update_existing_proposal(
         &mut self,
         pending: &mut PendingChanges,
         edit: Edit,
@@ -239,7 +240,7 @@ impl State {
                 proposal.revise(index.0, time, who);
             }),
             Edit::Approve { revision, .. } => {
-                let may_write = self.query_approvers(pending, who.now_ms, |people| {
+                let may_write = self.with_approval_context(pending, who.now_ms, |people| {
                     proposal.has_publish_permission(who.name, people)
                 });
                 proposal
@@ -375,7 +376,7 @@ impl State {
     ) -> Result<Option<Outcome>, ApplyError> {
         let checked = proposal.ensure_open_at_revision(Some(revision));
         if let Err(rejection) =
-            checked.and_then(|()| self.check_publish(pending, proposal, is_due, who.now_ms))
+            checked.and_then(|()| self.check_proposal_publishable(pending, proposal, is_due, who.now_ms))
         {
             return Ok(Some(Outcome::ProposalRefused(rejection)));
         }
@@ -398,7 +399,13 @@ impl State {
                 let put =
                     super::resource::with_publish_time(pending, rows::read_resource(texts)?, who.now_ms)?;
                 let put = Command::Resource(Box::new(put));
-                self.execute_and_audit(pending, put, Some(author), Approval::NotRequired, index)?
+                self.execute_and_audit(
+                    pending,
+                    put,
+                    Some(author),
+                    ApprovalRequirement::NotRequired,
+                    index,
+                )?
             }
             None => {
                 self.publish_proposed_configs(pending, proposal, rows::read_contents(texts)?, who, index)?
@@ -415,7 +422,7 @@ impl State {
         &mut self,
         pending: &mut PendingChanges,
         proposal: &Proposal,
-        mut steps: Vec<Step>,
+        mut steps: Vec<BatchStep>,
         who: Actor<'_>,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
@@ -426,7 +433,7 @@ impl State {
             }
             if proposed.after != 0 {
                 step.expected = Md5::from_hex(&proposed.old_md5)
-                    .map_or(StepPrecondition::Absent, StepPrecondition::Content);
+                    .map_or(BatchStepPrecondition::Absent, BatchStepPrecondition::Content);
             }
             add_proposal_details_to_step(step, proposal, who);
         }
@@ -435,7 +442,7 @@ impl State {
 
     /// Checks that the proposal has enough approvals from other users who are still eligible, and that the user who
     /// scheduled it may still publish.
-    fn check_publish(
+    fn check_proposal_publishable(
         &self,
         pending: &PendingChanges,
         proposal: &Proposal,
@@ -449,14 +456,14 @@ impl State {
         if is_due && proposal.schedule.is_none() || proposal.rules.as_ref().is_some_and(are_rules_changed) {
             return Err(ProposalError::Superseded);
         }
-        self.query_approvers(pending, now_ms, |people| {
+        self.with_approval_context(pending, now_ms, |people| {
             if !proposal
                 .current_approvals(&self.rules, people)
                 .meets_required_count()
             {
                 return Err(ProposalError::NotApproved);
             }
-            match is_due && !proposal.scheduling_user_may_publish(people) {
+            match is_due && !proposal.is_scheduling_user_authorized(people) {
                 true => Err(ProposalError::NotAllowed),
                 false => Ok(()),
             }
@@ -517,7 +524,7 @@ pub(super) fn record_credential_change(
         AccessEdit::DeleteUser(user) => (user, None),
         _ => return Ok(()),
     };
-    Ok(pending.write(rows::CREDENTIAL_INDEXES, user.as_bytes().to_vec(), row)?)
+    Ok(pending.write(rows::CREDENTIAL_CHANGE_INDEXES, user.as_bytes().to_vec(), row)?)
 }
 
 /// Adds the config names and the reason of a proposal to an audit row.
@@ -581,7 +588,7 @@ fn apply_proposal_edit(
 
 /// Annotates a batch step with the publish time and publisher, and with the reason, proposer and approvers of
 /// the proposal.
-fn add_proposal_details_to_step(step: &mut Step, proposal: &Proposal, who: Actor<'_>) {
+fn add_proposal_details_to_step(step: &mut BatchStep, proposal: &Proposal, who: Actor<'_>) {
     let authorship = step.authorship_mut();
     authorship.now_ms = who.now_ms;
     who.name.clone_into(&mut authorship.user);
@@ -603,12 +610,12 @@ fn add_proposal_details_to_step(step: &mut Step, proposal: &Proposal, who: Actor
     };
 }
 
-fn change_authors_mut(command: &mut Command) -> Vec<&mut Authorship> {
+fn command_authorships_mut(command: &mut Command) -> Vec<&mut Authorship> {
     match command {
         Command::ConfigPut(publish) => vec![&mut publish.authorship],
         Command::ConfigRemove(removal) => vec![&mut removal.authorship],
         Command::ConfigRemoveBatch { authorship, .. } => vec![authorship],
-        Command::ConfigBatch(steps) => steps.iter_mut().map(Step::authorship_mut).collect(),
+        Command::ConfigBatch(steps) => steps.iter_mut().map(BatchStep::authorship_mut).collect(),
         _ => Vec::new(),
     }
 }

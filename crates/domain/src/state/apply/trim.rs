@@ -3,7 +3,7 @@
 use super::{ApplyError, PendingChanges, epoch_day};
 use crate::model::ConfigKey;
 use crate::state::outcome::Outcome;
-use crate::state::{HistoryRetentionBoundary, State, TRIM_ROWS_MAX, is_sole_voter, row_codec};
+use crate::state::{HistoryRetentionBoundary, State, TRIM_ROWS_MAX, has_single_voter, row_codec};
 
 /// The key at which the next trim starts scanning the by-day index of the config history. Without this
 /// cursor, each trim would scan the tombstones of all earlier trims.
@@ -45,7 +45,7 @@ impl State {
     /// log entry at every startup. A member of a larger cluster must remove the same rows as its peers, and can be
     /// repaired from them.
     fn stop_trim_on_corruption(&self, fault: ApplyError) -> Result<Outcome, ApplyError> {
-        if is_sole_voter(self.membership.as_ref())
+        if has_single_voter(self.membership.as_ref())
             && matches!(fault, ApplyError::Storage(_))
             && !self.tables.verifier().verify_now().state.is_empty()
         {
@@ -71,7 +71,7 @@ impl State {
         for day_row in self
             .tables
             .view()
-            .scan_range(row_codec::HISTORY_DAYS, &from..&end)
+            .scan_range(row_codec::HISTORY_DAY_INDEX, &from..&end)
         {
             let (day_key, _) = day_row?;
             let (_, key) = row_codec::read_history_day_key(&day_key)?;
@@ -92,7 +92,7 @@ impl State {
                     // expired.
                     let day = retained.day.max(end_day);
                     pending.batch.put(
-                        row_codec::HISTORY_DAYS,
+                        row_codec::HISTORY_DAY_INDEX,
                         &row_codec::history_day_key(day, &key),
                         [],
                     );
@@ -111,7 +111,7 @@ impl State {
                 more = true;
                 break;
             }
-            pending.batch.delete(row_codec::HISTORY_DAYS, &day_key);
+            pending.batch.delete(row_codec::HISTORY_DAY_INDEX, &day_key);
             steps += 1;
         }
         Ok(Outcome::HistoryTrimmed { rows, more })

@@ -9,18 +9,18 @@ use super::{
     removal_to_wire,
 };
 use crate::config::PublishPrecondition;
-use crate::config::batch::{Step, StepChange, StepPrecondition};
+use crate::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
 
-pub(in crate::state) fn to_wire(steps: &[Step]) -> wire::ConfigBatch {
-    let step = |step: &Step| wire::ConfigStep {
+pub(in crate::state) fn to_wire(steps: &[BatchStep]) -> wire::ConfigBatch {
+    let step = |step: &BatchStep| wire::ConfigStep {
         change: Some(match &step.change {
-            StepChange::Publish(publish) => Wire::Put(Box::new(publish_to_wire(publish))),
-            StepChange::Remove(removal) => Wire::Remove(Box::new(removal_to_wire(removal))),
+            BatchStepOperation::Publish(publish) => Wire::Put(Box::new(publish_to_wire(publish))),
+            BatchStepOperation::Remove(removal) => Wire::Remove(Box::new(removal_to_wire(removal))),
         }),
         expected: match step.expected {
-            StepPrecondition::Any => None,
-            StepPrecondition::Absent => Some(Bytes::new()),
-            StepPrecondition::Content(md5) => Some(Bytes::copy_from_slice(md5.as_bytes())),
+            BatchStepPrecondition::Any => None,
+            BatchStepPrecondition::Absent => Some(Bytes::new()),
+            BatchStepPrecondition::Content(md5) => Some(Bytes::copy_from_slice(md5.as_bytes())),
         },
     };
     wire::ConfigBatch {
@@ -28,14 +28,14 @@ pub(in crate::state) fn to_wire(steps: &[Step]) -> wire::ConfigBatch {
     }
 }
 
-pub(in crate::state) fn from_wire(batch: wire::ConfigBatch) -> Result<Vec<Step>, CommandError> {
+pub(in crate::state) fn from_wire(batch: wire::ConfigBatch) -> Result<Vec<BatchStep>, CommandError> {
     if batch.steps.len() > BATCH_STEPS_MAX {
         return Err(CommandError::Malformed("too many changes in a batch"));
     }
     batch.steps.into_iter().map(step_from_wire).collect()
 }
 
-fn step_from_wire(step: wire::ConfigStep) -> Result<Step, CommandError> {
+fn step_from_wire(step: wire::ConfigStep) -> Result<BatchStep, CommandError> {
     let change = match step.change.ok_or(CommandError::Kind)? {
         Wire::Put(put) => {
             let publish = publish_from_wire(*put)?;
@@ -44,14 +44,14 @@ fn step_from_wire(step: wire::ConfigStep) -> Result<Step, CommandError> {
                     "unexpected field in a publish step of a batch",
                 ));
             }
-            StepChange::Publish(Box::new(publish))
+            BatchStepOperation::Publish(Box::new(publish))
         }
-        Wire::Remove(removal) => StepChange::Remove(removal_from_wire(*removal)?),
+        Wire::Remove(removal) => BatchStepOperation::Remove(removal_from_wire(*removal)?),
     };
     let expected = match step.expected.as_deref() {
-        None => StepPrecondition::Any,
-        Some([]) => StepPrecondition::Absent,
-        Some(md5) => StepPrecondition::Content(md5_from_wire(md5)?),
+        None => BatchStepPrecondition::Any,
+        Some([]) => BatchStepPrecondition::Absent,
+        Some(md5) => BatchStepPrecondition::Content(md5_from_wire(md5)?),
     };
-    Ok(Step { change, expected })
+    Ok(BatchStep { change, expected })
 }

@@ -11,8 +11,8 @@ use super::naming::{
 };
 use super::{CommandError, NAMING_BATCH_MAX, key_from_wire, key_to_wire, md5_from_wire, namespace_from_wire};
 use crate::follow::{
-    LastSyncedMd5Pair, Registered, RegistryId, SYNC_STRING_BYTES_MAX, Side, SyncEdit, SyncKey, SyncPhase,
-    SyncRecord, SyncTask,
+    LastSyncedMd5Pair, Registered, RegistryId, SYNC_TASK_FIELD_BYTES_MAX, SyncEdit, SyncKey, SyncPhase,
+    SyncRecord, SyncSide, SyncTask,
 };
 use crate::model::{Endpoint, Md5, ServiceKey};
 
@@ -58,7 +58,7 @@ fn convert_batch<W, T>(
 }
 
 fn check_string_length(text: String) -> Result<Box<str>, CommandError> {
-    if text.len() > SYNC_STRING_BYTES_MAX {
+    if text.len() > SYNC_TASK_FIELD_BYTES_MAX {
         return Err(CommandError::Malformed(
             "a string in a registry sync command is too long",
         ));
@@ -71,7 +71,7 @@ pub(in crate::state) fn task_to_wire(task: &SyncTask) -> wire::FollowTask {
         url: task.url.to_string(),
         user: task.user.to_string(),
         password: task.password.to_string(),
-        ours_decides: task.conflict_winner == Side::Local,
+        ours_decides: task.conflict_winner == SyncSide::Local,
         namespaces: task.namespaces.iter().map(|id| id.as_str().to_owned()).collect(),
         phase: phase_to_wire(task.phase).into(),
         confirmed: task.confirmed,
@@ -87,9 +87,9 @@ pub(in crate::state) fn task_from_wire(task: wire::FollowTask) -> Result<SyncTas
         user: check_string_length(task.user)?,
         password: check_string_length(task.password)?,
         conflict_winner: if task.ours_decides {
-            Side::Local
+            SyncSide::Local
         } else {
-            Side::Remote
+            SyncSide::Remote
         },
         namespaces: convert_batch(task.namespaces, |id| namespace_from_wire(&id))?,
         phase: phase_from_wire(task.phase)?,
@@ -242,7 +242,7 @@ mod tests {
             url: "http://10.0.0.9:8848".into(),
             user: "u".into(),
             password: "p".into(),
-            conflict_winner: Side::Local,
+            conflict_winner: SyncSide::Local,
             namespaces: vec![NamespaceId::default(), dev.clone()],
             phase: SyncPhase::Paused,
             confirmed: 3,

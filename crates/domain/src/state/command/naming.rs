@@ -85,7 +85,8 @@ pub enum NamingCommand {
         /// the latest change.
         overrides: Vec<(ServiceKey, Endpoint, Index)>,
     },
-    /// Sets a naming switch on all nodes, or a [document](crate::kinds::document). The state stores the value without interpreting it.
+    /// Sets a naming switch on all nodes, or a [document](crate::kinds::document). The state stores the value without
+    /// interpreting it.
     SwitchPut {
         /// Name of the switch.
         name: Box<str>,

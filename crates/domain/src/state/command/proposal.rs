@@ -4,7 +4,7 @@ use proto::command as wire;
 
 use super::{CommandError, batch, resource};
 use crate::ai::resource::AiResourceWrite;
-use crate::config::batch::{Step, StepChange};
+use crate::config::batch::{BatchStep, BatchStepOperation};
 use crate::proposal::{Edit, ProposedChange};
 
 /// A change to a proposal, with its contents.
@@ -13,7 +13,7 @@ pub struct ProposalEdit {
     /// The operation on the proposal.
     pub edit: Edit,
     /// The proposed config changes; empty to keep the current ones.
-    pub steps: Vec<Step>,
+    pub steps: Vec<BatchStep>,
     /// The proposed change to a prompt or a skill, instead of config changes. Requires feature level 4.
     pub resource: Option<Box<AiResourceWrite>>,
 }
@@ -61,7 +61,7 @@ impl ProposalEdit {
     /// proposes or publishes removals. Approvals are accepted too, because they do not identify the proposed change and
     /// add only a user name.
     pub(super) fn is_allowed_on_full_disk(&self) -> bool {
-        let is_removal = |step: &Step| matches!(step.change, StepChange::Remove(_));
+        let is_removal = |step: &BatchStep| matches!(step.change, BatchStepOperation::Remove(_));
         match &self.edit {
             Edit::Open { .. } | Edit::Revise { .. } => match &self.resource {
                 Some(put) => put.resource.is_none(),

@@ -33,7 +33,7 @@ fn all_commands() -> Vec<(&'static str, Command)> {
         precondition: PublishPrecondition::Md5(Md5::of(b"before")),
         ..Publish::new(key.clone(), "a: 1", authorship.clone())
     };
-    let wanted = NamespaceData {
+    let wanted = NamespaceFields {
         id: NamespaceId::new("dev"),
         name: "Dev".into(),
         description: "d".into(),
@@ -491,7 +491,7 @@ fn invalid_naming_values_are_malformed() {
 
 /// Older servers proposed `tagv2` gray rules without supporting them, and rejected them during apply.
 #[test]
-fn nacos_3_2_rules_are_unknown_in_old_log() {
+fn tagv2_gray_rules_are_unknown_in_old_log() {
     let version = VersionSelector::Gray {
         name: "v".into(),
         rule: GrayRule {

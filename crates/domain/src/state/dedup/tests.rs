@@ -4,7 +4,7 @@ use raft::Member;
 
 use super::*;
 
-const OUTCOME: Outcome = Outcome::NamespaceDone;
+const SAMPLE_OUTCOME: Outcome = Outcome::NamespaceDone;
 
 fn operation(node: u64, incarnation: u64, boot: u64, counter: u64) -> OperationId {
     OperationId {
@@ -47,11 +47,11 @@ fn window_advances_with_newest_counter() {
             sessions.check_duplicate(operation(1, 5, 1, counter), 1),
             DedupResult::Fresh
         );
-        sessions.record_outcome(operation(1, 5, 1, counter), OUTCOME);
+        sessions.record_outcome(operation(1, 5, 1, counter), SAMPLE_OUTCOME);
     }
     let newest = operation(1, 5, 1, DEDUP_WINDOW + 1);
     assert_eq!(sessions.check_duplicate(newest, 1), DedupResult::Fresh);
-    sessions.record_outcome(newest, OUTCOME);
+    sessions.record_outcome(newest, SAMPLE_OUTCOME);
     assert_eq!(
         sessions.check_duplicate(operation(1, 5, 1, 1), 1),
         DedupResult::Unknown,
@@ -59,7 +59,7 @@ fn window_advances_with_newest_counter() {
     );
     assert_eq!(
         sessions.check_duplicate(operation(1, 5, 1, 2), 1),
-        DedupResult::Repeated(OUTCOME),
+        DedupResult::Repeated(SAMPLE_OUTCOME),
         "just inside"
     );
     assert_eq!(
@@ -87,10 +87,10 @@ fn extreme_counters_and_watermarks_are_harmless() {
         sessions.check_duplicate(operation(1, 5, 1, u64::MAX), 0),
         DedupResult::Fresh
     );
-    sessions.record_outcome(operation(1, 5, 1, u64::MAX), OUTCOME);
+    sessions.record_outcome(operation(1, 5, 1, u64::MAX), SAMPLE_OUTCOME);
     assert_eq!(
         sessions.check_duplicate(operation(1, 5, 1, u64::MAX), 0),
-        DedupResult::Repeated(OUTCOME)
+        DedupResult::Repeated(SAMPLE_OUTCOME)
     );
     assert_eq!(
         sessions
@@ -105,7 +105,7 @@ fn extreme_counters_and_watermarks_are_harmless() {
 #[test]
 fn only_member_with_higher_boot_number_opens_session() {
     let mut sessions = sessions_with_open_session();
-    sessions.record_outcome(operation(1, 5, 1, 9), OUTCOME);
+    sessions.record_outcome(operation(1, 5, 1, 9), SAMPLE_OUTCOME);
     let present = sessions.clone();
     sessions.open(operation(1, 5, 1, 1), None);
     sessions.open(operation(1, 5, 0, 1), None);
@@ -146,14 +146,14 @@ fn any_new_incarnation_opens_session_after_removal() {
 }
 
 #[test]
-fn changes_include_every_dirty_row() {
+fn take_dirty_rows_returns_every_changed_row() {
     let mut sessions = sessions_with_open_session();
     for counter in [1, 2, 64, 200] {
         assert_eq!(
             sessions.check_duplicate(operation(1, 5, 1, counter), 1),
             DedupResult::Fresh
         );
-        sessions.record_outcome(operation(1, 5, 1, counter), OUTCOME);
+        sessions.record_outcome(operation(1, 5, 1, counter), SAMPLE_OUTCOME);
     }
     let changes = sessions.take_dirty_rows();
     assert_eq!(changes.sessions, BTreeSet::from([NodeId(1)]));

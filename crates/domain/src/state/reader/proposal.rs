@@ -9,7 +9,7 @@ use super::{ReadError, Reader};
 use crate::access::Directory;
 use crate::ai::resource::{Key, Resource};
 use crate::config::Publish;
-use crate::config::batch::{Step, StepChange, StoredConfigVersions};
+use crate::config::batch::{BatchStep, BatchStepOperation, StoredConfigVersions};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::resource::ResourceView;
 use crate::proposal::review::{EarlierScheduledChange, ProposalView, ProposedContent, Warning, lossy_text};
@@ -46,7 +46,7 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn proposal_contents(&self, id: u64) -> Result<Vec<Step>, ReadError> {
+    pub fn proposal_contents(&self, id: u64) -> Result<Vec<BatchStep>, ReadError> {
         let row = self.tables.get(rows::PROPOSAL_CONTENTS, &rows::key(id))?;
         self.check_not_reloading(row.map(rows::read_contents).transpose()?.unwrap_or_default())
     }
@@ -206,7 +206,7 @@ impl Reader {
             }
             let live = self.current_version(one);
             let mut text =
-                ProposedContent::from_config_change(one, publish_request_of_step(step), live.as_ref());
+                ProposedContent::from_config_change(one, step_publish_request(step), live.as_ref());
             text.is_outdated = self.is_change_outdated(proposal, one, &timed)?;
             if let Some(md5) = Md5::from_hex(&one.old_md5) {
                 let base = match live.filter(|live| live.md5 == md5) {
@@ -223,7 +223,7 @@ impl Reader {
                     .iter()
                     .rfind(|other| ProposedChange::from_batch_step(other).has_same_target(one));
                 let content = same
-                    .and_then(publish_request_of_step)
+                    .and_then(step_publish_request)
                     .map(|publish| lossy_text(&publish.content));
                 text.earlier = Some(EarlierScheduledChange { id, content });
             }
@@ -290,7 +290,7 @@ impl Reader {
         if let Some(due_ms) = proposal.scheduled_time_ms() {
             let then = self.approval_context(&directory, due_ms);
             let given = proposal.current_approvals(&self.approval_rules(), then).given;
-            if !proposal.scheduling_user_may_publish(then) || given < shown.given.min(shown.needed) {
+            if !proposal.is_scheduling_user_authorized(then) || given < shown.given.min(shown.needed) {
                 warnings.push(Warning::PermissionsExpire);
             }
             let timed = self.scheduled_proposals()?;
@@ -385,7 +385,7 @@ impl Reader {
             }
             let since = self
                 .tables
-                .get(rows::CREDENTIAL_INDEXES, name.as_bytes())?
+                .get(rows::CREDENTIAL_CHANGE_INDEXES, name.as_bytes())?
                 .map(rows::read_credential_change_index);
             missing -= u32::from(
                 since.is_none_or(|since| since <= proposal.id) || proposal.approvals.contains(name),
@@ -425,9 +425,9 @@ impl Reader {
 }
 
 /// Returns the publish request of a batch step; `None` for a removal.
-fn publish_request_of_step(step: &Step) -> Option<&Publish> {
+fn step_publish_request(step: &BatchStep) -> Option<&Publish> {
     match &step.change {
-        StepChange::Publish(publish) => Some(publish),
-        StepChange::Remove(_) => None,
+        BatchStepOperation::Publish(publish) => Some(publish),
+        BatchStepOperation::Remove(_) => None,
     }
 }

@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use super::{ReadError, Reader, history_error, read_history_rows};
 use crate::config::ConfigHistoryRow;
-use crate::config::batch::{self, BatchStepError, Step, StepPrecondition, StoredConfigVersions};
+use crate::config::batch::{self, BatchStep, BatchStepError, BatchStepPrecondition, StoredConfigVersions};
 use crate::model::{ConfigKey, NamespaceId};
 use crate::state::apply::allocate_ids;
 use crate::state::command::Command;
@@ -18,7 +18,7 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn for_each_change(
+    pub fn for_each_history_row(
         &self,
         namespace: Option<&NamespaceId>,
         mut found: impl FnMut(ConfigHistoryRow) -> ControlFlow<()>,
@@ -43,7 +43,7 @@ impl Reader {
     /// Returns the outcome with which the current state would reject a config change; `None` if the change would be
     /// applied.
     pub fn predict_rejection(&self, command: &Command) -> Option<Outcome> {
-        let decide = |steps: &[Step]| {
+        let decide = |steps: &[BatchStep]| {
             let stored = |key: &ConfigKey| StoredConfigVersions {
                 formal: self.get(key),
                 grays: self.gray_versions(key),
@@ -55,7 +55,7 @@ impl Reader {
         };
         match command {
             Command::ConfigPut(publish) => {
-                let step = Step::publish((**publish).clone(), StepPrecondition::Any);
+                let step = BatchStep::publish((**publish).clone(), BatchStepPrecondition::Any);
                 decide(&[step]).map(|(_, reason)| match reason {
                     BatchStepError::Gray(error) => Outcome::GrayRefused(error),
                     BatchStepError::PreconditionFailed => Outcome::CasMismatch,

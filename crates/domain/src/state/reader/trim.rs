@@ -26,7 +26,7 @@ impl Reader {
     pub fn oldest_history_day_end_ms(&self) -> Result<Option<i64>, ReadError> {
         let oldest = self
             .tables()?
-            .scan(row_codec::HISTORY_DAYS, &[])
+            .scan(row_codec::HISTORY_DAY_INDEX, &[])
             .next()
             .transpose()?;
         let day = oldest
@@ -47,7 +47,7 @@ impl Reader {
         let (tables, first_day) = (self.tables()?, epoch_day(before_ms));
         let mut first: Option<HistoryRetentionBoundary> = None;
         for day_row in tables.scan_range(
-            row_codec::HISTORY_DAYS,
+            row_codec::HISTORY_DAY_INDEX,
             &first_day.to_be_bytes()..&u64::MAX.to_be_bytes(),
         ) {
             let (day, key) = row_codec::read_history_day_key(&day_row?.0)?;

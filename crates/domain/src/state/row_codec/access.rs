@@ -1,4 +1,5 @@
-//! Rows of users, roles, permissions and API tokens. Each row corresponds to the [`DirectoryChange`] that creates the item.
+//! Rows of users, roles, permissions and API tokens. Each row corresponds to the [`DirectoryChange`] that creates the
+//! item.
 
 use std::sync::Arc;
 
@@ -22,7 +23,7 @@ pub(in crate::state) const TABLES: [Table; 5] = [USERS, ROLES, PERMISSIONS, AUTH
 const INITIALIZED_KEY: &str = "begun";
 const CLUSTER_SECRET_KEY: &str = "secret";
 /// Key of the row with the token signing secrets other than the cluster secret. Since feature level 3.
-const OTHER_SECRETS_KEY: &str = "secrets";
+const ADDITIONAL_SECRETS_KEY: &str = "secrets";
 const AUTH_REQUIRED_KEY: &str = "logins";
 /// Key of the row with the log index of the last user or permission change. Since feature level 5.
 const ACCESS_REVISION_KEY: &str = "revision";
@@ -71,7 +72,7 @@ pub(in crate::state) fn encode_change(change: &DirectoryChange) -> (Table, Vec<u
             };
             (
                 AUTH_SETTINGS,
-                OTHER_SECRETS_KEY.into(),
+                ADDITIONAL_SECRETS_KEY.into(),
                 Some(row.encode_to_vec().into()),
             )
         }
@@ -172,7 +173,7 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
             };
             DirectoryChange::Token(part()?, Some(token))
         }
-        AUTH_SETTINGS if key == OTHER_SECRETS_KEY => {
+        AUTH_SETTINGS if key == ADDITIONAL_SECRETS_KEY => {
             let row = wire::TokenSecretsRow::decode(row).map_err(row_error("token secrets"))?;
             let former = row.former.into_iter().map(|former| RetiredSecret {
                 secret: former.secret.into(),

@@ -22,7 +22,7 @@ const RECORDS_TABLE_NAME: &str = "sync records";
 /// Key prefix bytes of sync state records.
 const CONFIG_KEY_PREFIX: u8 = b'c';
 const PERSISTENT_INSTANCE_KEY_PREFIX: u8 = b'p';
-const REMOTE_COPY_KEY_PREFIX: u8 = b'm';
+const REMOTE_MIRROR_KEY_PREFIX: u8 = b'm';
 const NAMESPACE_KEY_PREFIX: u8 = b'n';
 
 pub(in crate::state) fn encode_sync_task(task: &SyncTask, report: &str) -> Bytes {
@@ -69,7 +69,7 @@ pub(in crate::state) fn sync_record_key(about: &SyncKey) -> Vec<u8> {
         SyncKey::Persistent(service, endpoint) => {
             (PERSISTENT_INSTANCE_KEY_PREFIX, endpoint_key(service, endpoint))
         }
-        SyncKey::Copy(service, endpoint) => (REMOTE_COPY_KEY_PREFIX, endpoint_key(service, endpoint)),
+        SyncKey::Copy(service, endpoint) => (REMOTE_MIRROR_KEY_PREFIX, endpoint_key(service, endpoint)),
         SyncKey::Namespace(id) => (NAMESPACE_KEY_PREFIX, id.as_str().as_bytes().to_vec()),
     };
     let mut key = Vec::with_capacity(rest.len() + 1);
@@ -88,7 +88,7 @@ pub(in crate::state) fn read_sync_record_key(key: &[u8]) -> Result<SyncKey, RowE
             let (service, endpoint) = place(rest)?;
             SyncKey::Persistent(service, endpoint)
         }
-        REMOTE_COPY_KEY_PREFIX => {
+        REMOTE_MIRROR_KEY_PREFIX => {
             let (service, endpoint) = place(rest)?;
             SyncKey::Copy(service, endpoint)
         }

@@ -7,17 +7,21 @@ use storage::Table;
 
 use super::{RowError, row_error};
 use crate::ai::resource::AiResourceWrite;
-use crate::config::batch::Step;
+use crate::config::batch::BatchStep;
 use crate::proposal::{Proposal, Rule};
 use crate::state::command::{batch_from_wire, batch_to_wire, put_from_wire, put_to_wire};
 
 pub(in crate::state) use crate::kinds::tables::{
-    APPROVAL_RULES, CREDENTIAL_INDEXES, PROPOSAL_CONTENTS, PROPOSALS,
+    APPROVAL_RULES, CREDENTIAL_CHANGE_INDEXES, PROPOSAL_CONTENTS, PROPOSALS,
 };
 
 /// The tables that store proposals and the data for approving them.
-pub(in crate::state) const TABLES: [Table; 4] =
-    [PROPOSALS, PROPOSAL_CONTENTS, APPROVAL_RULES, CREDENTIAL_INDEXES];
+pub(in crate::state) const TABLES: [Table; 4] = [
+    PROPOSALS,
+    PROPOSAL_CONTENTS,
+    APPROVAL_RULES,
+    CREDENTIAL_CHANGE_INDEXES,
+];
 
 const PROPOSALS_TABLE_NAME: &str = "proposals";
 
@@ -34,7 +38,7 @@ pub(in crate::state) fn read_proposal(row: Bytes) -> Result<Proposal, RowError> 
     serde_json::from_slice(&row).map_err(row_error(PROPOSALS_TABLE_NAME))
 }
 
-pub(in crate::state) fn encode_contents(steps: &[Step], resource: Option<&AiResourceWrite>) -> Bytes {
+pub(in crate::state) fn encode_contents(steps: &[BatchStep], resource: Option<&AiResourceWrite>) -> Bytes {
     let Some(put) = resource else {
         return batch_to_wire(steps).encode_to_vec().into();
     };
@@ -52,7 +56,7 @@ pub(in crate::state) fn read_resource(row: Bytes) -> Result<AiResourceWrite, Row
     put_from_wire(row.resource.unwrap_or_default()).map_err(row_error(PROPOSALS_TABLE_NAME))
 }
 
-pub(in crate::state) fn read_contents(row: Bytes) -> Result<Vec<Step>, RowError> {
+pub(in crate::state) fn read_contents(row: Bytes) -> Result<Vec<BatchStep>, RowError> {
     let batch = wire::ConfigBatch::decode(row).map_err(row_error(PROPOSALS_TABLE_NAME))?;
     batch_from_wire(batch).map_err(row_error(PROPOSALS_TABLE_NAME))
 }

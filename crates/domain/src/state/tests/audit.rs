@@ -10,7 +10,7 @@ use crate::access::{DirectoryEdit, PasswordHash};
 use crate::config::Removal;
 use crate::follow::{SyncEdit as FollowEdit, SyncPhase, SyncTask};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
-use crate::namespace::NamespaceData;
+use crate::namespace::NamespaceFields;
 use crate::naming::{Metadata, MetadataPatch, OverridePatch};
 use crate::state::audit::describe_command;
 use crate::state::command::NamingCommand;
@@ -54,7 +54,7 @@ fn changes_are_audited_from_required_level_and_trimmed_by_age() {
         authorship: authorship(3),
     };
     let _removed = run_command(&mut node, &mut log, Command::ConfigRemove(removal));
-    let create = Command::NamespaceCreate(NamespaceData {
+    let create = Command::NamespaceCreate(NamespaceFields {
         id: NamespaceId::new("dev"),
         name: "dev".to_owned(),
         description: String::new(),

@@ -37,14 +37,14 @@ fn backups_include_token_secret_since_level_3() {
 /// rnacos 0.3 stored the address of a synced registry verbatim, including in change reasons.
 #[test]
 fn stored_credentials_are_stripped_from_reads_and_shared_backups() {
-    const URL: &str = "http://ann:in-the-url@main:8848";
+    const URL_WITH_CREDENTIALS: &str = "http://ann:in-the-url@main:8848";
     let (mut node, mut log) = Node::with_session();
     let mut copied = publish_command("a", "1", 1);
     if let Command::ConfigPut(publish) = &mut copied {
-        publish.authorship.message = format!("copied from {URL}");
+        publish.authorship.message = format!("copied from {URL_WITH_CREDENTIALS}");
     }
     let task = SyncTask {
-        url: URL.into(),
+        url: URL_WITH_CREDENTIALS.into(),
         ..SyncTask::default()
     };
     let administrator = DirectoryEdit::CreateFirstAdmin {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::support::{Log, Node, Random, authorship, key};
 use super::{page, run_command};
-use crate::config::batch::{BatchStepError, Step, StepChange, StepPrecondition};
+use crate::config::batch::{BatchStep, BatchStepError, BatchStepOperation, BatchStepPrecondition};
 use crate::config::{GrayError, Publish, PublishPrecondition, Removal, VersionSelector};
 use crate::model::{ConfigKey, Md5};
 use crate::state::{BATCH_STEPS_MAX, Command, Event, FEATURE_LEVEL_MAX, InvalidCommand, Outcome};
@@ -17,20 +17,20 @@ fn node() -> (Node, Log) {
     (node, log)
 }
 
-fn publish(data_id: &str, content: &str, expected: StepPrecondition) -> Step {
-    Step::publish(
+fn publish(data_id: &str, content: &str, expected: BatchStepPrecondition) -> BatchStep {
+    BatchStep::publish(
         Publish::new(key(data_id), content.to_owned(), authorship(1)),
         expected,
     )
 }
 
-fn remove(data_id: &str, expected: StepPrecondition) -> Step {
+fn remove(data_id: &str, expected: BatchStepPrecondition) -> BatchStep {
     let removal = Removal {
         key: key(data_id),
         gray_name: None,
         authorship: authorship(2),
     };
-    Step::remove(removal, expected)
+    BatchStep::remove(removal, expected)
 }
 
 fn config_content(node: &Node, key: &ConfigKey) -> Option<String> {
@@ -42,18 +42,18 @@ fn config_content(node: &Node, key: &ConfigKey) -> Option<String> {
 fn batch_is_applied_in_one_entry() {
     let (mut node, mut log) = node();
     let first = vec![
-        publish("a", "one", StepPrecondition::Absent),
-        publish("b", "two", StepPrecondition::Any),
+        publish("a", "one", BatchStepPrecondition::Absent),
+        publish("b", "two", BatchStepPrecondition::Any),
     ];
     assert_eq!(
         run_command(&mut node, &mut log, Command::ConfigBatch(first)),
         Outcome::ConfigsChanged(2)
     );
     let second = log.append_command(Command::ConfigBatch(vec![
-        publish("a", "more", StepPrecondition::Content(Md5::of(b"one"))),
-        remove("b", StepPrecondition::Content(Md5::of(b"two"))),
-        remove("nosuch", StepPrecondition::Any),
-        publish("c", "three", StepPrecondition::Absent),
+        publish("a", "more", BatchStepPrecondition::Content(Md5::of(b"one"))),
+        remove("b", BatchStepPrecondition::Content(Md5::of(b"two"))),
+        remove("nosuch", BatchStepPrecondition::Any),
+        publish("c", "three", BatchStepPrecondition::Absent),
     ]));
     let index = second.index();
     let done = node.state_mut().apply(&[second]).expect("applies");
@@ -86,37 +86,37 @@ fn rejected_step_aborts_entire_batch() {
     run_batch_ok(
         &mut node,
         &mut log,
-        vec![publish("a", "one", StepPrecondition::Any)],
+        vec![publish("a", "one", BatchStepPrecondition::Any)],
     );
     let eleven = (0..11).map(|number| {
         let gray = Publish {
             version: VersionSelector::tag(&format!("t{number}")),
             ..Publish::new(key("gray"), "gray", authorship(1))
         };
-        Step::publish(gray, StepPrecondition::Absent)
+        BatchStep::publish(gray, BatchStepPrecondition::Absent)
     });
     let unexpected = BatchStepError::PreconditionFailed;
     let rejected = [
         (
             vec![
-                publish("b", "x", StepPrecondition::Any),
-                publish("a", "x", StepPrecondition::Absent),
+                publish("b", "x", BatchStepPrecondition::Any),
+                publish("a", "x", BatchStepPrecondition::Absent),
             ],
             1,
             unexpected,
         ),
         (
             vec![
-                publish("b", "x", StepPrecondition::Any),
-                remove("a", StepPrecondition::Content(Md5([7; 16]))),
+                publish("b", "x", BatchStepPrecondition::Any),
+                remove("a", BatchStepPrecondition::Content(Md5([7; 16]))),
             ],
             1,
             unexpected,
         ),
         (
             vec![
-                remove("a", StepPrecondition::Any),
-                publish("b", "x", StepPrecondition::Content(Md5([7; 16]))),
+                remove("a", BatchStepPrecondition::Any),
+                publish("b", "x", BatchStepPrecondition::Content(Md5([7; 16]))),
             ],
             1,
             unexpected,
@@ -133,7 +133,7 @@ fn rejected_step_aborts_entire_batch() {
     assert_eq!(config_content(&node, &key("b")), None);
 }
 
-fn run_batch_ok(node: &mut Node, log: &mut Log, steps: Vec<Step>) {
+fn run_batch_ok(node: &mut Node, log: &mut Log, steps: Vec<BatchStep>) {
     let outcome = run_command(node, log, Command::ConfigBatch(steps));
     assert!(matches!(outcome, Outcome::ConfigsChanged(_)), "{outcome:?}");
 }
@@ -141,13 +141,13 @@ fn run_batch_ok(node: &mut Node, log: &mut Log, steps: Vec<Step>) {
 #[test]
 fn batch_requires_feature_level_and_has_size_limit() {
     let (mut old, mut old_log) = Node::with_session();
-    let one = || vec![publish("a", "one", StepPrecondition::Any)];
+    let one = || vec![publish("a", "one", BatchStepPrecondition::Any)];
     assert_eq!(
         run_command(&mut old, &mut old_log, Command::ConfigBatch(one())),
         Outcome::Refused(InvalidCommand::FeatureLevel)
     );
     let (mut node, mut log) = node();
-    let many = |count| vec![remove("a", StepPrecondition::Any); count];
+    let many = |count| vec![remove("a", BatchStepPrecondition::Any); count];
     assert_eq!(
         BATCH_STEPS_MAX, 1_000,
         "older versions apply the same log with this limit"
@@ -165,7 +165,7 @@ fn batch_requires_feature_level_and_has_size_limit() {
         precondition: PublishPrecondition::Md5(Md5([7; 16])),
         ..Publish::new(key("a"), "one", authorship(1))
     };
-    let conditional = vec![Step::publish(conditional, StepPrecondition::Any)];
+    let conditional = vec![BatchStep::publish(conditional, BatchStepPrecondition::Any)];
     assert_eq!(
         run_command(&mut node, &mut log, Command::ConfigBatch(conditional)),
         malformed
@@ -176,41 +176,41 @@ fn batch_requires_feature_level_and_has_size_limit() {
 type Model = BTreeMap<(ConfigKey, String), String>;
 
 /// Applies a batch to the model. Returns `None` if the batch must be rejected.
-fn apply_to_model(model: &Model, steps: &[Step]) -> Option<Model> {
+fn apply_to_model(model: &Model, steps: &[BatchStep]) -> Option<Model> {
     let mut model = model.clone();
     for step in steps {
         let variant = match &step.change {
-            StepChange::Publish(publish) => publish.version.gray_name().to_owned(),
-            StepChange::Remove(removal) => removal.gray_name.clone().unwrap_or_default(),
+            BatchStepOperation::Publish(publish) => publish.version.gray_name().to_owned(),
+            BatchStepOperation::Remove(removal) => removal.gray_name.clone().unwrap_or_default(),
         };
         let name = (step.key().clone(), variant);
         let found = model.get(&name).map(|content| Md5::of(content.as_bytes()));
         let is_expected = match step.expected {
-            StepPrecondition::Any => true,
-            StepPrecondition::Absent => found.is_none(),
-            StepPrecondition::Content(md5) => found == Some(md5),
+            BatchStepPrecondition::Any => true,
+            BatchStepPrecondition::Absent => found.is_none(),
+            BatchStepPrecondition::Content(md5) => found == Some(md5),
         };
         if !is_expected {
             return None;
         }
         match &step.change {
-            StepChange::Publish(publish) => {
+            BatchStepOperation::Publish(publish) => {
                 let content = String::from_utf8(publish.content.to_vec()).expect("a text");
                 model.insert(name, content);
             }
-            StepChange::Remove(_) => drop(model.remove(&name)),
+            BatchStepOperation::Remove(_) => drop(model.remove(&name)),
         }
     }
     Some(model)
 }
 
-fn random_step(random: &mut Random) -> Step {
+fn random_step(random: &mut Random) -> BatchStep {
     let data_id = random.pick_word(&["a", "b", "c", "d"]);
     let contents = ["one", "two"];
     let expected = match random.random_index(8) {
-        0 => StepPrecondition::Absent,
-        1 => StepPrecondition::Content(Md5::of(random.pick_word(&contents).as_bytes())),
-        _ => StepPrecondition::Any,
+        0 => BatchStepPrecondition::Absent,
+        1 => BatchStepPrecondition::Content(Md5::of(random.pick_word(&contents).as_bytes())),
+        _ => BatchStepPrecondition::Any,
     };
     let gray = random.one_in_n_chance(4);
     if random.one_in_n_chance(3) {
@@ -219,7 +219,7 @@ fn random_step(random: &mut Random) -> Step {
             gray_name: gray.then(|| "tag_t".to_owned()),
             authorship: authorship(1),
         };
-        return Step::remove(removal, expected);
+        return BatchStep::remove(removal, expected);
     }
     let version = if gray {
         VersionSelector::tag("t")
@@ -230,7 +230,7 @@ fn random_step(random: &mut Random) -> Step {
         version,
         ..Publish::new(key(data_id), random.pick_word(&contents), authorship(1))
     };
-    Step::publish(publish, expected)
+    BatchStep::publish(publish, expected)
 }
 
 /// A random batch, which may contain a config several times, either has the same effect as its steps in sequence or has

@@ -82,7 +82,7 @@ fn sole_voter_rebuilds_corrupt_history_ranges() {
         // range.
         publish_all(&mut node, &mut log, 0);
         let scan = |table| node.state().tables().scan(table, &[]);
-        let rows = scan(row_codec::HISTORY).chain(scan(row_codec::HISTORY_DAYS));
+        let rows = scan(row_codec::HISTORY).chain(scan(row_codec::HISTORY_DAY_INDEX));
         rows.collect::<Result<Vec<_>, _>>().expect("readable")
     });
     assert!(intact == damaged);

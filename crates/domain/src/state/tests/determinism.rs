@@ -10,7 +10,7 @@ use crate::access::VisibilityFilter;
 use crate::model::ConfigKey;
 use crate::state::{AppliedCommand, Event, history_ranges, row_codec};
 
-const SEEDS: u64 = 12;
+const DETERMINISM_SEED_COUNT: u64 = 12;
 const ENTRY_COUNT: usize = 400;
 
 /// Applies all log entries in batches of random length. If `restart_once_in` is set, the node is randomly restarted
@@ -42,7 +42,7 @@ fn apply_in_random_ranges(
 
 #[test]
 fn tables_and_outcomes_are_independent_of_batching() {
-    for seed in 0..SEEDS {
+    for seed in 0..DETERMINISM_SEED_COUNT {
         let (one, applied, events) = apply_in_random_ranges(seed, seed, 1, None);
         for longest in [7, ENTRY_COUNT as u64] {
             let (other, other_applied, other_events) = apply_in_random_ranges(seed, seed + 1, longest, None);
@@ -67,7 +67,7 @@ fn tables_and_outcomes_are_independent_of_batching() {
 #[test]
 fn cached_history_ranges_match_tables() {
     let mut orphans_seen = 0;
-    for seed in 0..SEEDS {
+    for seed in 0..DETERMINISM_SEED_COUNT {
         let (node, _, _) = apply_in_random_ranges(seed, seed, 9, (seed % 3 == 0).then_some(5));
         let rows = node.rows();
         let of_table = |table: Table| rows.iter().filter(move |((number, _), _)| *number == table.0);

@@ -26,7 +26,7 @@ fn rows_included_in_digest(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
         row_codec::OPERATION_OUTCOMES,
         row_codec::HISTORY_RANGES,
         row_codec::HISTORY,
-        row_codec::HISTORY_DAYS,
+        row_codec::HISTORY_DAY_INDEX,
     ];
     let mut counted = node.rows();
     counted.retain(|(table, _), _| !uncounted.iter().any(|other| other.0 == *table));
@@ -142,8 +142,8 @@ fn snapshot_preserves_digest() {
     );
 }
 
-/// Nodes of different versions compare digests with the same `DIGEST_VERSION`. If this test fails because the hashed fields
-/// or the hash function changed, increment `DIGEST_VERSION` and update the expected value.
+/// Nodes of different versions compare digests with the same `DIGEST_VERSION`. If this test fails because the hashed
+/// fields or the hash function changed, increment `DIGEST_VERSION` and update the expected value.
 #[test]
 fn digest_matches_golden_value() {
     let (mut node, mut log) = Node::new_bootstrapped();

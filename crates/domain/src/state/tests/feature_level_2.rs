@@ -12,8 +12,8 @@ use crate::state::{Author, Command};
 pub(super) fn random_entry(random: &mut Random, log: &mut Log, other: Command) -> Entry {
     let command = match random.random_index(10) {
         0..=3 => Command::Access(Box::new(random_access_edit(random))),
-        4..=5 => Command::Lock(Box::new(random_lock_edit(random, log.last_index().0))),
-        6 => Command::ConfigPut(Box::new(gray_version_by_label(random))),
+        4..=5 => Command::Lock(Box::new(random_lock_operation(random, log.last_index().0))),
+        6 => Command::ConfigPut(Box::new(random_label_gray_publish(random))),
         7 => Command::TrimAudit {
             before_ms: random.random_index(5_000) as i64,
             rows_max: random.random_index(9) as u32,
@@ -101,7 +101,7 @@ fn random_access_edit(random: &mut Random) -> DirectoryEdit {
     }
 }
 
-fn random_lock_edit(random: &mut Random, index: u64) -> lock::LockEdit {
+fn random_lock_operation(random: &mut Random, index: u64) -> lock::LockEdit {
     let lock = lock::LockKey {
         kind: *random.pick(&[Kind::Plain, Kind::Reentrant, Kind::NonReentrant]),
         name: random.pick_word(&["one", "two"]).into(),
@@ -140,7 +140,7 @@ fn random_lock_edit(random: &mut Random, index: u64) -> lock::LockEdit {
 }
 
 /// Generates a gray version with attributes that are stored only since feature level 3.
-fn gray_version_by_label(random: &mut Random) -> Publish {
+fn random_label_gray_publish(random: &mut Random) -> Publish {
     // Servers at feature level 2 propose `tagv2` rules without supporting them, and reject them during apply.
     let kinds = [
         RuleKind::Label,

@@ -6,7 +6,7 @@ use raft::{Entry, EntryKind};
 use super::support::{Log, Node, Random, authorship, key};
 use crate::access::{self, Account, Actions, PasswordHash};
 use crate::ai::resource::{AiResourceWrite, Content, Key, Kind, Resource};
-use crate::config::batch::{Step, StepPrecondition};
+use crate::config::batch::{BatchStep, BatchStepPrecondition};
 use crate::config::{Publish, Removal};
 use crate::follow::{self, LastSyncedMd5Pair, Registered, SyncKey, SyncPhase, SyncRecord, SyncTask};
 use crate::model::{Endpoint, Md5, NamespaceId, ServiceKey};
@@ -81,13 +81,13 @@ fn random_access_edit(random: &mut Random) -> access::DirectoryEdit {
 }
 
 /// Generates changes of one or two configs.
-fn random_config_changes(random: &mut Random) -> Vec<Step> {
+fn random_config_changes(random: &mut Random) -> Vec<BatchStep> {
     let names = &["guarded", "free"][random.random_index(2) as usize..];
     let step = |name: &&str| {
         let expected = match random.random_index(6) {
-            0 => StepPrecondition::Absent,
-            1 => StepPrecondition::Content(random_md5(random)),
-            _ => StepPrecondition::Any,
+            0 => BatchStepPrecondition::Absent,
+            1 => BatchStepPrecondition::Content(random_md5(random)),
+            _ => BatchStepPrecondition::Any,
         };
         let authorship = authorship(random.random_index(9) as i64);
         if random.one_in_n_chance(5) {
@@ -96,9 +96,9 @@ fn random_config_changes(random: &mut Random) -> Vec<Step> {
                 gray_name: None,
                 authorship,
             };
-            return Step::remove(removal, expected);
+            return BatchStep::remove(removal, expected);
         }
-        Step::publish(
+        BatchStep::publish(
             Publish::new(key(name), random.pick_word(&SAMPLE_CONTENTS), authorship),
             expected,
         )

@@ -372,7 +372,7 @@ fn discarded_rows_are_skipped_and_do_not_block_trim() {
     }
     let entry = log.append_entry(raft::EntryKind::Noop, Bytes::new());
     batch
-        .commit(raft::LogBase {
+        .commit(raft::LogPosition {
             id: entry.id,
             checksum: entry.checksum,
         })

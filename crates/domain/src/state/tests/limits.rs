@@ -5,12 +5,12 @@
 use bytes::Bytes;
 
 use super::support::{Node, authorship, key, publish_command};
-use crate::config::gray::{EXPRESSION_MAX, GRAY_VERSIONS_MAX, NAME_MAX, RULE_VERSION};
+use crate::config::gray::{GRAY_EXPRESSION_BYTES_MAX, GRAY_NAME_BYTES_MAX, GRAY_VERSIONS_MAX, RULE_VERSION};
 use crate::config::{Authorship, ConfigId, GrayError, GrayRule, Publish, VersionSelector};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::namespace::NAMESPACES_MAX;
 use crate::naming::{MetadataPatch, OverridePatch, ServiceRejection};
-use crate::state::apply::{DAY_MS, POSITION_BITS};
+use crate::state::apply::{CHANGE_POSITION_BITS, DAY_MS};
 use crate::state::{
     AUDIT_ROWS_MAX, Command, FEATURE_LEVEL_MIN, HISTORY_TRIM_PER_PUBLISH_MAX, InvalidCommand, KEY_BYTES_MAX,
     NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand, OVERRIDE_METADATA_BYTES_MAX, Outcome,
@@ -25,8 +25,12 @@ fn level_1_limits_are_unchanged() {
         ("bytes of a key", KEY_BYTES_MAX as u64, 4_096),
         ("bytes of a row's key", storage::KEY_BYTES_MAX as u64, 60_000),
         ("variants of a config", GRAY_VERSIONS_MAX as u64, 10),
-        ("bytes of a variant's name", NAME_MAX as u64, 128),
-        ("bytes of a rule's expression", EXPRESSION_MAX as u64, 32_768),
+        ("bytes of a variant's name", GRAY_NAME_BYTES_MAX as u64, 128),
+        (
+            "bytes of a rule's expression",
+            GRAY_EXPRESSION_BYTES_MAX as u64,
+            32_768,
+        ),
         ("namespaces", NAMESPACES_MAX as u64, 10_000),
         ("configs of a batch", REMOVE_BATCH_MAX as u64, 4_096),
         ("rows of a trim", u64::from(TRIM_ROWS_MAX), 1_000),
@@ -36,7 +40,11 @@ fn level_1_limits_are_unchanged() {
             64,
         ),
         ("milliseconds of a day of history", DAY_MS as u64, 86_400_000),
-        ("bits of an id below the index", u64::from(POSITION_BITS), 12),
+        (
+            "bits of an id below the index",
+            u64::from(CHANGE_POSITION_BITS),
+            12,
+        ),
         ("instances of a batch", NAMING_BATCH_MAX as u64, 1_024),
         ("bytes of a switch", NAMING_SWITCH_BYTES_MAX as u64, 16_384),
         (
@@ -92,7 +100,7 @@ pub(super) enum ExpectedOutcome {
     Is(Outcome),
 }
 
-const MALFORMED: ExpectedOutcome = Is(Outcome::Refused(InvalidCommand::Malformed));
+const MALFORMED_OUTCOME: ExpectedOutcome = Is(Outcome::Refused(InvalidCommand::Malformed));
 
 /// Returns pairs of commands: one exactly at a limit, and one that exceeds it.
 pub(super) fn boundary_cases() -> Vec<(Command, ExpectedOutcome)> {
@@ -168,9 +176,12 @@ fn key_and_batch_cases() -> Vec<(Command, ExpectedOutcome)> {
     };
     vec![
         (publish_command(&"k".repeat(rest), "at", 1), Stored),
-        (publish_command(&"k".repeat(rest + 1), "beyond", 1), MALFORMED),
+        (
+            publish_command(&"k".repeat(rest + 1), "beyond", 1),
+            MALFORMED_OUTCOME,
+        ),
         (batch(4_096), Is(Outcome::ConfigsRemoved(0))),
-        (batch(4_097), MALFORMED),
+        (batch(4_097), MALFORMED_OUTCOME),
     ]
 }
 
@@ -206,9 +217,9 @@ fn naming_cases() -> Vec<(Command, ExpectedOutcome)> {
     };
     vec![
         (health(1_024), Is(Outcome::NamingChanged(0))),
-        (health(1_025), MALFORMED),
+        (health(1_025), MALFORMED_OUTCOME),
         (switch(16_384), Is(Outcome::NamingDone)),
-        (switch(16_385), MALFORMED),
+        (switch(16_385), MALFORMED_OUTCOME),
         (set(65_536), Is(Outcome::NamingDone)),
         (
             set(65_537),

@@ -617,7 +617,7 @@ fn deleted_namespace_keeps_services() {
         settings: ServiceMetadata::default(),
     });
     assert_eq!(run_command(&mut node, &mut log, create), Outcome::NamingDone);
-    let wanted = crate::namespace::NamespaceData {
+    let wanted = crate::namespace::NamespaceFields {
         id: NamespaceId::new("dev"),
         name: "Dev".into(),
         description: String::new(),
@@ -640,7 +640,7 @@ fn corrupted_row_is_reported_and_stops_apply() {
     let mut batch = node.state().tables().batch();
     batch.put(tables::INSTANCES, &key, &b"\xff\xff"[..]);
     let (id, checksum) = (noop.id, noop.checksum);
-    batch.commit(raft::LogBase { id, checksum }).expect("commits");
+    batch.commit(raft::LogPosition { id, checksum }).expect("commits");
     node.state_mut().reload().expect("nobody needs the row yet");
     let reader = node.reader();
     assert!(matches!(

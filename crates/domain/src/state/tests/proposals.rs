@@ -5,7 +5,7 @@ use raft::EntryKind;
 use super::run_command;
 use super::support::{Log, Node, authorship, key};
 use crate::access::{Account, Actions, DirectoryEdit as AccessEdit, PasswordHash};
-use crate::config::batch::{Step, StepPrecondition};
+use crate::config::batch::{BatchStep, BatchStepPrecondition};
 use crate::config::{ConfigId, Publish, Removal, VersionSelector};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::{Approvals, EMERGENCY_ROLE, Edit, ProposalError, ProposedRules, Rule, ScheduledTime};
@@ -41,7 +41,7 @@ pub(super) fn run_proposal_edit(
     log: &mut Log,
     author: &Author,
     edit: Edit,
-    steps: Vec<Step>,
+    steps: Vec<BatchStep>,
 ) -> Outcome {
     run_as_author(
         node,
@@ -159,7 +159,7 @@ fn commands_requiring_approval(node: &Node) -> Vec<(&'static str, Command)> {
         ),
         (
             "batch",
-            Command::ConfigBatch(vec![Step::publish(publish("x"), StepPrecondition::Any)]),
+            Command::ConfigBatch(vec![BatchStep::publish(publish("x"), BatchStepPrecondition::Any)]),
         ),
         (
             "delete the namespace",
@@ -207,9 +207,9 @@ fn only_emergency_change_bypasses_approval_rule() {
 }
 
 pub(super) fn open_proposal(node: &mut Node, log: &mut Log, author: &str, content: &str) -> u64 {
-    let step = Step::publish(
+    let step = BatchStep::publish(
         publish(content),
-        StepPrecondition::Content(Md5::of(current_content(node).as_bytes())),
+        BatchStepPrecondition::Content(Md5::of(current_content(node).as_bytes())),
     );
     let open = Edit::Open {
         subject: None,
@@ -309,7 +309,10 @@ fn revision_resets_approvals_and_outdated_proposal_stays_open() {
     );
     let outdated = run_proposal_edit(one, two, &user_author("ann"), publish(second, second), vec![]);
     assert!(matches!(outdated, Outcome::BatchRefused { .. }), "{outdated:?}");
-    let step = Step::publish(self::publish("three"), StepPrecondition::Content(Md5::of(b"two")));
+    let step = BatchStep::publish(
+        self::publish("three"),
+        BatchStepPrecondition::Content(Md5::of(b"two")),
+    );
     let revise = Edit::Revise {
         id: second,
         revision: second,

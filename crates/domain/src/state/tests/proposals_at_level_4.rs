@@ -10,7 +10,7 @@ use super::run_command;
 use super::support::{Log, Node, authorship, key};
 use crate::access::{Account, DirectoryEdit as AccessEdit, ExternalLogin, ExternalUser, PasswordHash};
 use crate::ai::resource::{AiResourceWrite, Content, Key, Kind, Resource};
-use crate::config::batch::{Step, StepPrecondition};
+use crate::config::batch::{BatchStep, BatchStepPrecondition};
 use crate::config::{Publish, Removal};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::review::ProposalView;
@@ -54,7 +54,7 @@ impl Cluster {
 
     /// Proposes a change to the initial content of `a`, approved by bob.
     fn approved_proposal(&mut self, author: &str, publish: Publish, at_ms: Option<i64>) -> u64 {
-        let step = Step::publish(publish, StepPrecondition::Content(Md5::of(b"one")));
+        let step = BatchStep::publish(publish, BatchStepPrecondition::Content(Md5::of(b"one")));
         let outcome = run_proposal_edit(
             &mut self.0,
             &mut self.1,
@@ -243,7 +243,7 @@ fn author_is_limited_to_50_open_proposals() {
         let ids: Vec<_> = (0..50)
             .map(|_| open_proposal(&mut node, &mut log, "ann", "two"))
             .collect();
-        let step = Step::publish(publish("two"), StepPrecondition::Any);
+        let step = BatchStep::publish(publish("two"), BatchStepPrecondition::Any);
         let outcome = run_proposal_edit(
             &mut node,
             &mut log,
@@ -342,12 +342,12 @@ fn external_roles_expire_after_30_days_or_on_deactivation() {
     assert_eq!(cluster.publish_at_time(id, 50), Outcome::ProposalDone(id));
 }
 
-const PROMPT: &[u8] = br#"{"template":"be brief","variables":[]}"#;
+const PROMPT_CONTENT: &[u8] = br#"{"template":"be brief","variables":[]}"#;
 
 fn prompt(expected: u64) -> Box<AiResourceWrite> {
     let content = Content {
-        bytes: Bytes::from_static(PROMPT),
-        md5: Md5::of(PROMPT),
+        bytes: Bytes::from_static(PROMPT_CONTENT),
+        md5: Md5::of(PROMPT_CONTENT),
         author: "ann".into(),
         message: "".into(),
         now_ms: 1,
@@ -436,7 +436,7 @@ fn rule_applies_to_named_prompts_at_level_4() {
         .reader()
         .resource_content(&prompt(0).key, "0.0.1")
         .expect("reads");
-    assert_eq!(stored.as_deref(), Some(PROMPT));
+    assert_eq!(stored.as_deref(), Some(PROMPT_CONTENT));
 }
 
 #[test]
@@ -453,7 +453,7 @@ fn unapprovable_proposal_warning_includes_remedy() {
 
 #[test]
 fn nearly_full_disk_accepts_closing_and_removal_edits() {
-    let accepts = |edit: Edit, steps: &[Step]| {
+    let accepts = |edit: Edit, steps: &[BatchStep]| {
         Command::Proposal(Box::new(ProposalEdit {
             steps: steps.to_vec(),
             ..edit.into()
@@ -466,8 +466,8 @@ fn nearly_full_disk_accepts_closing_and_removal_edits() {
         authorship: authorship(1),
     };
     let steps = [
-        Step::remove(removal, StepPrecondition::Any),
-        Step::publish(publish("x"), StepPrecondition::Any),
+        BatchStep::remove(removal, BatchStepPrecondition::Any),
+        BatchStep::publish(publish("x"), BatchStepPrecondition::Any),
     ];
     assert!(accepts(open_proposal_edit(None), &steps[..1]) && !accepts(open_proposal_edit(None), &steps));
     assert!(accepts(Edit::Withdraw { id: 1 }, &[]) && accepts(Edit::Approve { id: 1, revision: 1 }, &[]));

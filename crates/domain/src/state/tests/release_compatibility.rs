@@ -157,13 +157,13 @@ fn count_command_kinds(entries: &[Entry]) -> usize {
 /// at feature level 1, where commands of later levels are rejected.
 fn log_with_every_command_kind(seed: u64, level: u32) -> Vec<Entry> {
     const COMMAND_COUNT: usize = 3_000;
-    const LEVEL_RAISE_POSITION: usize = 100;
+    const FEATURE_LEVEL_UPGRADE_POSITION: usize = 100;
     let (mut node, mut log) = Node::with_session();
     let mut workload = Workload::new(seed);
     let mut ids: Vec<(ConfigKey, ConfigId)> = Vec::new();
     for number in 0..COMMAND_COUNT {
         let command = match number % 3 {
-            _ if number == LEVEL_RAISE_POSITION => Command::RaiseFeatureLevel(level),
+            _ if number == FEATURE_LEVEL_UPGRADE_POSITION => Command::RaiseFeatureLevel(level),
             0 => naming::random_naming_command(&mut workload.random, log.last_index()),
             _ => workload.random_command(&ids),
         };
@@ -171,7 +171,7 @@ fn log_with_every_command_kind(seed: u64, level: u32) -> Vec<Entry> {
             Command::ConfigPut(publish) => Some(publish.key.clone()),
             _ => None,
         };
-        let entry = if level >= 3 && number > LEVEL_RAISE_POSITION && number % 5 < 2 {
+        let entry = if level >= 3 && number > FEATURE_LEVEL_UPGRADE_POSITION && number % 5 < 2 {
             feature_level_3::random_entry(&mut workload.random, &node, &mut log)
         } else if level >= 2 && number % 2 == 1 {
             feature_level_2::random_entry(&mut workload.random, &mut log, command)

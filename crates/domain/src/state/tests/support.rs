@@ -8,7 +8,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message;
 use proto::command as wire;
 use raft::{
-    Boot, ChunkWrite, Configuration, Entry, EntryId, EntryKind, HardState, Incarnation, Index, LogBase,
+    Boot, ChunkWrite, Configuration, Entry, EntryId, EntryKind, HardState, Incarnation, Index, LogPosition,
     Member, NodeId, Persist, SnapshotMeta, Term, Token,
 };
 use storage::{
@@ -137,7 +137,7 @@ impl Log {
 
     /// Appends a config publish command whose envelope is modified by `change`, to simulate input that this server
     /// version never produces.
-    pub(super) fn modified_envelope_entry(&mut self, change: impl FnOnce(&mut wire::Envelope)) -> Entry {
+    pub(super) fn append_modified_envelope(&mut self, change: impl FnOnce(&mut wire::Envelope)) -> Entry {
         self.session.counter += 1;
         let bytes = publish_command("raw", "raw", 1).encode(self.session, self.low_watermark);
         let mut envelope = wire::Envelope::decode(bytes.slice(1..)).expect("an envelope");
@@ -164,7 +164,7 @@ impl Log {
 /// A test node: its data directory, its state, and the position up to which its log is written.
 pub(super) struct Node {
     open: Option<RunningNodeState>,
-    written: LogBase,
+    written: LogPosition,
     dir: Arc<TempDir>,
 }
 
@@ -241,7 +241,7 @@ impl Node {
         let (state, _) = State::open(opened.tables).expect("opens");
         let recovered = &opened.recovered;
         assert_eq!(recovered.suspicion, None, "suspect: {:?}", opened.findings);
-        let written = LogBase {
+        let written = LogPosition {
             id: recovered.last,
             checksum: recovered.last_checksum,
         };
@@ -367,7 +367,7 @@ impl Node {
             hard_state: Some(hard_state),
             ..Persist::default()
         });
-        self.written = LogBase {
+        self.written = LogPosition {
             id: meta.last,
             checksum: meta.checksum,
         };

@@ -6,7 +6,7 @@ use super::naming;
 use super::support::{Log, Node, Random, members, session};
 use crate::config::{Authorship, ConfigId, Publish, PublishPrecondition, Removal, VersionSelector};
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
-use crate::namespace::NamespaceData;
+use crate::namespace::NamespaceFields;
 use crate::state::Command;
 
 const DAY_MS: i64 = 86_400_000;
@@ -80,8 +80,8 @@ impl Workload {
         }
     }
 
-    fn namespace_data(&mut self) -> NamespaceData {
-        NamespaceData {
+    fn namespace_data(&mut self) -> NamespaceFields {
+        NamespaceFields {
             id: NamespaceId::new(self.random.pick_word(&["dev", "test", "public"])),
             name: format!("name {}", self.random.random_index(3)),
             description: String::new(),
@@ -124,7 +124,7 @@ impl Workload {
 
     /// Generates the next log entry: a command from one of three nodes, a duplicate command, an `OpenSession`, a
     /// membership change, or an empty entry.
-    pub(super) fn random_log_entry(&mut self, log: &mut Log, sessions: &mut Sessions) -> Entry {
+    pub(super) fn random_log_entry(&mut self, log: &mut Log, sessions: &mut SessionCounters) -> Entry {
         let node = 1 + self.random.random_index(3);
         match self.random.random_index(24) {
             0 => log.append_entry(EntryKind::Noop, bytes::Bytes::new()),
@@ -187,7 +187,7 @@ impl Workload {
 
 /// The newest start counter (`boot`) and operation counter of each node, by node ID.
 #[derive(Default)]
-pub(super) struct Sessions {
+pub(super) struct SessionCounters {
     boots: [u64; 4],
     counters: [u64; 4],
 }
@@ -195,7 +195,7 @@ pub(super) struct Sessions {
 /// Generates `count` log entries from a seed, excluding the bootstrap entry.
 pub(super) fn random_entries(log: &mut Log, seed: u64, count: usize) -> Vec<Entry> {
     let mut workload = Workload::new(seed);
-    let mut sessions = Sessions::default();
+    let mut sessions = SessionCounters::default();
     (0..count)
         .map(|_| workload.random_log_entry(log, &mut sessions))
         .collect()

@@ -10,7 +10,7 @@ use super::SourcePosition;
 use crate::syntax::PositionedError;
 
 /// Maximum length of a simple key, in characters.
-const SIMPLE_KEY_MAX: usize = 1_024;
+const SIMPLE_KEY_CHARS_MAX: usize = 1_024;
 /// Sentinel for the end of input, which never contains this character.
 const END_OF_INPUT: char = '\0';
 
@@ -295,7 +295,7 @@ impl<'a> Scanner<'a> {
     /// the search stops at the first one that is still possible.
     fn drop_stale_keys(&mut self) -> Result<()> {
         while let Some(key) = self.keys.front() {
-            if key.position.line == self.position.line && self.at - key.at <= SIMPLE_KEY_MAX {
+            if key.position.line == self.position.line && self.at - key.at <= SIMPLE_KEY_CHARS_MAX {
                 break;
             }
             Scanner::fail_if_simple_key_required(*key)?;

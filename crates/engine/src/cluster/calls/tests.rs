@@ -93,7 +93,7 @@ fn sample_replies() -> Vec<CallReply> {
     let whys = [
         CallRejectionReason::NotLeader(None),
         CallRejectionReason::NotLeader(Some(sample_member(2))),
-        CallRejectionReason::Core(Refusal::OtherIncarnation(NodeId(3))),
+        CallRejectionReason::Core(RejectionReason::OtherIncarnation(NodeId(3))),
         CallRejectionReason::Unavailable,
         CallRejectionReason::NotAllowed,
         CallRejectionReason::UnknownCall,
@@ -194,7 +194,7 @@ fn sample_status() -> Status {
         committed: Index(7),
         applied: Index(6),
         suspicion: Some(Boot(2)),
-        conflict: Some(raft::Conflict {
+        conflict: Some(raft::LogConflict {
             index: Index(5),
             own_term: Term(1),
             leader_term: Term(2),

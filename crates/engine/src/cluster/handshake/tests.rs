@@ -5,7 +5,7 @@ use storage::ClusterId;
 
 use super::*;
 
-const CLUSTER: ClusterId = ClusterId(0xc1);
+const HANDSHAKE_CLUSTER_ID: ClusterId = ClusterId(0xc1);
 
 #[test]
 fn both_sides_learn_peer_identity() {
@@ -18,12 +18,12 @@ fn both_sides_learn_peer_identity() {
         ExpectedPeer::default(),
         &node_identity(2),
     );
-    assert_eq!(verdict.result, Ok(VERSION));
+    assert_eq!(verdict.result, Ok(PEER_PROTOCOL_VERSION));
     assert_eq!(
         verdict.caller,
         Some((CallerKind::Member, node_identity(1), ExpectedPeer::default()))
     );
-    assert_eq!(response, Ok((VERSION, node_identity(2))));
+    assert_eq!(response, Ok((PEER_PROTOCOL_VERSION, node_identity(2))));
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn reflected_handshake_proof_is_rejected() {
 fn identity_mismatch_is_rejected_with_reason() {
     let incarnation = |of: u64| Some(Incarnation(of));
     let target = |node_id, incarnation| ExpectedPeer {
-        cluster_id: Some(CLUSTER),
+        cluster_id: Some(HANDSHAKE_CLUSTER_ID),
         node_id: Some(node_id),
         incarnation,
         ..ExpectedPeer::default()
@@ -151,7 +151,7 @@ fn identity_mismatch_is_rejected_with_reason() {
             },
             HandshakeRejection::OtherCluster {
                 ours: Some(ClusterId(0xbad)),
-                theirs: Some(CLUSTER),
+                theirs: Some(HANDSHAKE_CLUSTER_ID),
                 node: NodeId(2),
             },
         ),
@@ -199,7 +199,7 @@ fn node_without_cluster_rejects_callers_but_learns_their_identity() {
     let mut founder = node_identity(2);
     founder.cluster_id = None;
     let target = ExpectedPeer {
-        cluster_id: Some(CLUSTER),
+        cluster_id: Some(HANDSHAKE_CLUSTER_ID),
         node_id: Some(NodeId(2)),
         incarnation: None,
         ..ExpectedPeer::default()
@@ -241,8 +241,8 @@ fn joining_nodes_and_cli_commands_need_no_cluster_id() {
             ExpectedPeer::default(),
             &node_identity(2),
         );
-        assert_eq!(verdict.result, Ok(VERSION));
-        assert_eq!(response, Ok((VERSION, node_identity(2))));
+        assert_eq!(verdict.result, Ok(PEER_PROTOCOL_VERSION));
+        assert_eq!(response, Ok((PEER_PROTOCOL_VERSION, node_identity(2))));
     }
 }
 
@@ -250,7 +250,7 @@ fn joining_nodes_and_cli_commands_need_no_cluster_id() {
 fn caller_rejects_unexpected_server() {
     let token = ClusterToken::new("secret");
     let target = ExpectedPeer {
-        cluster_id: Some(CLUSTER),
+        cluster_id: Some(HANDSHAKE_CLUSTER_ID),
         node_id: Some(NodeId(3)),
         incarnation: None,
         ..ExpectedPeer::default()
@@ -262,7 +262,7 @@ fn caller_rejects_unexpected_server() {
         panic!("not a hello")
     };
     let welcome = pb::Welcome {
-        version: VERSION,
+        version: PEER_PROTOCOL_VERSION,
         door: Some(node_identity(2).to_proto()),
     };
     let response = Bytes::from(
@@ -315,7 +315,7 @@ fn frames_decode_across_chunk_boundaries_and_garbage_is_rejected() {
 
 fn node_identity(id: u64) -> Identity {
     Identity {
-        cluster_id: Some(CLUSTER),
+        cluster_id: Some(HANDSHAKE_CLUSTER_ID),
         node_id: NodeId(id),
         incarnation: Incarnation(100 + id),
         boot: Boot(1),

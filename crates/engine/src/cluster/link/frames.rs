@@ -5,7 +5,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use super::super::limits::LINK_FRAME_BYTES_MAX;
 
 /// Size of the length field before each frame.
-pub(super) const LENGTH_BYTES: usize = 4;
+pub(super) const LINK_LENGTH_PREFIX_BYTES: usize = 4;
 
 /// The length field of a frame exceeds [`LINK_FRAME_BYTES_MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,22 +27,22 @@ impl LinkFrameDecoder {
     /// part that is retained for a long time.
     pub(super) fn next(&mut self, chunk: &mut Bytes) -> Result<Option<Bytes>, FrameTooLong> {
         if self.partial.is_empty()
-            && let Some(length) = chunk.first_chunk::<LENGTH_BYTES>()
+            && let Some(length) = chunk.first_chunk::<LINK_LENGTH_PREFIX_BYTES>()
         {
             let length = parse_frame_length(length)?;
-            if chunk.len() >= LENGTH_BYTES + length {
-                chunk.advance(LENGTH_BYTES);
+            if chunk.len() >= LINK_LENGTH_PREFIX_BYTES + length {
+                chunk.advance(LINK_LENGTH_PREFIX_BYTES);
                 return Ok(Some(chunk.split_to(length)));
             }
         }
         loop {
-            let missing = match self.partial.first_chunk::<LENGTH_BYTES>() {
-                None => LENGTH_BYTES - self.partial.len(),
-                Some(length) => LENGTH_BYTES + parse_frame_length(length)? - self.partial.len(),
+            let missing = match self.partial.first_chunk::<LINK_LENGTH_PREFIX_BYTES>() {
+                None => LINK_LENGTH_PREFIX_BYTES - self.partial.len(),
+                Some(length) => LINK_LENGTH_PREFIX_BYTES + parse_frame_length(length)? - self.partial.len(),
             };
             if missing == 0 {
                 let mut frame = std::mem::take(&mut self.partial).freeze();
-                frame.advance(LENGTH_BYTES);
+                frame.advance(LINK_LENGTH_PREFIX_BYTES);
                 return Ok(Some(frame));
             }
             if chunk.is_empty() {
@@ -54,7 +54,7 @@ impl LinkFrameDecoder {
     }
 }
 
-fn parse_frame_length(length: &[u8; LENGTH_BYTES]) -> Result<usize, FrameTooLong> {
+fn parse_frame_length(length: &[u8; LINK_LENGTH_PREFIX_BYTES]) -> Result<usize, FrameTooLong> {
     let length = u32::from_be_bytes(*length) as usize;
     if length > LINK_FRAME_BYTES_MAX {
         return Err(FrameTooLong);
@@ -101,7 +101,7 @@ mod tests {
         assert_eq!(frames.next(&mut Bytes::copy_from_slice(&longest)), Ok(None));
         assert!(frames.partial.capacity() < 1_000);
         let too_long = (LINK_FRAME_BYTES_MAX as u32 + 1).to_be_bytes();
-        for cut in 0..LENGTH_BYTES {
+        for cut in 0..LINK_LENGTH_PREFIX_BYTES {
             let (first, second) = too_long.split_at(cut);
             let mut frames = LinkFrameDecoder::default();
             assert_eq!(frames.next(&mut Bytes::copy_from_slice(first)), Ok(None));

@@ -13,7 +13,7 @@ use raft::NodeId;
 use tracing::{debug, warn};
 
 use super::super::identity::PeerIdentity;
-use super::super::limits::CHUNK_BYTES;
+use super::super::limits::SEND_BATCH_BYTES_MAX;
 use super::super::log_limiter::FailureLogLimiter;
 use super::super::peer::Peer;
 use super::super::server::PeerRequestExchange;
@@ -26,7 +26,7 @@ use crate::clock;
 use crate::shutdown::Shutdown;
 
 /// Frames below this size are copied into a shared buffer, so that they are sent in batches.
-const COPY_THRESHOLD_BYTES: usize = 16 << 10;
+const FRAME_COPY_THRESHOLD_BYTES: usize = 16 << 10;
 
 /// All links (bidirectional peer streams) of a node. Clones share the same state.
 #[derive(Clone)]
@@ -61,8 +61,8 @@ pub struct LinkCounts {
     pub sent_bytes: AtomicU64,
     /// Links ended because of malformed frames.
     pub malformed: AtomicU64,
-    /// Links ended because this process had been suspended, detected by [`LinkService::was_suspended`] or reported by
-    /// [`Links::reset`].
+    /// Links ended because this process had been suspended, detected by [`LinkService::is_stale_after_process_pause`]
+    /// or reported by [`Links::reset`].
     pub closed_after_suspension: AtomicU64,
 }
 
@@ -100,8 +100,8 @@ impl fmt::Debug for Links {
 
 impl Links {
     /// Maintains links to all members known to `transport`, and tracks membership changes. This node connects to
-    /// members with a higher ID. Members with a lower ID connect to this node ([`super::super::PeerServer::with_links`]). All
-    /// links are closed on `shutdown`.
+    /// members with a higher ID. Members with a lower ID connect to this node
+    /// ([`super::super::PeerServer::with_links`]). All links are closed on `shutdown`.
     pub fn new(transport: &Transport, service: Arc<dyn LinkService>, shutdown: Shutdown) -> Links {
         let hub = Arc::new(LinkManager {
             transport: transport.clone(),
@@ -120,13 +120,13 @@ impl Links {
     /// Closes all links of a kind immediately. Frames that were already read or buffered are neither delivered nor
     /// sent, except one whose delivery is in progress. New links are opened immediately.
     ///
-    /// A caller that detects that its process was suspended must call this *before* [`LinkService::was_suspended`] returns
-    /// false again. No stale frame is then processed, because a reader first checks `was_suspended` and then whether its link
-    /// was closed:
+    /// A caller that detects that its process was suspended must call this *before*
+    /// [`LinkService::is_stale_after_process_pause`] returns false again. No stale frame is then processed, because a
+    /// reader first checks `is_stale_after_process_pause` and then whether its link was closed:
     ///
-    /// - If `was_suspended` is false because the owner has detected the suspension, the reset has already happened, and the
-    ///   link is closed.
-    /// - If `was_suspended` is false because there was no suspension yet, the frame is not stale.
+    /// - If `is_stale_after_process_pause` is false because the owner has detected the suspension, the reset has
+    ///   already happened, and the link is closed.
+    /// - If `is_stale_after_process_pause` is false because there was no suspension yet, the frame is not stale.
     ///
     /// A link that is still being established could contain frames that were sent during the suspension. It records the
     /// reset count from before its peer could send anything. If the count has changed, the link is not established.
@@ -171,7 +171,7 @@ impl Links {
         // Read the reset count (epoch) and the peer state before responding, because the peer sends no frames until it
         // has the response.
         let epoch = hub.reset_count(kind);
-        let Some(peer) = hub.calling_member(&from) else {
+        let Some(peer) = hub.member_allowed_to_open_link(&from) else {
             return reject_link(respond);
         };
         let mut renewal = peer.watch_reconnects();
@@ -237,7 +237,7 @@ impl LinkManager {
 
     /// Returns the member that is opening a link; `None` unless its incarnation is current and its node ID is lower
     /// than this node's.
-    fn calling_member(&self, from: &PeerIdentity) -> Option<Arc<Peer>> {
+    fn member_allowed_to_open_link(&self, from: &PeerIdentity) -> Option<Arc<Peer>> {
         let peer = self.transport.member(from.identity.node_id)?;
         let is_it = peer.incarnation() == from.identity.incarnation && peer.id() < self.transport.own_id();
         is_it.then_some(peer)
@@ -358,7 +358,7 @@ impl LinkManager {
 
     /// Checks for a process suspension, then for a closed link. IMPORTANT: the order matters, see [`Links::reset`].
     fn check_link_usable(&self, link: &Link) -> Result<(), LinkEndReason> {
-        if self.service.was_suspended(link.kind()) {
+        if self.service.is_stale_after_process_pause(link.kind()) {
             return Err(LinkEndReason::Suspended);
         }
         if link.is_closing() {
@@ -370,18 +370,18 @@ impl LinkManager {
     async fn write_frames(&self, link: &Link, stream: &mut SendStream<Bytes>) -> LinkEndReason {
         let queue = &link.0.queue;
         let mut frames = Vec::new();
-        let mut out = BytesMut::with_capacity(COPY_THRESHOLD_BYTES);
+        let mut out = BytesMut::with_capacity(FRAME_COPY_THRESHOLD_BYTES);
         loop {
             queue.wait_non_empty().await;
             // Frames stay in the queue until the stream has capacity: the queue enforces the limit, and queued frames
             // can still be dropped.
-            if let Err(error) = wait_for_send_capacity(stream, CHUNK_BYTES).await {
+            if let Err(error) = wait_for_send_capacity(stream, SEND_BATCH_BYTES_MAX).await {
                 return error.into();
             }
             if let Err(end) = self.check_link_usable(link) {
                 return end;
             }
-            let taken = queue.take_batch(&mut frames, CHUNK_BYTES);
+            let taken = queue.take_batch(&mut frames, SEND_BATCH_BYTES_MAX);
             let (count, bytes) = (frames.len() as u64, frames.iter().map(Bytes::len).sum::<usize>());
             if let Err(error) = send_frames(stream, &mut frames, &mut out).await {
                 return error.into();
@@ -455,7 +455,7 @@ async fn send_frames(
     for frame in frames.drain(..) {
         // Cannot overflow: the queue accepts no frame above 64 MiB.
         out.put_u32(frame.len() as u32);
-        if frame.len() < COPY_THRESHOLD_BYTES {
+        if frame.len() < FRAME_COPY_THRESHOLD_BYTES {
             out.put_slice(&frame);
         } else {
             send_all(stream, out.split().freeze(), false).await?;

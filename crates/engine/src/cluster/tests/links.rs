@@ -422,21 +422,21 @@ async fn shutdown_closes_links_and_notifies_service() {
 /// Prints a measurement: `cargo test --release -p engine --lib throughput_of_links -- --nocapture`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn throughput_of_links() {
-    const FRAMES: usize = 200_000;
-    const WINDOW: usize = 10_000;
+    const BENCHMARK_FRAME_COUNT: usize = 200_000;
+    const FRAMES_IN_FLIGHT_MAX: usize = 10_000;
     let pair = start_connected_pair().await;
     let (here, there) = (&pair.first_links[&Forward], &pair.second_links[&Forward]);
     let frame = Bytes::from_static(&[7; 200]);
     let started = crate::clock::now();
     let (mut sent, mut received) = (0, 0);
-    while received < FRAMES {
-        while sent < FRAMES && sent < received + WINDOW {
+    while received < BENCHMARK_FRAME_COUNT {
+        while sent < BENCHMARK_FRAME_COUNT && sent < received + FRAMES_IN_FLIGHT_MAX {
             here.send(frame.clone()).unwrap();
             sent += 1;
         }
         received += pair.second.receive_frames(there, 1).await.len();
     }
-    let rate = FRAMES as f64 / started.elapsed().as_secs_f64();
+    let rate = BENCHMARK_FRAME_COUNT as f64 / started.elapsed().as_secs_f64();
     eprintln!("{rate:.0} frames of 200 bytes per second");
     let started = crate::clock::now();
     for _ in 0..1_000 {

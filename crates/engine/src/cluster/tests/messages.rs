@@ -4,8 +4,8 @@ use std::sync::{Arc, Condvar, Mutex};
 
 use bytes::Bytes;
 use raft::{
-    Append, Body, Checksum, Configuration, Entry, EntryId, EntryKind, Incarnation, Index, Member, Message,
-    NodeId, Proposal, ProposalId, SnapshotChunk, SnapshotMeta, Term,
+    AppendRequest, Body, Checksum, Configuration, Entry, EntryId, EntryKind, Incarnation, Index, Member,
+    Message, NodeId, Proposal, ProposalId, SnapshotChunk, SnapshotMeta, Term,
 };
 use tokio::net::TcpListener;
 
@@ -39,7 +39,7 @@ async fn log_entries_arrive_with_unchanged_bytes_and_checksums() {
         link = entry.checksum;
         entry
     });
-    let append = first.message(Body::Append(Append {
+    let append = first.message(Body::Append(AppendRequest {
         previous: EntryId {
             term: Term(2),
             index: Index(10),
@@ -353,7 +353,7 @@ async fn calls_are_authorized_by_caller_kind() {
         assert_eq!(client.server_identity().identity, node.identity);
         for _ in 0..2 {
             match client.call(&call, within).await.unwrap() {
-                CallReply::Done(done) => assert!(allowed && done.cluster_id == Some(CLUSTER)),
+                CallReply::Done(done) => assert!(allowed && done.cluster_id == Some(PEER_TEST_CLUSTER_ID)),
                 CallReply::Refused(rejected) => {
                     assert!(!allowed && rejected.reason == CallRejectionReason::NotAllowed)
                 }

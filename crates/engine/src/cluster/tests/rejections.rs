@@ -148,11 +148,11 @@ async fn bootstrapping_node_detects_it_is_member_of_existing_cluster() {
     let (caller, target, reason) = wait_for_rejected_caller(&founder).await;
     assert_eq!(
         (caller.kind, caller.identity.cluster_id),
-        (CallerKind::Member, Some(CLUSTER))
+        (CallerKind::Member, Some(PEER_TEST_CLUSTER_ID))
     );
     assert_eq!(
         (target.node_id, target.cluster_id),
-        (Some(NodeId(2)), Some(CLUSTER))
+        (Some(NodeId(2)), Some(PEER_TEST_CLUSTER_ID))
     );
     assert!(matches!(
         reason,
@@ -176,11 +176,11 @@ async fn node_detects_it_is_listed_as_member_of_another_cluster() {
     let (caller, target, reason) = wait_for_rejected_caller(&other).await;
     assert_eq!(
         (caller.identity.cluster_id, target.node_id),
-        (Some(CLUSTER), Some(NodeId(2)))
+        (Some(PEER_TEST_CLUSTER_ID), Some(NodeId(2)))
     );
     assert!(matches!(reason, HandshakeRejection::OtherCluster { .. }));
     let expected = HandshakeRejection::OtherCluster {
-        ours: Some(CLUSTER),
+        ours: Some(PEER_TEST_CLUSTER_ID),
         theirs: Some(ClusterId(0xbad)),
         node: NodeId(2),
     };

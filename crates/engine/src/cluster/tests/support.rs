@@ -22,7 +22,7 @@ use crate::shutdown::Shutdown;
 
 /// Timeout for waits that normally take milliseconds, so it is only reached when a test fails.
 pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
-pub(super) const CLUSTER: ClusterId = ClusterId(0xc1);
+pub(super) const PEER_TEST_CLUSTER_ID: ClusterId = ClusterId(0xc1);
 
 /// An event recorded by a test node.
 #[derive(Debug)]
@@ -62,7 +62,7 @@ impl PeerService for RecordingPeerService {
     fn call<'a>(&'a self, _: &'a PeerIdentity, _: Call) -> BoxFuture<'a, CallReply> {
         Box::pin(async {
             CallReply::Done(MembershipChange {
-                cluster_id: Some(CLUSTER),
+                cluster_id: Some(PEER_TEST_CLUSTER_ID),
                 ..MembershipChange::default()
             })
         })
@@ -274,7 +274,7 @@ impl TestNode {
 
 pub(super) fn test_identity(id: u64) -> Identity {
     Identity {
-        cluster_id: Some(CLUSTER),
+        cluster_id: Some(PEER_TEST_CLUSTER_ID),
         node_id: NodeId(id),
         incarnation: Incarnation(1000 + id),
         boot: Boot(1),

@@ -1,7 +1,7 @@
 //! Protobuf conversions shared by raft messages and unary peer requests.
 
 use raft::{
-    Change, Configuration, DiskSpaceLevel, EntryId, Incarnation, Index, Member, NodeId, Refusal, Term,
+    Change, Configuration, DiskSpaceLevel, EntryId, Incarnation, Index, Member, NodeId, RejectionReason, Term,
 };
 
 use crate::cluster::limits::ADDRESS_BYTES_MAX;
@@ -110,21 +110,21 @@ pub(in crate::cluster) fn change_from_proto(change: pb::Change) -> Option<Change
 }
 
 /// Maps raft rejections to their wire codes. A code must never be reused.
-pub(in crate::cluster) fn refusal_to_proto(rejection: Refusal) -> pb::Refusal {
+pub(in crate::cluster) fn raft_rejection_to_proto(rejection: RejectionReason) -> pb::Refusal {
     let (kind, node) = match rejection {
-        Refusal::NoLeader => (1, NodeId(0)),
-        Refusal::NotLeader(node) => (2, node),
-        Refusal::Overloaded => (3, NodeId(0)),
-        Refusal::LowOnSpace => (4, NodeId(0)),
-        Refusal::TooLarge => (5, NodeId(0)),
-        Refusal::Transferring => (6, NodeId(0)),
-        Refusal::ChangeInProgress => (7, NodeId(0)),
-        Refusal::TermNotCommitted => (8, NodeId(0)),
-        Refusal::UnknownMember(node) => (9, node),
-        Refusal::OtherIncarnation(node) => (10, node),
-        Refusal::AddressTaken(node) => (11, node),
-        Refusal::LastVoter => (12, NodeId(0)),
-        Refusal::CannotLead(node) => (13, node),
+        RejectionReason::NoLeader => (1, NodeId(0)),
+        RejectionReason::NotLeader(node) => (2, node),
+        RejectionReason::Overloaded => (3, NodeId(0)),
+        RejectionReason::LowOnSpace => (4, NodeId(0)),
+        RejectionReason::TooLarge => (5, NodeId(0)),
+        RejectionReason::Transferring => (6, NodeId(0)),
+        RejectionReason::ChangeInProgress => (7, NodeId(0)),
+        RejectionReason::TermNotCommitted => (8, NodeId(0)),
+        RejectionReason::UnknownMember(node) => (9, node),
+        RejectionReason::OtherIncarnation(node) => (10, node),
+        RejectionReason::AddressTaken(node) => (11, node),
+        RejectionReason::LastVoter => (12, NodeId(0)),
+        RejectionReason::CannotLead(node) => (13, node),
     };
     pb::Refusal {
         kind,
@@ -133,22 +133,22 @@ pub(in crate::cluster) fn refusal_to_proto(rejection: Refusal) -> pb::Refusal {
 }
 
 /// Decodes a raft rejection; `None` for a reason added by a newer version.
-pub(in crate::cluster) fn refusal_from_proto(rejection: &pb::Refusal) -> Option<Refusal> {
+pub(in crate::cluster) fn raft_rejection_from_proto(rejection: &pb::Refusal) -> Option<RejectionReason> {
     let node = NodeId(rejection.node_id);
     Some(match rejection.kind {
-        1 => Refusal::NoLeader,
-        2 => Refusal::NotLeader(node),
-        3 => Refusal::Overloaded,
-        4 => Refusal::LowOnSpace,
-        5 => Refusal::TooLarge,
-        6 => Refusal::Transferring,
-        7 => Refusal::ChangeInProgress,
-        8 => Refusal::TermNotCommitted,
-        9 => Refusal::UnknownMember(node),
-        10 => Refusal::OtherIncarnation(node),
-        11 => Refusal::AddressTaken(node),
-        12 => Refusal::LastVoter,
-        13 => Refusal::CannotLead(node),
+        1 => RejectionReason::NoLeader,
+        2 => RejectionReason::NotLeader(node),
+        3 => RejectionReason::Overloaded,
+        4 => RejectionReason::LowOnSpace,
+        5 => RejectionReason::TooLarge,
+        6 => RejectionReason::Transferring,
+        7 => RejectionReason::ChangeInProgress,
+        8 => RejectionReason::TermNotCommitted,
+        9 => RejectionReason::UnknownMember(node),
+        10 => RejectionReason::OtherIncarnation(node),
+        11 => RejectionReason::AddressTaken(node),
+        12 => RejectionReason::LastVoter,
+        13 => RejectionReason::CannotLead(node),
         _ => return None,
     })
 }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use raft::{
-    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, DataLossRepaired, Entry, Heartbeat,
+    AcknowledgedEntry, AppendReply, AppendRequest, Body, Boot, Checksum, DataLossRepaired, Entry, Heartbeat,
     HeartbeatReply, Incarnation, Index, Message, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId,
     ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, Term, VoteReply, VoteRequest,
 };
@@ -11,7 +11,7 @@ use storage::codec;
 use super::DecodeError;
 use super::conversions::{
     configuration_from_proto, configuration_to_proto, disk_space_level_from_proto, disk_space_level_to_proto,
-    entry_id_from_proto, entry_id_to_proto, refusal_from_proto, refusal_to_proto,
+    entry_id_from_proto, entry_id_to_proto, raft_rejection_from_proto, raft_rejection_to_proto,
 };
 use proto::cluster as pb;
 use proto::cluster::message::Body as Head;
@@ -131,7 +131,7 @@ fn forwarded_proposals_to_proto(proposals: &[Proposal]) -> pb::Forward {
 fn proposal_outcome_to_proto(outcome: &ProposalOutcome) -> pb::ProposalOutcome {
     let result = match outcome.result {
         Ok(id) => pb::proposal_outcome::Result::Appended(entry_id_to_proto(id)),
-        Err(rejection) => pb::proposal_outcome::Result::Refused(refusal_to_proto(rejection)),
+        Err(rejection) => pb::proposal_outcome::Result::Refused(raft_rejection_to_proto(rejection)),
     };
     pb::ProposalOutcome {
         id: outcome.id.0,
@@ -142,7 +142,7 @@ fn proposal_outcome_to_proto(outcome: &ProposalOutcome) -> pb::ProposalOutcome {
 fn read_index_reply_to_proto(reply: &ReadIndexReply) -> pb::ReadIndexReply {
     let result = match reply.result {
         Ok(index) => pb::read_index_reply::Result::Index(index.0),
-        Err(rejection) => pb::read_index_reply::Result::Refused(refusal_to_proto(rejection)),
+        Err(rejection) => pb::read_index_reply::Result::Refused(raft_rejection_to_proto(rejection)),
     };
     pb::ReadIndexReply {
         ids: reply.ids.iter().map(|id| id.0).collect(),
@@ -235,7 +235,7 @@ fn vote_reply_from_proto(reply: pb::VoteReply) -> VoteReply {
 
 /// Validates the log records of an append message: their count must match the declared one, and they must be
 /// intact, contiguous from `previous`, and each chained to its predecessor.
-fn append_from_proto(append: pb::Append, mut tail: Bytes) -> Result<Append, DecodeError> {
+fn append_from_proto(append: pb::Append, mut tail: Bytes) -> Result<AppendRequest, DecodeError> {
     let previous = entry_id_from_proto(append.previous);
     let mut entries: Vec<Entry> =
         Vec::with_capacity((append.entry_count as usize).min(tail.len() / codec::HEADER_BYTES));
@@ -255,7 +255,7 @@ fn append_from_proto(append: pb::Append, mut tail: Bytes) -> Result<Append, Deco
     if entries.len() != append.entry_count as usize {
         return Err(DecodeError::Malformed("entry count mismatch in append message"));
     }
-    Ok(Append {
+    Ok(AppendRequest {
         previous,
         entries,
         commit: Index(append.commit),
@@ -304,7 +304,7 @@ fn proposal_outcome_from_proto(outcome: pb::ProposalOutcome) -> Result<ProposalO
     let result = match outcome.result.ok_or(DecodeError::Unknown)? {
         pb::proposal_outcome::Result::Appended(id) => Ok(entry_id_from_proto(Some(id))),
         pb::proposal_outcome::Result::Refused(rejection) => {
-            Err(refusal_from_proto(&rejection).ok_or(DecodeError::Unknown)?)
+            Err(raft_rejection_from_proto(&rejection).ok_or(DecodeError::Unknown)?)
         }
     };
     Ok(ProposalOutcome {
@@ -317,7 +317,7 @@ fn read_index_reply_from_proto(reply: pb::ReadIndexReply) -> Result<ReadIndexRep
     let result = match reply.result.ok_or(DecodeError::Unknown)? {
         pb::read_index_reply::Result::Index(index) => Ok(Index(index)),
         pb::read_index_reply::Result::Refused(rejection) => {
-            Err(refusal_from_proto(&rejection).ok_or(DecodeError::Unknown)?)
+            Err(raft_rejection_from_proto(&rejection).ok_or(DecodeError::Unknown)?)
         }
     };
     Ok(ReadIndexReply {

@@ -1,21 +1,21 @@
 //! Round trips of random messages, and malformed bytes. Failed assertions print the seed.
 
 use raft::{
-    AcknowledgedEntry, Append, AppendReply, Boot, Checksum, Configuration, DataLossRepaired, DiskSpaceLevel,
-    EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, Member, NodeId, Proposal, ProposalId,
-    ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply,
-    Term, VoteReply, VoteRequest,
+    AcknowledgedEntry, AppendReply, AppendRequest, Boot, Checksum, Configuration, DataLossRepaired,
+    DiskSpaceLevel, EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, Member, NodeId,
+    Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, RejectionReason, Sender, SnapshotChunk,
+    SnapshotMeta, SnapshotReply, Term, VoteReply, VoteRequest,
 };
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt, SeedableRng};
 
 use super::*;
 
-const SEEDS: u64 = 2_000;
+const ROUND_TRIP_SEED_COUNT: u64 = 2_000;
 
 #[test]
 fn messages_round_trip() {
-    for seed in 0..SEEDS {
+    for seed in 0..ROUND_TRIP_SEED_COUNT {
         let mut random = StdRng::seed_from_u64(seed);
         let messages: Vec<Message> = (0..random.random_range(1..8))
             .map(|_| random_message(&mut random))
@@ -34,12 +34,12 @@ fn messages_round_trip() {
 
 #[test]
 fn corruption_never_yields_different_entry() {
-    for seed in 0..SEEDS {
+    for seed in 0..ROUND_TRIP_SEED_COUNT {
         let mut random = StdRng::seed_from_u64(seed);
         let original = random_message(&mut random);
         let mut stream = BytesMut::new();
         encode(&original, &mut stream).unwrap();
-        let mut frame = stream.split_off(LENGTH_BYTES);
+        let mut frame = stream.split_off(FRAME_LENGTH_PREFIX_BYTES);
         for _ in 0..random.random_range(1..4) {
             let place = random.random_range(0..frame.len());
             frame[place] ^= 1 << random.random_range(0..8);
@@ -59,7 +59,7 @@ fn corruption_never_yields_different_entry() {
 
 #[test]
 fn garbage_is_rejected_without_panic() {
-    for seed in 0..SEEDS {
+    for seed in 0..ROUND_TRIP_SEED_COUNT {
         let mut random = StdRng::seed_from_u64(seed);
         let mut bytes = vec![0; random.random_range(0..512)];
         random.fill_bytes(&mut bytes);
@@ -199,7 +199,10 @@ fn entries_must_be_contiguous_with_chained_checksums() {
             ..random_message(&mut random)
         };
         encode(&message, &mut out).unwrap();
-        assert_eq!(decode(&out[LENGTH_BYTES..]), Err(DecodeError::Malformed(reason)));
+        assert_eq!(
+            decode(&out[FRAME_LENGTH_PREFIX_BYTES..]),
+            Err(DecodeError::Malformed(reason))
+        );
     }
 }
 
@@ -356,7 +359,7 @@ fn random_vote_request(random: &mut StdRng) -> VoteRequest {
     }
 }
 
-fn append_with_payloads(payloads: &[Bytes], random: &mut StdRng) -> Append {
+fn append_with_payloads(payloads: &[Bytes], random: &mut StdRng) -> AppendRequest {
     let previous = EntryId {
         term: Term(3),
         index: Index(random.random_range(0..1000)),
@@ -373,7 +376,7 @@ fn append_with_payloads(payloads: &[Bytes], random: &mut StdRng) -> Append {
         link = entry.checksum;
         entries.push(entry);
     }
-    Append {
+    AppendRequest {
         previous,
         entries,
         commit: Index(random_number(random)),
@@ -428,22 +431,22 @@ fn random_proposal_outcome(random: &mut StdRng) -> ProposalOutcome {
     }
 }
 
-fn random_rejection(random: &mut StdRng) -> Refusal {
+fn random_rejection(random: &mut StdRng) -> RejectionReason {
     let node = NodeId(random_number(random));
     let all = [
-        Refusal::NoLeader,
-        Refusal::NotLeader(node),
-        Refusal::Overloaded,
-        Refusal::LowOnSpace,
-        Refusal::TooLarge,
-        Refusal::Transferring,
-        Refusal::ChangeInProgress,
-        Refusal::TermNotCommitted,
-        Refusal::UnknownMember(node),
-        Refusal::OtherIncarnation(node),
-        Refusal::AddressTaken(node),
-        Refusal::LastVoter,
-        Refusal::CannotLead(node),
+        RejectionReason::NoLeader,
+        RejectionReason::NotLeader(node),
+        RejectionReason::Overloaded,
+        RejectionReason::LowOnSpace,
+        RejectionReason::TooLarge,
+        RejectionReason::Transferring,
+        RejectionReason::ChangeInProgress,
+        RejectionReason::TermNotCommitted,
+        RejectionReason::UnknownMember(node),
+        RejectionReason::OtherIncarnation(node),
+        RejectionReason::AddressTaken(node),
+        RejectionReason::LastVoter,
+        RejectionReason::CannotLead(node),
     ];
     all[random.random_range(0..all.len())]
 }

@@ -9,12 +9,12 @@ use super::WireError;
 use domain::naming::BUCKET_COUNT;
 
 /// Decoded size that is allowed for a frame of any length, in units of about 64 bytes.
-const BASE_WEIGHT_MAX: usize = 65_536;
+const BASE_DECODED_SIZE_UNITS: usize = 65_536;
 /// A frame is allowed one additional 64-byte unit of decoded size per this many encoded bytes. The smallest
 /// metadata pair takes eight bytes, and a change also contains an address.
-const BYTES_PER_WEIGHT: usize = 8;
-/// Maximum size of [`Message::RequestBuckets`](domain::distro::Message::RequestBuckets): enough for all buckets, for a record with the longest
-/// names, and for some fields of newer versions.
+const ENCODED_BYTES_PER_SIZE_UNIT: usize = 8;
+/// Maximum size of [`Message::RequestBuckets`](domain::distro::Message::RequestBuckets): enough for all buckets, for a
+/// record with the longest names, and for some fields of newer versions.
 const BUCKET_REQUEST_BYTES_MAX: usize = 64 * BUCKET_COUNT;
 
 /// Schema of a message: which of its nested messages are counted, by field number.
@@ -33,44 +33,44 @@ const fn message_schema(weight: usize, nested: &'static [(u32, &'static MessageS
     }
 }
 
-static METADATA_PAIR_SHAPE: MessageSchema = message_schema(1, &[]);
-static INSTANCE: MessageSchema = message_schema(0, &[(3, &METADATA_PAIR_SHAPE)]);
-static INSTANCE_WITH_HEALTH_SHAPE: MessageSchema = message_schema(0, &[(1, &INSTANCE)]);
-static DELTA: MessageSchema = message_schema(4, &[(6, &INSTANCE_WITH_HEALTH_SHAPE)]);
-static DELTAS: MessageSchema = message_schema(4, &[(3, &DELTA)]);
-static RECORDS: MessageSchema = message_schema(0, &[(4, &DELTAS)]);
-static ORIGIN_DIGEST_SHAPE: MessageSchema = message_schema(2, &[]);
-static VERIFY_MESSAGE_SHAPE: MessageSchema = message_schema(0, &[(1, &ORIGIN_DIGEST_SHAPE)]);
-static BUCKET_REQUEST_SHAPE: MessageSchema = MessageSchema {
+static METADATA_PAIR_SCHEMA: MessageSchema = message_schema(1, &[]);
+static INSTANCE_SCHEMA: MessageSchema = message_schema(0, &[(3, &METADATA_PAIR_SCHEMA)]);
+static INSTANCE_WITH_HEALTH_SCHEMA: MessageSchema = message_schema(0, &[(1, &INSTANCE_SCHEMA)]);
+static DELTA_SCHEMA: MessageSchema = message_schema(4, &[(6, &INSTANCE_WITH_HEALTH_SCHEMA)]);
+static DELTA_LIST_SCHEMA: MessageSchema = message_schema(4, &[(3, &DELTA_SCHEMA)]);
+static RECORD_LIST_SCHEMA: MessageSchema = message_schema(0, &[(4, &DELTA_LIST_SCHEMA)]);
+static ORIGIN_DIGEST_SCHEMA: MessageSchema = message_schema(2, &[]);
+static VERIFY_MESSAGE_SCHEMA: MessageSchema = message_schema(0, &[(1, &ORIGIN_DIGEST_SCHEMA)]);
+static BUCKET_REQUEST_SCHEMA: MessageSchema = MessageSchema {
     weight: 0,
     bytes_max: BUCKET_REQUEST_BYTES_MAX,
     nested: &[],
 };
-static SERVICE_TIMESTAMP_SHAPE: MessageSchema = message_schema(4, &[]);
-static SERVICE_TIMESTAMP_LIST_SHAPE: MessageSchema = message_schema(0, &[(1, &SERVICE_TIMESTAMP_SHAPE)]);
-static HEARTBEAT_SHAPE: MessageSchema = message_schema(0, &[(1, &INSTANCE)]);
-static FORWARD_REPLY_SHAPE: MessageSchema = message_schema(0, &[(4, &DELTAS)]);
-static FORWARDED_OPERATION_SHAPE: MessageSchema =
-    message_schema(0, &[(5, &INSTANCE_WITH_HEALTH_SHAPE), (7, &HEARTBEAT_SHAPE)]);
+static SERVICE_TIMESTAMP_SCHEMA: MessageSchema = message_schema(4, &[]);
+static SERVICE_TIMESTAMP_LIST_SCHEMA: MessageSchema = message_schema(0, &[(1, &SERVICE_TIMESTAMP_SCHEMA)]);
+static HEARTBEAT_SCHEMA: MessageSchema = message_schema(0, &[(1, &INSTANCE_SCHEMA)]);
+static FORWARD_REPLY_SCHEMA: MessageSchema = message_schema(0, &[(4, &DELTA_LIST_SCHEMA)]);
+static FORWARDED_OPERATION_SCHEMA: MessageSchema =
+    message_schema(0, &[(5, &INSTANCE_WITH_HEALTH_SCHEMA), (7, &HEARTBEAT_SCHEMA)]);
 
 /// Schema of the messages on a Distro replication stream.
-pub(super) static DISTRO: MessageSchema = message_schema(
+pub(super) static DISTRO_MESSAGE_SCHEMA: MessageSchema = message_schema(
     0,
     &[
-        (2, &RECORDS),
-        (4, &VERIFY_MESSAGE_SHAPE),
-        (7, &BUCKET_REQUEST_SHAPE),
-        (8, &RECORDS),
-        (9, &SERVICE_TIMESTAMP_LIST_SHAPE),
+        (2, &RECORD_LIST_SCHEMA),
+        (4, &VERIFY_MESSAGE_SCHEMA),
+        (7, &BUCKET_REQUEST_SCHEMA),
+        (8, &RECORD_LIST_SCHEMA),
+        (9, &SERVICE_TIMESTAMP_LIST_SCHEMA),
     ],
 );
 /// Schema of the messages on a request forwarding stream.
-pub(super) static FORWARD: MessageSchema =
-    message_schema(0, &[(2, &FORWARDED_OPERATION_SHAPE), (3, &FORWARD_REPLY_SHAPE)]);
+pub(super) static FORWARD_MESSAGE_SCHEMA: MessageSchema =
+    message_schema(0, &[(2, &FORWARDED_OPERATION_SCHEMA), (3, &FORWARD_REPLY_SCHEMA)]);
 
 /// Rejects a frame that would take more memory than about ten times its size.
 pub(super) fn check_decoded_size(frame: &[u8], shape: &MessageSchema) -> Result<(), WireError> {
-    let mut left = BASE_WEIGHT_MAX + frame.len() / BYTES_PER_WEIGHT;
+    let mut left = BASE_DECODED_SIZE_UNITS + frame.len() / ENCODED_BYTES_PER_SIZE_UNIT;
     sum_decoded_sizes(frame, shape, &mut left)
 }
 
@@ -127,7 +127,7 @@ mod tests {
         let count = 100_000;
         let empty = encode_changes(vec![pb::Delta::default(); count]);
         assert_eq!(
-            check_decoded_size(&empty, &DISTRO),
+            check_decoded_size(&empty, &DISTRO_MESSAGE_SCHEMA),
             Err(WireError::InvalidValue("too many values"))
         );
         // The smallest realistic change: one letter for each string, and ten metadata pairs.
@@ -153,7 +153,7 @@ mod tests {
             ..pb::Delta::default()
         };
         assert_eq!(
-            check_decoded_size(&encode_changes(vec![real; count]), &DISTRO),
+            check_decoded_size(&encode_changes(vec![real; count]), &DISTRO_MESSAGE_SCHEMA),
             Ok(())
         );
     }
@@ -173,7 +173,7 @@ mod tests {
             frame: Some(pb::forward::Frame::Act(beat)),
             ..pb::Forward::default()
         };
-        assert!(check_decoded_size(&forward.encode_to_vec(), &FORWARD).is_err());
+        assert!(check_decoded_size(&forward.encode_to_vec(), &FORWARD_MESSAGE_SCHEMA).is_err());
     }
 
     #[test]
@@ -193,9 +193,9 @@ mod tests {
             .encode_to_vec()
         };
         assert_eq!(
-            check_decoded_size(&ask((0..BUCKET_COUNT as u32).collect()), &DISTRO),
+            check_decoded_size(&ask((0..BUCKET_COUNT as u32).collect()), &DISTRO_MESSAGE_SCHEMA),
             Ok(())
         );
-        assert!(check_decoded_size(&ask(vec![0; BUCKET_REQUEST_BYTES_MAX]), &DISTRO).is_err());
+        assert!(check_decoded_size(&ask(vec![0; BUCKET_REQUEST_BYTES_MAX]), &DISTRO_MESSAGE_SCHEMA).is_err());
     }
 }

@@ -59,7 +59,7 @@ impl MessageGenerator {
         }
     }
 
-    fn delta(&mut self, service: &ServiceKey, service_stamp: Timestamp) -> Delta {
+    fn delta(&mut self, service: &ServiceKey, service_stamp: Timestamp) -> RecordDelta {
         let beats = self.random_bool();
         let owner = match beats {
             true => Owner::Heartbeats,
@@ -75,7 +75,7 @@ impl MessageGenerator {
                 healthy: self.random_bool(),
             }),
         };
-        Delta {
+        RecordDelta {
             key: RecordKey {
                 service: service.clone(),
                 endpoint: self.endpoint(),
@@ -94,7 +94,7 @@ impl MessageGenerator {
         }
     }
 
-    fn deltas(&mut self) -> Vec<Delta> {
+    fn deltas(&mut self) -> Vec<RecordDelta> {
         let mut all = Vec::new();
         for _ in 0..self.0.random_range(0..4) {
             let (service, stamp) = (self.service(), Timestamp(self.random_number()));
@@ -193,8 +193,8 @@ impl MessageGenerator {
                     interval_ms: self.random_number(),
                 },
                 OperationResult::UnknownBeat,
-                OperationResult::WrongKind(Kind::Ephemeral),
-                OperationResult::WrongKind(Kind::Persistent),
+                OperationResult::WrongKind(InstanceKind::Ephemeral),
+                OperationResult::WrongKind(InstanceKind::Persistent),
                 OperationResult::Full,
                 OperationResult::NotExecuted,
             ];
@@ -315,7 +315,7 @@ fn largest_distro_page_fits_frame_and_queue_limits() {
                 .collect(),
             ..Instance::default()
         };
-        Delta {
+        RecordDelta {
             key: RecordKey {
                 service: ServiceKey::new(
                     &NamespaceId::new(&text(128)),

@@ -8,22 +8,22 @@ use super::{
 };
 use crate::settings::{Sources, value};
 
-const ENABLE: &str = "RNACOS_LDAP_ENABLE";
-const URL: &str = "RNACOS_LDAP_URL";
-const STARTTLS: &str = "RNACOS_LDAP_STARTTLS";
-const CA_FILE: &str = "RNACOS_LDAP_CA_FILE";
-const BIND_DN: &str = "RNACOS_LDAP_BIND_DN";
-const BIND_PASSWORD: &str = "RNACOS_LDAP_BIND_PASSWORD";
-const BIND_PASSWORD_FILE: &str = "RNACOS_LDAP_BIND_PASSWORD_FILE";
-const USER_BASE_DN: &str = "RNACOS_LDAP_USER_BASE_DN";
-const USER_FILTER: &str = "RNACOS_LDAP_USER_FILTER";
-const USER_DN: &str = "RNACOS_LDAP_USER_DN";
-const GROUP_BASE_DN: &str = "RNACOS_LDAP_GROUP_BASE_DN";
-const GROUP_FILTER: &str = "RNACOS_LDAP_GROUP_FILTER";
-const ROLES: &str = "RNACOS_LDAP_ROLES";
+const LDAP_ENABLE_SETTING: &str = "RNACOS_LDAP_ENABLE";
+const LDAP_URL_SETTING: &str = "RNACOS_LDAP_URL";
+const STARTTLS_SETTING: &str = "RNACOS_LDAP_STARTTLS";
+const LDAP_CA_FILE_SETTING: &str = "RNACOS_LDAP_CA_FILE";
+const BIND_DN_SETTING: &str = "RNACOS_LDAP_BIND_DN";
+const BIND_PASSWORD_SETTING: &str = "RNACOS_LDAP_BIND_PASSWORD";
+const BIND_PASSWORD_FILE_SETTING: &str = "RNACOS_LDAP_BIND_PASSWORD_FILE";
+const USER_BASE_DN_SETTING: &str = "RNACOS_LDAP_USER_BASE_DN";
+const USER_FILTER_SETTING: &str = "RNACOS_LDAP_USER_FILTER";
+const USER_DN_SETTING: &str = "RNACOS_LDAP_USER_DN";
+const GROUP_BASE_DN_SETTING: &str = "RNACOS_LDAP_GROUP_BASE_DN";
+const GROUP_FILTER_SETTING: &str = "RNACOS_LDAP_GROUP_FILTER";
+const LDAP_ROLES_SETTING: &str = "RNACOS_LDAP_ROLES";
 const DEVELOPER_GROUP_SETTING: &str = "RNACOS_LDAP_USER_DEVELOPER_GROUP";
 const ADMIN_GROUP_SETTING: &str = "RNACOS_LDAP_USER_ADMIN_GROUP";
-const DEFAULT_ROLE: &str = "RNACOS_LDAP_USER_DEFAULT_ROLE";
+const LDAP_DEFAULT_ROLE_SETTING: &str = "RNACOS_LDAP_USER_DEFAULT_ROLE";
 
 /// The LDAP directory, and how to look up users and their groups in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,7 +88,7 @@ impl fmt::Display for LdapUrl {
 
 impl Ldap {
     /// The settings that determine user identities, as a comparable string.
-    pub(super) fn identity_rules(&self) -> String {
+    pub(super) fn identity_settings_summary(&self) -> String {
         let login = match &self.login {
             LdapLogin::Search { filter, .. } => ("", Some(filter)),
             // Use only the first DN template in sort order, to produce the same string as version 0.3 nodes, whose only
@@ -106,10 +106,10 @@ impl Ldap {
     }
 
     /// Returns a warning if passwords are sent in plaintext.
-    pub fn exposure_warning(&self) -> Option<String> {
+    pub fn plaintext_warning(&self) -> Option<String> {
         let url = self.urls.iter().find(|url| !url.is_tls && !self.starttls)?;
         Some(format!(
-            "passwords are sent to the LDAP server {url} in plaintext: use ldaps://, or set {STARTTLS}=true"
+            "passwords are sent to the LDAP server {url} in plaintext: use ldaps://, or set {STARTTLS_SETTING}=true"
         ))
     }
 }
@@ -135,28 +135,28 @@ struct RawLdapSettings {
 
 impl RawLdapSettings {
     fn from_sources(sources: &mut Sources) -> RawLdapSettings {
-        let enabled = sources.read_optional(ENABLE, value::parse_boolean);
-        let password = read_stored_secret(sources, BIND_PASSWORD, BIND_PASSWORD_FILE);
+        let enabled = sources.read_optional(LDAP_ENABLE_SETTING, value::parse_boolean);
+        let password = read_stored_secret(sources, BIND_PASSWORD_SETTING, BIND_PASSWORD_FILE_SETTING);
         let mut text = |name| sources.read_optional(name, value::parse_string);
         let texts = RawLdapSettings {
             is_off: enabled == Some(false),
-            url: text(URL),
-            starttls: text(STARTTLS),
-            ca_file: text(CA_FILE),
-            bind_dn: text(BIND_DN),
+            url: text(LDAP_URL_SETTING),
+            starttls: text(STARTTLS_SETTING),
+            ca_file: text(LDAP_CA_FILE_SETTING),
+            bind_dn: text(BIND_DN_SETTING),
             password,
-            user_base: text(USER_BASE_DN),
-            user_filter: text(USER_FILTER),
-            user_dn: text(USER_DN),
-            group_base: text(GROUP_BASE_DN),
-            group_filter: text(GROUP_FILTER),
-            roles: text(ROLES),
+            user_base: text(USER_BASE_DN_SETTING),
+            user_filter: text(USER_FILTER_SETTING),
+            user_dn: text(USER_DN_SETTING),
+            group_base: text(GROUP_BASE_DN_SETTING),
+            group_filter: text(GROUP_FILTER_SETTING),
+            roles: text(LDAP_ROLES_SETTING),
             developers: text(DEVELOPER_GROUP_SETTING),
             managers: text(ADMIN_GROUP_SETTING),
-            default_role: text(DEFAULT_ROLE),
+            default_role: text(LDAP_DEFAULT_ROLE_SETTING),
         };
         if enabled == Some(true) && texts.url.is_none() {
-            sources.report_error(URL, "the URL of the LDAP server is missing");
+            sources.report_error(LDAP_URL_SETTING, "the URL of the LDAP server is missing");
         }
         texts
     }
@@ -165,12 +165,12 @@ impl RawLdapSettings {
     /// because without the URL they have no effect in r-nacos either.
     fn setting_requiring_url(&self) -> Option<&'static str> {
         let given = [
-            (BIND_DN, self.bind_dn.is_some()),
-            (BIND_PASSWORD, self.password.is_some()),
-            (USER_DN, self.user_dn.is_some()),
-            (GROUP_BASE_DN, self.group_base.is_some()),
-            (GROUP_FILTER, self.group_filter.is_some()),
-            (ROLES, self.roles.is_some()),
+            (BIND_DN_SETTING, self.bind_dn.is_some()),
+            (BIND_PASSWORD_SETTING, self.password.is_some()),
+            (USER_DN_SETTING, self.user_dn.is_some()),
+            (GROUP_BASE_DN_SETTING, self.group_base.is_some()),
+            (GROUP_FILTER_SETTING, self.group_filter.is_some()),
+            (LDAP_ROLES_SETTING, self.roles.is_some()),
         ];
         given
             .into_iter()
@@ -186,29 +186,33 @@ pub(super) fn read(sources: &mut Sources) -> Option<Ldap> {
     }
     let Some(url) = &texts.url else {
         if let Some(name) = texts.setting_requiring_url() {
-            sources.report_error(URL, &format!("this setting is required when {name} is set"));
+            sources.report_error(
+                LDAP_URL_SETTING,
+                &format!("this setting is required when {name} is set"),
+            );
         }
         return None;
     };
-    let urls = parse_or_report(sources, URL, url, parse_ldap_urls).unwrap_or_default();
+    let urls = parse_or_report(sources, LDAP_URL_SETTING, url, parse_ldap_urls).unwrap_or_default();
     let starttls = texts.starttls.as_deref();
-    let starttls = starttls.and_then(|text| parse_or_report(sources, STARTTLS, text, value::parse_boolean));
+    let starttls =
+        starttls.and_then(|text| parse_or_report(sources, STARTTLS_SETTING, text, value::parse_boolean));
     let starttls = starttls.unwrap_or(false);
     if starttls && urls.iter().any(|url| url.is_tls) {
         sources.report_error(
-            STARTTLS,
+            STARTTLS_SETTING,
             "ldaps:// connections already use TLS: use ldap://, or remove this setting",
         );
     }
     let is_clear = |url: &LdapUrl| !url.is_tls && !starttls;
     if texts.ca_file.is_some() && urls.iter().any(is_clear) {
         sources.report_error(
-            CA_FILE,
+            LDAP_CA_FILE_SETTING,
             "the LDAP connection does not use TLS: use ldaps://, or set RNACOS_LDAP_STARTTLS=true",
         );
     }
     let Some(user_base) = texts.user_base.clone() else {
-        sources.report_error(USER_BASE_DN, "the base DN for users is missing");
+        sources.report_error(USER_BASE_DN_SETTING, "the base DN for users is missing");
         return None;
     };
     Some(Ldap {
@@ -228,7 +232,7 @@ fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: 
     let filter = match filter {
         Some(text) => Some(parse_or_report(
             sources,
-            USER_FILTER,
+            USER_FILTER_SETTING,
             text,
             parse_filter_with_placeholder,
         )?),
@@ -238,7 +242,7 @@ fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: 
         (Some(dn), Some(password)) => {
             if texts.user_dn.is_some() {
                 sources.report_error(
-                    USER_DN,
+                    USER_DN_SETTING,
                     "this setting conflicts with RNACOS_LDAP_BIND_DN, which is used to search for the user: \
                      remove one of them",
                 );
@@ -263,7 +267,7 @@ fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: 
                 }
                 return Some(LdapLogin::Direct { dns, filter });
             };
-            let dn = parse_or_report(sources, USER_DN, dn, |text| {
+            let dn = parse_or_report(sources, USER_DN_SETTING, dn, |text| {
                 let expected = "expected a DN with %s in place of the username";
                 let has_name = text.contains("=%s");
                 has_name
@@ -276,14 +280,15 @@ fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: 
             })
         }
         (Some(_), None) => {
-            let expected =
-                format!("{BIND_DN} requires a password, in this setting or in {BIND_PASSWORD_FILE}");
-            sources.report_error(BIND_PASSWORD, &expected);
+            let expected = format!(
+                "{BIND_DN_SETTING} requires a password, in this setting or in {BIND_PASSWORD_FILE_SETTING}"
+            );
+            sources.report_error(BIND_PASSWORD_SETTING, &expected);
             None
         }
         (None, Some(_)) => {
             sources.report_error(
-                BIND_DN,
+                BIND_DN_SETTING,
                 "the LDAP bind DN is required when a bind password is set",
             );
             None
@@ -294,13 +299,13 @@ fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: 
 fn read_group_filter(sources: &mut Sources, texts: &RawLdapSettings) -> Option<String> {
     let filter = parse_or_report(
         sources,
-        GROUP_FILTER,
+        GROUP_FILTER_SETTING,
         texts.group_filter.as_deref()?,
         parse_filter_with_placeholder,
     );
     if texts.group_base.is_none() {
         sources.report_error(
-            GROUP_BASE_DN,
+            GROUP_BASE_DN_SETTING,
             "the base DN for groups is required when RNACOS_LDAP_GROUP_FILTER is set",
         );
     }
@@ -309,7 +314,7 @@ fn read_group_filter(sources: &mut Sources, texts: &RawLdapSettings) -> Option<S
 
 fn read_group_roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<GroupRoles> {
     let mut roles = match &texts.roles {
-        Some(text) => parse_or_report(sources, ROLES, text, parse_group_roles)?,
+        Some(text) => parse_or_report(sources, LDAP_ROLES_SETTING, text, parse_group_roles)?,
         None => GroupRoles::default(),
     };
     roles.add_groups(
@@ -318,7 +323,12 @@ fn read_group_roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<Gr
     );
     roles.add_groups("developer", texts.developers.as_deref().unwrap_or_default());
     if let Some(text) = &texts.default_role {
-        roles.of_all = Some(parse_or_report(sources, DEFAULT_ROLE, text, parse_r_nacos_role)?);
+        roles.of_all = Some(parse_or_report(
+            sources,
+            LDAP_DEFAULT_ROLE_SETTING,
+            text,
+            parse_r_nacos_role,
+        )?);
     }
     let bare = roles.groups().find(|(_, group)| !group.contains('='));
     if let Some((_, group)) = bare.filter(|_| texts.group_base.is_none()) {
@@ -328,7 +338,7 @@ fn read_group_roles(sources: &mut Sources, texts: &RawLdapSettings) -> Option<Gr
             "the base DN for groups is required because group {group} is not a full DN: set this to the \
              parent DN of the group, or use its full DN"
         );
-        sources.report_error(GROUP_BASE_DN, &expected);
+        sources.report_error(GROUP_BASE_DN_SETTING, &expected);
     }
     Some(roles)
 }

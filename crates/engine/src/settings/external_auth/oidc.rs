@@ -3,17 +3,17 @@
 use super::{GroupRoles, StoredSecret, parse_group_roles, read_stored_secret};
 use crate::settings::{Sources, value};
 
-const ISSUER: &str = "RNACOS_OIDC_ISSUER";
-const CLIENT_ID: &str = "RNACOS_OIDC_CLIENT_ID";
-const CLIENT_SECRET: &str = "RNACOS_OIDC_CLIENT_SECRET";
-const CLIENT_SECRET_FILE: &str = "RNACOS_OIDC_CLIENT_SECRET_FILE";
-const SCOPES: &str = "RNACOS_OIDC_SCOPES";
-const USER_CLAIM: &str = "RNACOS_OIDC_USER_CLAIM";
-const GROUPS_CLAIM: &str = "RNACOS_OIDC_GROUPS_CLAIM";
-const ROLES: &str = "RNACOS_OIDC_ROLES";
+const ISSUER_SETTING: &str = "RNACOS_OIDC_ISSUER";
+const OIDC_CLIENT_ID_SETTING: &str = "RNACOS_OIDC_CLIENT_ID";
+const OIDC_CLIENT_SECRET_SETTING: &str = "RNACOS_OIDC_CLIENT_SECRET";
+const CLIENT_SECRET_FILE_SETTING: &str = "RNACOS_OIDC_CLIENT_SECRET_FILE";
+const OIDC_SCOPES_SETTING: &str = "RNACOS_OIDC_SCOPES";
+const USER_CLAIM_SETTING: &str = "RNACOS_OIDC_USER_CLAIM";
+const GROUPS_CLAIM_SETTING: &str = "RNACOS_OIDC_GROUPS_CLAIM";
+const OIDC_ROLES_SETTING: &str = "RNACOS_OIDC_ROLES";
 const BUTTON_LABEL_SETTING: &str = "RNACOS_OIDC_BUTTON";
-const REDIRECT_URL: &str = "RNACOS_OIDC_REDIRECT_URL";
-const AUDIENCE: &str = "RNACOS_OIDC_AUDIENCE";
+const REDIRECT_URL_SETTING: &str = "RNACOS_OIDC_REDIRECT_URL";
+const AUDIENCE_SETTING: &str = "RNACOS_OIDC_AUDIENCE";
 
 /// Paths on this server to which a provider may redirect users. The second one is the r-nacos path.
 pub const CALLBACK_PATHS: [&str; 2] = ["/v3/auth/oidc/callback", "/rnacos/p/login"];
@@ -65,7 +65,7 @@ pub enum Provider {
 
 impl Provider {
     /// The provider URL that is recorded as the identity source of its accounts.
-    pub fn source(&self) -> &str {
+    pub fn account_source_url(&self) -> &str {
         match self {
             Provider::Issuer(issuer) => issuer,
             Provider::Plain { server, .. } => server,
@@ -75,16 +75,16 @@ impl Provider {
 
 impl Oidc {
     /// The settings that determine user identities, as a comparable string.
-    pub(super) fn identity_rules(&self) -> String {
+    pub(super) fn identity_settings_summary(&self) -> String {
         let roles: Vec<_> = self.roles.groups().collect();
         let claims = (&self.user_claims, &self.groups_claim);
         let client = (&self.client_id, &self.audience);
-        let source = self.provider.source();
+        let source = self.provider.account_source_url();
         format!("{:?}", (source, client, claims, roles, &self.roles.of_all))
     }
 
     /// Returns a warning if secrets and tokens are sent in plaintext.
-    pub fn exposure_warning(&self) -> Option<String> {
+    pub fn plaintext_warning(&self) -> Option<String> {
         let addresses = match &self.provider {
             Provider::Issuer(issuer) => vec![issuer],
             Provider::Plain {
@@ -123,16 +123,20 @@ impl RawOidcSettings {
             has_id.then(|| text.to_owned()).ok_or_else(|| expected.to_owned())
         };
         RawOidcSettings {
-            issuer: sources.read_optional(ISSUER, parse_provider_url),
-            client_id: sources.read_optional(CLIENT_ID, value::parse_string),
-            client_secret: read_stored_secret(sources, CLIENT_SECRET, CLIENT_SECRET_FILE),
-            redirect_url: sources.read_optional(REDIRECT_URL, parse_callback_url),
-            scopes: sources.read_optional(SCOPES, scopes),
-            user_claim: sources.read_optional(USER_CLAIM, value::parse_string),
-            groups_claim: sources.read_optional(GROUPS_CLAIM, value::parse_string),
-            roles: sources.read_optional(ROLES, parse_group_roles),
+            issuer: sources.read_optional(ISSUER_SETTING, parse_provider_url),
+            client_id: sources.read_optional(OIDC_CLIENT_ID_SETTING, value::parse_string),
+            client_secret: read_stored_secret(
+                sources,
+                OIDC_CLIENT_SECRET_SETTING,
+                CLIENT_SECRET_FILE_SETTING,
+            ),
+            redirect_url: sources.read_optional(REDIRECT_URL_SETTING, parse_callback_url),
+            scopes: sources.read_optional(OIDC_SCOPES_SETTING, scopes),
+            user_claim: sources.read_optional(USER_CLAIM_SETTING, value::parse_string),
+            groups_claim: sources.read_optional(GROUPS_CLAIM_SETTING, value::parse_string),
+            roles: sources.read_optional(OIDC_ROLES_SETTING, parse_group_roles),
             button: sources.read_optional(BUTTON_LABEL_SETTING, value::parse_display_name),
-            audience: sources.read_optional(AUDIENCE, value::parse_string),
+            audience: sources.read_optional(AUDIENCE_SETTING, value::parse_string),
         }
     }
 }
@@ -141,24 +145,24 @@ impl RawOidcSettings {
 pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
     let texts = RawOidcSettings::from_sources(sources);
     let all = [
-        ISSUER,
-        CLIENT_ID,
-        CLIENT_SECRET,
-        CLIENT_SECRET_FILE,
-        REDIRECT_URL,
-        SCOPES,
-        USER_CLAIM,
-        GROUPS_CLAIM,
-        ROLES,
+        ISSUER_SETTING,
+        OIDC_CLIENT_ID_SETTING,
+        OIDC_CLIENT_SECRET_SETTING,
+        CLIENT_SECRET_FILE_SETTING,
+        REDIRECT_URL_SETTING,
+        OIDC_SCOPES_SETTING,
+        USER_CLAIM_SETTING,
+        GROUPS_CLAIM_SETTING,
+        OIDC_ROLES_SETTING,
         BUTTON_LABEL_SETTING,
-        AUDIENCE,
+        AUDIENCE_SETTING,
     ];
     let given = all.into_iter().find(|name| sources.is_set(name))?;
     for (name, is_given) in [
-        (ISSUER, sources.is_set(ISSUER)),
-        (CLIENT_ID, sources.is_set(CLIENT_ID)),
-        (CLIENT_SECRET, texts.client_secret.is_some()),
-        (REDIRECT_URL, sources.is_set(REDIRECT_URL)),
+        (ISSUER_SETTING, sources.is_set(ISSUER_SETTING)),
+        (OIDC_CLIENT_ID_SETTING, sources.is_set(OIDC_CLIENT_ID_SETTING)),
+        (OIDC_CLIENT_SECRET_SETTING, texts.client_secret.is_some()),
+        (REDIRECT_URL_SETTING, sources.is_set(REDIRECT_URL_SETTING)),
     ] {
         if !is_given {
             sources.report_error(name, &format!("this setting is required when {given} is set"));

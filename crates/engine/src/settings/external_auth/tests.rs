@@ -29,7 +29,7 @@ fn ldap_needs_three_settings_and_has_defaults() {
         .ldap
         .unwrap();
     assert_eq!(ldap.urls[0].to_string(), "ldaps://ldap.example.com:636");
-    assert_eq!(ldap.exposure_warning(), None);
+    assert_eq!(ldap.plaintext_warning(), None);
     assert!(matches!(&ldap.login, LdapLogin::Search { filter, .. } if filter == "(uid=%s)"));
     assert!(!format!("{ldap:?}").contains("hunter2"));
     let without_account = [LDAP_SETTINGS_FIXTURE[0], LDAP_SETTINGS_FIXTURE[3]];
@@ -43,7 +43,7 @@ fn ldap_needs_three_settings_and_has_defaults() {
     let ldap = external_auth_settings(&several).unwrap().ldap.unwrap();
     let urls: Vec<_> = ldap.urls.iter().map(ToString::to_string).collect();
     assert_eq!(urls, ["ldap://a:389", "ldap://[::1]:1389"]);
-    assert!(ldap.exposure_warning().is_some());
+    assert!(ldap.plaintext_warning().is_some());
 }
 
 #[test]

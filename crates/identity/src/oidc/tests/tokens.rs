@@ -17,7 +17,7 @@ use super::{AccessTokenError, test_authenticator};
 use support::mock_oidc::{MockProvider, sign, unix_time_secs};
 
 /// A key that only these tests use.
-const RSA: &[u8] = include_bytes!("rsa.der");
+const TEST_RSA_KEY_DER: &[u8] = include_bytes!("rsa.der");
 
 const ISSUER: &str = "https://login.example.com";
 
@@ -36,7 +36,10 @@ fn keys(all: &Value) -> SigningKeys {
 
 #[test]
 fn key_determines_signature_algorithm() {
-    let (random, pair) = (SystemRandom::new(), RsaKeyPair::from_der(RSA).unwrap());
+    let (random, pair) = (
+        SystemRandom::new(),
+        RsaKeyPair::from_der(TEST_RSA_KEY_DER).unwrap(),
+    );
     let public: RsaPublicKeyComponents<Vec<u8>> = pair.public().into();
     let [n, e] = [public.n, public.e].map(|number| URL_SAFE_NO_PAD.encode(number));
     let rsa = json!({"kty": "RSA", "kid": "a", "use": "sig", "n": n, "e": e});

@@ -221,7 +221,7 @@ fn only_logs_are_compared_across_digest_versions() {
 
 #[test]
 fn raft_log_conflict_is_reported_without_replacing_digest_mismatch() {
-    let conflict = Conflict {
+    let conflict = LogConflict {
         index: Index(9),
         own_term: Term(1),
         leader_term: Term(2),

@@ -16,7 +16,7 @@ fn rust_sdk_listener<'a>(module: &'a str, namespace: &'a str) -> ListenerInfo<'a
 }
 
 fn open_watch_for_client(node: &ScriptedNode, who: &ListenerInfo<'_>) -> ConfigWatch {
-    ConfigWatch::new(&node.push, who, node.moment())
+    ConfigWatch::new(&node.push, who, node.current_read_point())
 }
 
 async fn sleep_seconds(seconds: u64) {

@@ -8,8 +8,8 @@ use super::*;
 
 /// Numbers of clients that crash together with the nodes, that re-register immediately, and that re-register late.
 const DEAD_CLIENTS: usize = 4;
-const IMMEDIATE_CLIENTS: usize = 4;
-const LATE_CLIENTS: usize = 4;
+const IMMEDIATE_RECONNECT_CLIENTS: usize = 4;
+const LATE_RECONNECT_CLIENTS: usize = 4;
 /// Maximum pause of a client between restoring two subscriptions, in milliseconds.
 const RESUBSCRIBE_PAUSE_MAX_MS: u64 = 12_000;
 
@@ -27,7 +27,7 @@ struct ResubscribingClient {
 impl DistroSimulation {
     pub(super) fn run_late_client_scenario(mut self) {
         self.persists_records = true;
-        for _ in 0..DEAD_CLIENTS + IMMEDIATE_CLIENTS + LATE_CLIENTS {
+        for _ in 0..DEAD_CLIENTS + IMMEDIATE_RECONNECT_CLIENTS + LATE_RECONNECT_CLIENTS {
             self.new_client();
             if let Some(client) = self.clients.last_mut() {
                 client.transport = ClientTransport::Connected { to: None, next_ms: 0 };
@@ -35,25 +35,31 @@ impl DistroSimulation {
         }
         // Records must be persisted on their node and replicated to the others.
         self.advance_time(40_000);
-        for id in 1..=NODES {
+        for id in 1..=SIMULATED_NODE_COUNT {
             self.crash(id, false);
         }
         for client in self.clients.iter_mut().take(DEAD_CLIENTS) {
             client.alive = false;
         }
-        for client in self.clients.iter_mut().skip(DEAD_CLIENTS + IMMEDIATE_CLIENTS) {
+        for client in self
+            .clients
+            .iter_mut()
+            .skip(DEAD_CLIENTS + IMMEDIATE_RECONNECT_CLIENTS)
+        {
             client.transport = ClientTransport::Connected {
                 to: None,
                 next_ms: u64::MAX,
             };
         }
         self.advance_time(1_000);
-        for id in 1..=NODES {
+        for id in 1..=SIMULATED_NODE_COUNT {
             self.restart_node(id);
         }
         let restarted_ms = self.now_ms;
         let mut restoring: Vec<ResubscribingClient> = Vec::new();
-        for place in DEAD_CLIENTS + IMMEDIATE_CLIENTS..DEAD_CLIENTS + IMMEDIATE_CLIENTS + LATE_CLIENTS {
+        for place in DEAD_CLIENTS + IMMEDIATE_RECONNECT_CLIENTS
+            ..DEAD_CLIENTS + IMMEDIATE_RECONNECT_CLIENTS + LATE_RECONNECT_CLIENTS
+        {
             self.advance_time(300);
             restoring.push(self.start_late_client(place));
         }
@@ -77,7 +83,7 @@ impl DistroSimulation {
     }
 
     fn start_late_client(&mut self, index: usize) -> ResubscribingClient {
-        let node = self.random.random_range(1..=NODES);
+        let node = self.random.random_range(1..=SIMULATED_NODE_COUNT);
         let connection = self.new_connection_id(index);
         let there = self.node_time_ms(node);
         let registry = &mut self.nodes.get_mut(&node).expect("one of them").registry;

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::nacos::{COPY_MARKER_KEY, Client, Nacos};
+use super::nacos::{Client, Nacos, SIMULATED_SYNC_MARKER_KEY};
 use crate::follow::{
-    Registered, RemoteWrite, RemovalGuard, ServiceSyncSnapshot, ServiceSyncState, Side, SyncPlan, SyncRecord,
-    SyncRules, WriteOperation, WriteTarget,
+    Registered, RemoteWrite, RemovalGuard, ServiceSyncSnapshot, ServiceSyncState, SyncPlan, SyncRecord,
+    SyncRules, SyncSide, WriteOperation, WriteTarget,
 };
 use crate::model::Endpoint;
 use crate::naming::{Instance, LocalInstances, OverridePatch, merge_with_mirrored_instance};
@@ -17,7 +17,7 @@ pub(super) struct Cluster {
     /// The replicated sync state of each instance.
     pub(super) records: BTreeMap<Endpoint, (WriteTarget, SyncRecord)>,
     pub(super) sync_state: ServiceSyncState,
-    removals: RemovalGuard<(Option<Side>, Endpoint)>,
+    removals: RemovalGuard<(Option<SyncSide>, Endpoint)>,
     pub(super) session_id: u64,
     /// Number of requests that changed the remote registry.
     pub(super) written: usize,
@@ -29,7 +29,7 @@ fn with_sync_marker(registered: &Registered) -> Arc<Instance> {
         metadata: instance
             .metadata
             .iter()
-            .chain([(COPY_MARKER_KEY, "ours")])
+            .chain([(SIMULATED_SYNC_MARKER_KEY, "ours")])
             .collect(),
         ..**instance
     })
@@ -100,8 +100,8 @@ impl Cluster {
         for (side, endpoint) in judged.remove {
             match side {
                 None => drop(self.sides.copies.remove(&endpoint)),
-                Some(Side::Local) => drop(self.sides.persistent.remove(&endpoint)),
-                Some(Side::Remote) => {
+                Some(SyncSide::Local) => drop(self.sides.persistent.remove(&endpoint)),
+                Some(SyncSide::Remote) => {
                     nacos.deregister(&endpoint, Client::Persistent);
                     self.sync_state.record_deregistration(now_ms, &endpoint);
                 }

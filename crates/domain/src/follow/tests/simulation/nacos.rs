@@ -8,14 +8,14 @@ use crate::model::Endpoint;
 use crate::naming::{Instance, InstanceOverride};
 
 /// The metadata key that marks an instance registered by the registry sync worker.
-pub(super) const COPY_MARKER_KEY: &str = "mark";
+pub(super) const SIMULATED_SYNC_MARKER_KEY: &str = "mark";
 /// Delay until a change appears in lists, in milliseconds.
 const LIST_DELAY_MS: u64 = 500;
 /// Heartbeat timeout after which instances of HTTP clients are removed, in milliseconds.
 const HEARTBEAT_TIMEOUT_MS: u64 = 30_000;
 /// An operator's instance override expires this many milliseconds after a deregistration at its address,
 /// unless a client registers that address.
-const EDIT_EXPIRY_MS: u64 = 62_000;
+const OVERRIDE_EXPIRY_DELAY_MS: u64 = 62_000;
 
 /// The client that registered an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,7 +86,7 @@ impl Nacos {
     pub(super) fn deregister(&mut self, endpoint: &Endpoint, client: Client) -> Option<Record> {
         let record = self.records.remove(&(endpoint.clone(), client))?;
         if let Some((_, ends_ms)) = self.edits.get_mut(endpoint) {
-            ends_ms.get_or_insert(self.now_ms + EDIT_EXPIRY_MS);
+            ends_ms.get_or_insert(self.now_ms + OVERRIDE_EXPIRY_DELAY_MS);
         }
         if self.records.keys().any(|(at, _)| at == endpoint) {
             self.duplicate_removed_ms.insert(endpoint.clone(), self.now_ms);
@@ -125,7 +125,7 @@ impl Nacos {
         edit.metadata = edit
             .metadata
             .iter()
-            .filter(|(name, _)| *name != COPY_MARKER_KEY)
+            .filter(|(name, _)| *name != SIMULATED_SYNC_MARKER_KEY)
             .collect();
         self.schedule_list_refresh();
     }
@@ -170,7 +170,9 @@ impl Nacos {
     /// Whether an operator override is close to its expiry time, although its instance is still registered.
     pub(super) fn is_override_expiring(&self, endpoint: &Endpoint) -> bool {
         let since_ms = self.duplicate_removed_ms.get(endpoint).map(|ms| self.now_ms - ms);
-        since_ms.is_some_and(|ms| (EDIT_EXPIRY_MS - 6_000..EDIT_EXPIRY_MS + 10_000).contains(&ms))
+        since_ms.is_some_and(|ms| {
+            (OVERRIDE_EXPIRY_DELAY_MS - 6_000..OVERRIDE_EXPIRY_DELAY_MS + 10_000).contains(&ms)
+        })
     }
 
     /// Returns an instance as the console and consumers see it, including the metadata key that marks
@@ -187,7 +189,7 @@ impl Nacos {
             ..RemoteService::default()
         };
         for (endpoint, client, instance) in self.shown.iter().cloned() {
-            let origin = match instance.metadata.get(COPY_MARKER_KEY) {
+            let origin = match instance.metadata.get(SIMULATED_SYNC_MARKER_KEY) {
                 Some(_) => InstanceOrigin::ByThisCluster,
                 None => InstanceOrigin::ByApplication,
             };
@@ -195,7 +197,7 @@ impl Nacos {
                 metadata: instance
                     .metadata
                     .iter()
-                    .filter(|(name, _)| *name != COPY_MARKER_KEY)
+                    .filter(|(name, _)| *name != SIMULATED_SYNC_MARKER_KEY)
                     .collect(),
                 ..*instance
             });

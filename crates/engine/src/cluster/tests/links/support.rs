@@ -76,7 +76,7 @@ impl LinkService for RecordingLinkService {
         self.record(LinkEvent::Closed(kind, peer, link));
     }
 
-    fn was_suspended(&self, kind: LinkKind) -> bool {
+    fn is_stale_after_process_pause(&self, kind: LinkKind) -> bool {
         kind == Forward && self.is_suspended.load(Ordering::SeqCst)
     }
 }
