@@ -31,6 +31,7 @@ pub mod peer_queries;
 pub mod proposals;
 pub mod release;
 pub mod search;
+pub mod secret_resolver;
 mod services;
 pub mod status;
 pub mod syntax;

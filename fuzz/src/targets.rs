@@ -13,6 +13,7 @@ pub mod names;
 pub mod naming_frame;
 pub mod raft_steps;
 pub mod scanner;
+pub mod secrets;
 pub mod settings;
 pub mod skill_file;
 pub mod snapshot_stream;
@@ -76,6 +77,7 @@ targets! {
     naming_frame 20_000,
     raft_steps 4_000,
     scanner 4_000,
+    secrets 4_000,
     settings 500,
     skill_file 1_000,
     snapshot_stream 4_000,

@@ -99,6 +99,8 @@ impl Gateway {
                 gateway.clone(),
             ));
         if gateway.services.is_some() {
+            let redirect = super::lag_redirect::redirect_clients_without_secret_key(gateway.clone());
+            gateway.stopping.spawn_until_shutdown(redirect);
             let waited_for = gateway.clone();
             gateway
                 .stopping

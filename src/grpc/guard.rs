@@ -77,7 +77,14 @@ async fn authenticate_and_authorize<R: RequiresPermissions>(
 ) -> Result<(Identity, bool), Failure> {
     let is_observed = access.is_recording_unauthorized_requests();
     if !is_observed && !access.requires_auth(ApiArea::Applications) {
-        return Ok((Identity::Anonymous, false));
+        // No login is required, but the values of secrets are served only to clients that have one.
+        let who = match call.services().configs.releases.resolver.is_enabled() {
+            true => authenticate(call, access, &request_credentials(&call.payload))
+                .await
+                .unwrap_or_default(),
+            false => Identity::Anonymous,
+        };
+        return Ok((who, false));
     }
     let credentials = request_credentials(&call.payload);
     if R::IS_AUTH_EXEMPT {

@@ -1,4 +1,4 @@
-//! Asks the clients of a lagging node to move to another one.
+//! Asks clients to move to another node while this one is lagging, or is missing a key for secrets.
 //!
 //! A 503 does not make an SDK switch nodes, and closing the connection would remove the instances of a client that
 //! knows only this node. Such a client returns on a new connection after each request, so the backoff is tracked per
@@ -66,6 +66,29 @@ pub(super) async fn redirect_clients_while_lagging(gateway: Arc<Gateway>) {
             redirect_in_batches(&clients, None, &gateway.metrics, is_lagging).await;
             sleep(CHECK_INTERVAL).await;
         }
+    }
+}
+
+/// Asks the listeners of configs that only other nodes can decrypt to reconnect. Never returns.
+pub(super) async fn redirect_clients_without_secret_key(gateway: Arc<Gateway>) {
+    let mut backoffs = ReconnectBackoffs::default();
+    loop {
+        sleep(CHECK_INTERVAL).await;
+        let ids = gateway
+            .services()
+            .configs
+            .releases
+            .resolver
+            .connections_to_redirect()
+            .await;
+        let now = clock::now();
+        if !ids.is_empty() {
+            let mut clients = gateway.connections.clients();
+            clients
+                .retain(|client| ids.contains(&*client.id) && backoffs.is_due(application_key(client), now));
+            redirect_in_batches(&clients, None, &gateway.metrics, || true).await;
+        }
+        backoffs.remove_disconnected(now);
     }
 }
 

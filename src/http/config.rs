@@ -20,6 +20,7 @@ mod publishing;
 mod reading;
 mod releases;
 mod removal;
+mod secrets;
 mod selection;
 mod syntax;
 mod v1;
@@ -40,6 +41,7 @@ pub(super) static ROUTE_TABLE: &[&[Route]] = &[
     proposals::ROUTE_TABLE,
     releases::ROUTE_TABLE,
     removal::ROUTE_TABLE,
+    secrets::ROUTE_TABLE,
     syntax::ROUTE_TABLE,
     atomic_changes::ROUTE_TABLE,
     import_export::ROUTE_TABLE,

@@ -177,13 +177,14 @@ async fn authenticate_and_authorize(
 ) -> std::result::Result<(Identity, bool), Box<Reply>> {
     let access = &services.access;
     let is_observed = area == ApiArea::Applications && access.is_recording_unauthorized_requests();
-    if !access.requires_auth(area) && !is_observed {
+    let is_open = !access.requires_auth(area) && !is_observed;
+    if is_open && !services.configs.releases.resolver.is_enabled() {
         return Ok((Identity::Anonymous, false));
     }
     let basic = basic_auth_credentials(request);
     let credentials = request_credentials(services, request, params, basic.as_ref());
     let (from, by_password) = (trusted_client_ip(request), credentials.token.is_none());
-    if route.access == RouteAccess::Shown && services.ai.store.is_public {
+    if is_open || (route.access == RouteAccess::Shown && services.ai.store.is_public) {
         // A client with valid credentials sees more than an anonymous one.
         let who = access.authenticate(&credentials, from).await;
         return Ok((who.unwrap_or_default(), by_password));

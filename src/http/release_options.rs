@@ -23,7 +23,9 @@ impl Call<'_> {
                     .to_owned(),
             ));
         }
-        Ok(self.caller())
+        let mut caller = self.caller();
+        caller.release_options.is_forced = is_set("force");
+        Ok(caller)
     }
 
     /// Whether the response includes the release ID, which Nacos responses do not have.
@@ -31,8 +33,8 @@ impl Call<'_> {
         Ok(self.params.flag("withRelease")?.unwrap_or(false))
     }
 
-    /// The caller, with the requested release options: `dryRun`, `propose`, `atMs`, `emergencyReason`, `reason` and
-    /// `partOf`.
+    /// The caller, with the requested release options: `dryRun`, `propose`, `atMs`, `emergencyReason`, `reason`,
+    /// `force` and `partOf`.
     pub(super) fn caller_with_release_options(&self) -> Result<Caller> {
         let (params, mut caller) = (&self.params, self.caller());
         let at_ms = params.number("atMs", "long")?;
@@ -43,6 +45,7 @@ impl Call<'_> {
             .unwrap_or_default()
             .clone_into(&mut routing.reason);
         routing.is_dry_run = params.flag("dryRun")?.unwrap_or(false);
+        routing.is_forced = params.flag("force")?.unwrap_or(false);
         routing.multi_part = Some(MultiPartRelease::from_id(params.number("partOf", "long")?));
         routing.proposal = is_proposed.then_some(ProposalOptions {
             at_ms,

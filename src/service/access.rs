@@ -20,6 +20,7 @@ pub mod logins;
 mod passwords;
 pub mod permission_recheck;
 mod permissions;
+pub mod secrets;
 pub mod sso;
 pub(super) mod tokens;
 pub mod unauthorized_requests;
@@ -331,7 +332,10 @@ impl Access {
     /// must be repeated.
     pub async fn catch_up_before_denial(&self, credentials: &Credentials<'_>, denied: AccessDenied) -> bool {
         let may_change = match denied {
-            AccessDenied::NotAllowed | AccessDenied::OnlyForApplications => true,
+            AccessDenied::NotAllowed
+            | AccessDenied::NoSecretReadPermission
+            | AccessDenied::NoSecretWritePermission
+            | AccessDenied::OnlyForApplications => true,
             // Password checks catch up with the leader by themselves, so they are not repeated.
             AccessDenied::NoUser | AccessDenied::Token(TokenError::Expired) => credentials.token.is_some(),
             AccessDenied::NoAdministrator => true,

@@ -9,6 +9,7 @@ pub mod listen;
 mod listeners;
 pub mod preview;
 mod request;
+pub mod secrets;
 mod selection;
 pub mod transfer;
 pub mod undo;
@@ -23,7 +24,7 @@ pub use self::history::ConfigHistoryReader;
 pub use self::listeners::ConfigListenerReports;
 use self::request::to_request_error;
 pub use self::request::{NewGrayVersion, PublishRequest, RawConfigName};
-use super::base::caller::Caller;
+use super::base::caller::{Caller, Identity};
 use super::base::dependencies::SharedDependencies;
 use super::base::error_mapping::table_read_error;
 use super::base::log::ReplicatedLog;
@@ -79,6 +80,15 @@ impl ServedVersion {
         }
     }
 
+    /// Whether the content refers to secrets. It must then pass [`Configs::resolve_secrets`] before it is served.
+    pub fn uses_secrets(&self) -> bool {
+        let attributes = match self {
+            ServedVersion::Formal(entry) => &entry.attributes,
+            ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => &gray.attributes,
+        };
+        !attributes.secret_versions.is_empty()
+    }
+
     /// MD5 of the content.
     pub fn md5(&self) -> Md5 {
         match self {
@@ -127,6 +137,7 @@ impl Configs {
                 state: Arc::clone(&shared.state),
                 push: Arc::clone(&push),
                 peers: shared.peers.clone(),
+                resolver: Arc::clone(&releases.resolver),
             },
             releases,
             log: shared.log.clone(),
@@ -171,7 +182,7 @@ impl Configs {
         new: PublishRequest<'_>,
         caller: &Caller,
     ) -> ValidatedPublish {
-        let version = new.version_selector();
+        let (version, references) = (new.version_selector(), new.references());
         let PublishRequest {
             name: _,
             content,
@@ -190,6 +201,7 @@ impl Configs {
             source_user,
             message,
             is_copy: _,
+            requires_secrets: _,
         } = new;
         let owned = |text: Option<&str>| text.unwrap_or_default().to_owned();
         // Nodes that run earlier versions do not distinguish an empty attribute from a missing one.
@@ -202,11 +214,10 @@ impl Configs {
             Cow::Owned(text) => Bytes::from(text),
             Cow::Borrowed(text) => Bytes::copy_from_slice(text.as_bytes()),
         };
-        let author = source_user
-            .filter(|user| !user.is_empty())
-            .unwrap_or(caller.user());
+        let author = source_user.filter(|user| !user.is_empty());
         let publish = Publish {
             key,
+            secrets: Vec::new(),
             md5: Md5::of(&content),
             content,
             kind: ConfigType::from_name(kind.unwrap_or_default()),
@@ -224,13 +235,14 @@ impl Configs {
             version,
             imported_history: Vec::new(),
             authorship: Authorship {
-                user: author.to_owned(),
+                user: author.unwrap_or(caller.user()).to_owned(),
                 message: owned(message),
                 ..self.authorship(caller)
             },
         };
         ValidatedPublish {
             publish: Box::new(publish),
+            references,
             is_copy: false,
         }
     }
@@ -372,6 +384,34 @@ impl Configs {
                 SelectedVersion::Gray(gray) => ServedVersion::Matched(gray),
             }),
         }
+    }
+
+    /// Returns a copy of a version with the values of its secrets in the content, and the MD5 of that content.
+    ///
+    /// # Errors
+    /// Same as [`SecretResolver::resolve`](super::secret_resolver::SecretResolver::resolve).
+    pub async fn resolve_secrets(&self, who: &Identity, mut served: ServedVersion) -> Result<ServedVersion> {
+        match &mut served {
+            ServedVersion::Formal(entry) => {
+                let (content, md5) = self
+                    .releases
+                    .resolver
+                    .resolve(who, &SelectedVersion::Formal(Arc::clone(entry)))
+                    .await?;
+                let entry = Arc::make_mut(entry);
+                (entry.content, entry.md5, entry.md5_hex) = (content, md5, md5.hex());
+            }
+            ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => {
+                let (content, md5) = self
+                    .releases
+                    .resolver
+                    .resolve(who, &SelectedVersion::Gray(Arc::clone(gray)))
+                    .await?;
+                let gray = Arc::make_mut(gray);
+                (gray.content, gray.md5, gray.md5_hex) = (content, md5, md5.hex());
+            }
+        }
+        Ok(served)
     }
 
     /// Removes a config or one of its gray versions. Succeeds if it does not exist.

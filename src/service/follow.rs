@@ -41,6 +41,7 @@ mod preview;
 mod progress;
 mod remote_configs;
 mod report;
+mod secrets;
 mod services;
 mod site_replication;
 mod start;

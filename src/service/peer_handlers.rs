@@ -77,7 +77,10 @@ impl Services {
             PeerQuery::Listened { ip } => {
                 encode_json(&self.configs.listeners.handle_listened_configs_query(&ip))
             }
-            PeerQuery::ClientMetrics(asked) => encode_json(&self.clients.local_metrics(&asked).await),
+            PeerQuery::ClientMetrics(asked) => {
+                self.configs.check_client_caches_visible(&asked).ok()?;
+                encode_json(&self.clients.local_metrics(&asked).await)
+            }
             PeerQuery::Observed {} => encode_json(&self.access.unauthorized_requests.recent_summaries()),
             PeerQuery::Busiest {} => encode_json(&self.clients.local_busiest_clients()),
             PeerQuery::Logins {} => encode_json(&self.access.logins()),
@@ -119,6 +122,10 @@ impl Services {
             }
             PeerQuery::ImportJob {} => encode_json(&self.migration.imports.local_status()),
             PeerQuery::CancelImport {} => encode_json(&self.migration.imports.cancel_local()),
+            PeerQuery::SecretKeys {} => encode_json(&self.configs.releases.resolver.fingerprints()),
+            PeerQuery::SecretListeners(check) => {
+                encode_json(&self.configs.releases.resolver.denied_listeners(&check).await)
+            }
             PeerQuery::Points { at } => encode_json(&self.cluster.digests_at_indexes(&at)),
         };
         response.filter(|response| response.len() < CALL_REPLY_BYTES_MAX)

@@ -28,6 +28,17 @@ use engine::shutdown::Shutdown;
 /// has a shorter timeout (`grpc`).
 const PEER_QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 
+/// Asks a node which listeners of a config may not read it with these secrets.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ListenerCheck {
+    pub(super) namespace: String,
+    pub(super) group: String,
+    pub(super) data_id: String,
+    pub(super) secrets: domain::model::SecretPins,
+    /// Kind, format version and expression of a gray rule. Only the listeners that it matches are checked.
+    pub(super) rule: Option<[String; 3]>,
+}
+
 /// A query to a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -175,6 +186,10 @@ pub(super) enum PeerQuery {
     ImportJob {},
     /// Cancels the running import of the node. Returns whether there was one.
     CancelImport {},
+    /// The fingerprints of the node's keys for secrets.
+    SecretKeys {},
+    /// The listeners of a config that may not read it with secrets.
+    SecretListeners(ListenerCheck),
     /// The clients that are connected over gRPC. Returns a list.
     Clients {
         /// Substring that the client's address, application, version or ID must contain.

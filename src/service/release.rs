@@ -5,19 +5,21 @@
 //! |---|---|
 //! | plan | a service turns a request into a [`Release`], without side effects |
 //! | permit | checks the permission for everything that the release writes |
-//! | check | validates the size, the owner of the namespace, and the syntax of the contents |
+//! | check | validates the size, the owner of the namespace, the references to secrets, and the syntax |
 //! | route | immediate, emergency, proposal, or scheduled; see [`ReleaseOptions`](super::base::release_options::ReleaseOptions) |
 //! | commit | one log entry. The state machine checks preconditions and rules when it applies the entry |
 //!
 //! A dry run takes the same path, but instead of committing it asks the state machine what the outcome would be.
 
 mod model;
+mod secret_references;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use serde::Serialize;
 
+pub(in crate::service) use self::model::References;
 use self::model::ReleaseEntryKind;
 pub use self::model::{Release, ValidatedPublish};
 use super::access::{Access, AccessRequirement};
@@ -27,6 +29,7 @@ use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use super::base::log::ReplicatedLog;
 use super::base::release_options::ProposalOptions;
 use super::proposals::Proposals;
+use super::secret_resolver::SecretResolver;
 use super::syntax::SyntaxChecker;
 use domain::access::{Action, Resource};
 use domain::config::GrayError;
@@ -50,8 +53,10 @@ pub struct Releases {
     memory_bytes: usize,
     log: ReplicatedLog,
     state: Arc<Reader>,
-    access: Arc<Access>,
+    pub(in crate::service) access: Arc<Access>,
     proposals: Arc<Proposals>,
+    /// Resolves references to secrets.
+    pub resolver: Arc<SecretResolver>,
 }
 
 /// The result of a release.
@@ -88,7 +93,12 @@ impl ReleaseResult {
 
 impl Releases {
     /// Creates the release service.
-    pub fn new(shared: &SharedDependencies, access: Arc<Access>, proposals: Arc<Proposals>) -> Releases {
+    pub fn new(
+        shared: &SharedDependencies,
+        access: Arc<Access>,
+        proposals: Arc<Proposals>,
+        resolver: Arc<SecretResolver>,
+    ) -> Releases {
         Releases {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
@@ -96,6 +106,7 @@ impl Releases {
             syntax: SyntaxChecker::new(shared),
             memory_bytes: shared.memory_bytes,
             proposals,
+            resolver,
         }
     }
 
@@ -114,6 +125,9 @@ impl Releases {
         }
         self.check_release_permissions(caller, &release)?;
         let reason = attach_reason(caller, &mut release)?;
+        if self.may_involve_secrets(&release) {
+            Box::pin(self.pin_secrets(caller, &mut release, &mut released.warnings)).await?;
+        }
         self.validate_release(caller, &mut release, &mut released.warnings)
             .await?;
         match caller.release_options.proposal {
@@ -127,6 +141,32 @@ impl Releases {
                 // Boxed, so that this rare path does not enlarge the future of every ordinary publish.
                 Box::pin(self.propose(caller, edit, &mut released)).await?;
             }
+        }
+        Ok(released)
+    }
+
+    /// Executes the parts of a release that may not fit into one log entry.
+    ///
+    /// # Errors
+    /// Same as [`Releases::execute`]. With several parts, the first ones may have been committed.
+    pub(in crate::service) async fn execute_parts(
+        &self,
+        caller: &Caller,
+        parts: Vec<Release>,
+    ) -> Result<ReleaseResult> {
+        if parts.len() > 1 && !caller.release_options.is_dry_run {
+            // Do a dry run first, so that a missing permission or an approval rule does not stop the release halfway.
+            let dry_run = caller.with_dry_run();
+            for part in &parts {
+                self.execute(&dry_run, part.clone()).await?;
+            }
+        }
+        let mut released = ReleaseResult {
+            is_dry_run: caller.release_options.is_dry_run,
+            ..ReleaseResult::default()
+        };
+        for part in parts {
+            released.merge(self.execute(caller, part).await?);
         }
         Ok(released)
     }
@@ -150,17 +190,25 @@ impl Releases {
         if let Some((namespace, name)) = &release.subject {
             return self.check_permission(caller, Resource::for_ai_resource(namespace, Some(name)), action);
         }
+        if release.is_rotation && caller.release_options.proposal.is_none() {
+            return Ok(());
+        }
         let mut keys = release.steps.iter().map(|step| step.key());
         keys.try_for_each(|key| self.check_permission(caller, Resource::config(key), action))
     }
 
     /// Rejects a release if the total config size would exceed this node's memory; all configs are kept in memory.
-    fn check_memory(&self, release: &Release) -> Result<()> {
+    /// `secret_bytes` is the size of a secret value that is stored along with it.
+    pub(in crate::service) fn check_memory(&self, release: &Release, secret_bytes: usize) -> Result<()> {
         let publishes = release.steps.iter().filter_map(|step| match &step.change {
             BatchStepOperation::Publish(publish) => Some(publish),
             BatchStepOperation::Remove(_) => None,
         });
-        let added: usize = publishes.clone().map(|publish| publish.content.len()).sum();
+        let added = secret_bytes
+            + publishes
+                .clone()
+                .map(|publish| publish.content.len())
+                .sum::<usize>();
         let (stored, limit) = (self.state.config_bytes(), self.memory_bytes / 4 * 3);
         if limit == 0 || stored + added <= limit {
             return Ok(());
@@ -183,7 +231,7 @@ impl Releases {
         release: &mut Release,
         warnings: &mut Vec<String>,
     ) -> Result<()> {
-        self.check_memory(release)?;
+        self.check_memory(release, 0)?;
         let is_together = matches!(release.entry_kind, ReleaseEntryKind::Batch);
         if is_together {
             self.log
@@ -377,6 +425,7 @@ impl RejectionContext {
     fn error(&self, rejection: Outcome) -> Error {
         match rejection {
             Outcome::CasMismatch => Error::CasMismatch,
+            Outcome::SecretRefused(error) => Error::Conflict(format!("{error}; nothing was changed")),
             Outcome::GrayRefused(error)
             | Outcome::BatchRefused {
                 reason: BatchStepError::Gray(error),

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use tokio::sync::Semaphore;
+use zeroize::Zeroizing;
 
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
@@ -11,16 +13,14 @@ use super::base::error_mapping::table_read_error;
 use super::base::log::ReplicatedLog;
 use super::namespace::Namespaces;
 use domain::config::{Publish, VersionSelector};
-use domain::model::{NamespaceId, validate};
+use domain::model::{Attributes, NamespaceId, validate};
+use domain::secret::reference;
 use domain::state::{Feature, Reader};
 use domain::syntax::{self, Format, Mode, PATTERNS_MAX, Rules};
 use engine::error::{Error, Result};
 
 /// Limits concurrent syntax checks in this process. Each uses several times the content size in memory.
 static CHECK_PERMITS: Semaphore = Semaphore::const_new(2);
-
-/// Data ID prefix of configs whose content is encrypted by clients.
-const ENCRYPTED_PREFIX: &str = "cipher-";
 
 /// The syntax rules of the namespaces, and the validation of content against them.
 #[derive(Clone, Debug)]
@@ -81,18 +81,13 @@ impl SyntaxChecker {
         let Some((format, mode)) = self.required_check(publish)? else {
             return Ok(None);
         };
-        let permit = CHECK_PERMITS.acquire().await;
-        let content = publish.content.clone();
-        let checked = tokio::task::spawn_blocking(move || {
-            let _permit = permit;
-            // The conversion is lossless: config contents are created from strings, so they are valid UTF-8.
-            syntax::check(format, &String::from_utf8_lossy(&content))
-        });
-        let checked = checked
-            .await
-            .map_err(|error| Error::Internal(error.to_string()))?;
-        let Err(found) = checked else { return Ok(None) };
-        let warning = found.to_string();
+        let content = match publish.secrets.is_empty() {
+            true => publish.content.clone(),
+            false => reference::replace(&publish.content, |_| None).into(),
+        };
+        let Some(warning) = find_syntax_error(format, content).await? else {
+            return Ok(None);
+        };
         if mode == Mode::Refuse && !is_copy && !self.is_previous_content(publish).await? {
             return Err(Error::Invalid(warning));
         }
@@ -104,12 +99,49 @@ impl SyntaxChecker {
         Ok(Some(warning))
     }
 
+    /// Checks the content of a publish with a new value of one of its secrets. The other references stay masked, so
+    /// that the result reveals nothing about their values. Returns a warning with only the position of the error.
+    ///
+    /// # Errors
+    /// The namespace rejects syntax errors, and the value causes one.
+    pub(super) async fn check_secret_value(
+        &self,
+        publish: &Publish,
+        name: &str,
+        value: &[u8],
+    ) -> Result<Option<String>> {
+        let Some((format, mode)) = self.required_check(publish)? else {
+            return Ok(None);
+        };
+        let resolved = Zeroizing::new(reference::replace(&publish.content, |found| {
+            (found == name).then_some(value)
+        }));
+        let Some(error) = find_syntax_error(format, Bytes::from_owner(resolved)).await? else {
+            return Ok(None);
+        };
+        let masked = reference::replace(&publish.content, |_| None);
+        if find_syntax_error(format, masked.into()).await?.is_some() {
+            // The stored content is already invalid, which its own check reports.
+            return Ok(None);
+        }
+        let (group, data_id, position) = (
+            publish.key.group(),
+            publish.key.data_id(),
+            syntax::without_content_excerpt(&error),
+        );
+        let warning = format!("{group}/{data_id} with the new value: {position}");
+        match mode {
+            Mode::Refuse => Err(Error::Invalid(warning)),
+            _ => Ok(Some(warning)),
+        }
+    }
+
     /// The format to check the content against, and the action on an error. `None` if the content is not checked.
     fn required_check(&self, publish: &Publish) -> Result<Option<(Format, Mode)>> {
         let key = &publish.key;
-        let is_encrypted =
-            key.data_id().starts_with(ENCRYPTED_PREFIX) || !publish.encrypted_data_key.is_empty();
-        let Some(format) = Format::for_config(publish.kind, key.data_id()).filter(|_| !is_encrypted) else {
+        let Some(format) =
+            Format::for_config(publish.kind, key.data_id()).filter(|_| !publish.is_encrypted_by_client())
+        else {
             return Ok(None);
         };
         let mode = self.rules(&key.namespace_id())?.mode_for_data_id(key.data_id());
@@ -127,14 +159,34 @@ impl SyntaxChecker {
     /// Whether the config has or had this content, in which case the publish is a rollback or changes only the
     /// description.
     async fn is_previous_content(&self, publish: &Publish) -> Result<bool> {
-        let (key, md5) = (publish.key.clone(), publish.md5);
-        if self.state.get(&key).is_some_and(|entry| entry.md5 == md5) {
-            return Ok(true);
-        }
-        let state = Arc::clone(&self.state);
-        let found = tokio::task::spawn_blocking(move || state.history_contains_md5(&key, md5)).await;
+        let is_current = self
+            .state
+            .get(&publish.key)
+            .is_some_and(|entry| entry.md5 == publish.md5);
+        Ok(is_current || self.attributes_in_history(publish).await?.is_some())
+    }
+
+    /// The attributes that the config had when it last had the published content; `None` if its history does not have
+    /// it.
+    pub(super) async fn attributes_in_history(&self, publish: &Publish) -> Result<Option<Arc<Attributes>>> {
+        let (state, key, md5) = (Arc::clone(&self.state), publish.key.clone(), publish.md5);
+        let found = tokio::task::spawn_blocking(move || state.history_attributes(&key, md5)).await;
         found
             .map_err(|error| Error::Internal(error.to_string()))?
             .map_err(table_read_error)
     }
+}
+
+/// Describes the first syntax error, which may quote the content.
+async fn find_syntax_error(format: Format, content: Bytes) -> Result<Option<String>> {
+    let permit = CHECK_PERMITS.acquire().await;
+    let checked = tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        // Contents are UTF-8, because they were created from strings.
+        syntax::check(format, &String::from_utf8_lossy(&content))
+    });
+    let checked = checked
+        .await
+        .map_err(|error| Error::Internal(error.to_string()))?;
+    Ok(checked.err().map(|found| found.to_string()))
 }

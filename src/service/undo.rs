@@ -67,19 +67,8 @@ impl Services {
         if caller.release_options.reason.is_empty() {
             caller.release_options.reason = format!("undo: release {oldest}");
         }
-        if parts.len() > 1 && !caller.release_options.is_dry_run {
-            // Do a dry run first, so that a missing permission or an approval rule does not stop the undo
-            // halfway.
-            let mut asking = caller.clone();
-            asking.release_options.is_dry_run = true;
-            for part in &parts {
-                releases.execute(&asking, part.clone()).await?;
-            }
-        }
-        (undone.entries, undone.released.is_dry_run) = (parts.len(), caller.release_options.is_dry_run);
-        for part in parts {
-            undone.released.merge(releases.execute(&caller, part).await?);
-        }
+        undone.entries = parts.len();
+        undone.released = releases.execute_parts(&caller, parts).await?;
         Ok(Some(undone))
     }
 
@@ -102,10 +91,7 @@ impl Services {
             return Ok(Default::default());
         }
         let (release, mut changes) = self.configs.plan_undo(caller, namespace, &ids)?;
-        let mut parts = match caller.release_options.proposal {
-            Some(_) => Vec::from_iter((!release.is_empty()).then_some(release)),
-            None => release.into_parts(),
-        };
+        let mut parts = release.into_parts_for(&caller.release_options);
         for (change, release) in self.ai.resources.plan_undo(caller, namespace, &ids)? {
             changes.push(change);
             parts.extend(release);

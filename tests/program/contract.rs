@@ -63,7 +63,14 @@ const RENAMED_COMMANDS: &[(&str, &str)] = &[
 ];
 
 /// Commands that version 0.4 does not have.
-const NEW_COMMANDS: &[&str] = &["config listeners", "version"];
+const NEW_COMMANDS: &[&str] = &[
+    "secret ls",
+    "secret new-key",
+    "secret rm",
+    "secret set",
+    "config listeners",
+    "version",
+];
 
 fn legacy_command_name(command: &str) -> &str {
     let renamed = RENAMED_COMMANDS.iter().find(|(name, _)| *name == command);

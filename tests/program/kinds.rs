@@ -121,6 +121,10 @@ async fn each_object_type_requires_permission_and_is_audited() {
     let (site, mut table) = (server_with_samples().await, ResultTable::default());
     let stranger = create_user(&site.server, &site.admin, "stranger", "other:*:*", "rw").await;
     let member = create_user(&site.server, &site.admin, "member", "source:*:*", "rw").await;
+    let grant = "POST /v1/auth/permissions?role=of-member&resource=source:*:secret/*&action=w";
+    site.send_http(&site.admin, grant, "")
+        .await
+        .expect("a permission");
     for thing in sample_objects("second") {
         let (kind, Some(write)) = (thing.kind, requests_for_kind(thing.kind).write) else {
             continue;
@@ -130,7 +134,11 @@ async fn each_object_type_requires_permission_and_is_audited() {
             kind,
             "write without the permission",
             &rejected,
-            Some("authorization failed"),
+            Some(if kind == StoredKind::Secret {
+                "write permission"
+            } else {
+                "authorization failed"
+            }),
         );
         if kind == StoredKind::ApprovalRule {
             // Skip this object: writing it would replace the existing approval rule, which itself needs approval.

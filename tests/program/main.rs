@@ -2,6 +2,7 @@
 
 mod bootstrap;
 mod commands;
+mod config_secrets;
 mod contract;
 mod dev;
 mod kinds;

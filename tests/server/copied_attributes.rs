@@ -34,6 +34,8 @@ fn all_attribute_fields() -> Vec<(&'static str, String)> {
         effect,
         schema,
         encrypted_data_key,
+        // The server sets this attribute. `tests/program/config_secrets.rs` covers it.
+        secret_versions: _,
     } = Attributes {
         kind: ConfigType::Yaml,
         app_name: "shop: a=b".into(),
@@ -43,6 +45,7 @@ fn all_attribute_fields() -> Vec<(&'static str, String)> {
         effect: Some(" effect ".into()),
         schema: Some("{\"type\":\"object\"}".into()),
         encrypted_data_key: "KEY+/=".into(),
+        secret_versions: Default::default(),
     };
     let given = |text: Option<Box<str>>| text.expect("a value").into_string();
     vec![

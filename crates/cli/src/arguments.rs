@@ -11,6 +11,7 @@ pub(crate) mod import;
 pub(crate) mod limit;
 pub(crate) mod naming;
 pub(crate) mod release_options;
+pub(crate) mod secret;
 pub(crate) mod server;
 pub(crate) mod summary;
 #[cfg(test)]
@@ -37,6 +38,7 @@ use self::follow::FollowCommand;
 use self::import::{ExportCommand, ImportCommand};
 use self::limit::LimitCommand;
 use self::naming::{MachineCommand, NamespaceCommand, ServiceCommand};
+use self::secret::SecretCommand;
 use self::server::ConnectionArgs;
 use self::webhook::WebhookCommand;
 use crate::profile;
@@ -73,6 +75,12 @@ pub(crate) enum Command {
     /// Read, publish, compare and search configs.
     #[command(subcommand)]
     Config(Box<ConfigCommand>),
+    /// Manage secrets: passwords that applications receive and people do not see.
+    ///
+    /// A config refers to a secret as ${rnacos.secret.NAME}. The server inserts the value only for applications that
+    /// have read permission for the secret.
+    #[command(subcommand)]
+    Secret(Box<SecretCommand>),
     /// Inspect services and register persistent instances.
     #[command(subcommand)]
     Service(ServiceCommand),

@@ -10,7 +10,9 @@ use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, StreamedResponse};
 use domain::model::{ConfigKey, NamespaceId, format_date_time};
-use engine::backup::{Backup, BackupError, BackupItemCounts, EntryWithAuthor, Manifest, PartialBackup};
+use engine::backup::{
+    Backup, BackupError, BackupItemCounts, BackupSecrets, EntryWithAuthor, Manifest, PartialBackup,
+};
 use engine::settings::Settings;
 use engine::terminal::print_error;
 
@@ -79,7 +81,7 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
     unfinished.push(".unfinished");
     let unfinished = download(&mut context.client, &params, unfinished.into()).await?;
     let (manifest, counts, _) = unfinished.verify_and_persist(|_| file.to_owned())?;
-    Ok(backup_summary(command.server.json, &manifest, counts))
+    Ok(backup_summary(command.server.json, &manifest, &counts))
 }
 
 /// Downloads a backup to a temporary file, which is deleted when the returned value is dropped.
@@ -145,14 +147,17 @@ fn for_each_config(backup: &Backup, found: impl FnMut(EntryWithAuthor)) -> Resul
 fn verify(file: &Path, json: bool) -> CommandResult {
     let backup = Backup::open(file)?;
     let counts = read_with_progress(&backup, Backup::verify)?;
-    Ok(backup_summary(json, &backup.manifest, counts))
+    Ok(backup_summary(json, &backup.manifest, &counts))
 }
 
-fn backup_summary(json: bool, manifest: &Manifest, counts: BackupItemCounts) -> Output {
+fn backup_summary(json: bool, manifest: &Manifest, counts: &BackupItemCounts) -> Output {
     if json {
-        return Output::json(
-            &serde_json::json!({"manifest": manifest, "counts": counts, "hasSecrets": counts.secrets > 0}),
-        );
+        let mut summary =
+            serde_json::json!({"manifest": manifest, "counts": counts, "hasSecrets": counts.secrets > 0});
+        if counts.config_secrets != BackupSecrets::default() {
+            summary["configSecrets"] = serde_json::json!(counts.config_secrets);
+        }
+        return Output::json(&summary);
     }
     let mut text = format!(
         "valid backup: created {} UTC, node {} of cluster {}, log index {}, version {}\n{}, {}, {}, {}, {}, {}\n",
@@ -173,6 +178,7 @@ fn backup_summary(json: bool, manifest: &Manifest, counts: BackupItemCounts) -> 
         (_, Some(true)) => ALL_SECRETS_WARNING,
         _ => SOME_SECRETS_WARNING,
     });
+    text.push_str(&config_secrets_hint(&counts.config_secrets));
     text.push('\n');
     if !manifest.is_current {
         text.push_str(
@@ -180,6 +186,20 @@ fn backup_summary(json: bool, manifest: &Manifest, counts: BackupItemCounts) -> 
         );
     }
     Output::text(text)
+}
+
+/// Describes what a restored cluster needs to serve the configs that use secrets. Empty if there are none.
+fn config_secrets_hint(secrets: &BackupSecrets) -> String {
+    let keys = Vec::from_iter(secrets.required_keys.iter().map(String::as_str)).join(", ");
+    let included = (secrets.count > 0).then(|| {
+        let count = format_count(secrets.count, "encrypted secret");
+        format!("\nThe backup contains {count}. RNACOS_SECRETS_KEY_FILE needs the keys with these fingerprints: {keys}")
+    });
+    let missing = (!secrets.missing.is_empty()).then(|| {
+        let names = secrets.missing.join(", ");
+        format!("\nThe backup does not contain these secrets; after a restore, set them again with `rnacos secret set`: {names}")
+    });
+    included.into_iter().chain(missing).collect()
 }
 
 fn list(file: &Path, json: bool) -> CommandResult {
@@ -222,7 +242,7 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     let counts = read_with_progress(&backup, Backup::verify)?;
     if command.dry_run {
         backup.check_restore_directory(dir)?;
-        return Ok(backup_summary(command.server.json, &backup.manifest, counts));
+        return Ok(backup_summary(command.server.json, &backup.manifest, &counts));
     }
     let cluster = &settings.cluster;
     let id = read_with_progress(&backup, |backup| {
@@ -240,6 +260,7 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
         let has_own_secret = settings.access.token_keys.is_some();
         report.push_str(credentials_hint(manifest.with_secrets, has_own_secret));
     }
+    report.push_str(&config_secrets_hint(&counts.config_secrets));
     Ok(Output::success(command.server.json, report))
 }
 

@@ -19,6 +19,7 @@ use crate::{Context, Failure, config, health};
 use engine::clock;
 use engine::error::with_causes;
 use engine::platform::{HangupSignal, StopSignals};
+use engine::secret_keys::generate_key;
 use engine::settings::{self, Settings};
 use engine::terminal::{print, print_error};
 
@@ -99,9 +100,15 @@ pub struct DevServer {
 }
 
 impl DevServer {
-    pub(crate) fn new(command: DevCommand, flags: Flags) -> Result<DevServer, String> {
+    pub(crate) fn new(command: DevCommand, mut flags: Flags) -> Result<DevServer, String> {
         let dir = tempfile::Builder::new().prefix("rnacos-dev-").tempdir();
         let dir = dir.map_err(|error| format!("failed to create a temporary directory: {error}"))?;
+        let key_file = dir.path().join("secrets.key");
+        let written = std::fs::write(&key_file, generate_key());
+        written.map_err(|error| format!("failed to create {}: {error}", key_file.display()))?;
+        flags
+            .entry("RNACOS_SECRETS_KEY_FILE".to_owned())
+            .or_insert_with(|| key_file.display().to_string());
         Ok(DevServer { command, flags, dir })
     }
 

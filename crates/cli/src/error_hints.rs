@@ -33,6 +33,8 @@ pub(crate) fn error_with_hint(error: &ClientError) -> String {
     }
     let text = strip_error_codes(&text);
     let advice = match error {
+        // These messages name the required permission.
+        ClientError::NotAllowed(_) if has("permission for the secret") || has("each of its secrets") => "",
         // Different credentials would not help, because the change requires approvals.
         ClientError::NotAllowed(_) if has("others must approve") || has(APPROVAL_REQUIRED_MESSAGE) => "",
         ClientError::NotAllowed(_) if has("no administrator") => {

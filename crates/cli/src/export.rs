@@ -6,6 +6,7 @@ mod instances;
 mod prompts_and_skills;
 mod r_nacos_file;
 mod remote_only;
+mod secrets;
 mod target;
 
 use std::fs::File;
@@ -15,8 +16,11 @@ use std::path::Path;
 use tokio::sync::mpsc::{self, Receiver};
 
 use self::remote_only::{LocalItems, RemoteOnlyScan};
+use self::secrets::SecretFilter;
 use self::target::TargetRegistry;
-use crate::arguments::import::{ConflictPolicyArg, ExportCommand, MigrationOptions, RemoteRegistryArgs};
+use crate::arguments::import::{
+    ConflictPolicyArg, ExportCommand, ExportSecretsArgs, MigrationOptions, RemoteRegistryArgs,
+};
 use crate::import::report::output;
 use crate::import::sources::{remote_credentials, remote_registry_route};
 use crate::import::{config_md5s, finish_report, ignore_closed_channel};
@@ -41,23 +45,33 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
         ExportCommand::Zip {
             file,
             namespace,
+            secrets,
             server,
         } => {
             let mut context = Context::read_only(&server, settings)?
                 .check_namespaces(&[&namespace])
                 .await?;
             crate::namespace::require_namespace(&mut context, &namespace).await?;
-            let params = [("namespaceId", namespace.as_str()), ("exportV2", "true")];
-            let streamed = context
-                .client
-                .request_streamed("/v3/admin/cs/config/export", &params)
+            let client = &mut context.client;
+            let mut excluded = items_excluded_from_zip(client, &namespace).await?;
+            if secrets.resolve_secrets {
+                secrets::write_resolved_zip(client, &namespace, &file).await?;
+            } else {
+                let params = [("namespaceId", namespace.as_str()), ("exportV2", "true")];
+                save_download(
+                    client
+                        .request_streamed("/v3/admin/cs/config/export", &params)
+                        .await?,
+                    &file,
+                )
                 .await?;
-            save_download(streamed, &file).await?;
+                excluded.extend(secrets::configs_excluded_from_zip(client, &namespace).await?);
+            }
             let mut sentence = format!(
                 "exported the configs of namespace {namespace} to {}",
                 file.display()
             );
-            for left in items_excluded_from_zip(&mut context.client, &namespace).await? {
+            for left in excluded {
                 sentence.push_str(&format!("\n- {left}"));
             }
             if ["/dev/stdout", "/dev/fd/1"]
@@ -69,14 +83,17 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             }
             Ok(Output::success(server.json, sentence))
         }
-        ExportCommand::Nacos { remote, prune, how } => {
-            export_to_registry(&remote, &how, SourceProduct::Nacos, prune, settings).await
+        ExportCommand::Nacos {
+            remote,
+            prune,
+            secrets,
+            how,
+        } => export_to_registry(&remote, &how, SourceProduct::Nacos, prune, secrets, settings).await,
+        ExportCommand::RNacos { remote, secrets, how } if !is_server_address(&remote.at) => {
+            r_nacos_file::export_to_file(Path::new(&remote.at), &how, secrets, settings).await
         }
-        ExportCommand::RNacos { remote, how } if !is_server_address(&remote.at) => {
-            r_nacos_file::export_to_file(Path::new(&remote.at), &how, settings).await
-        }
-        ExportCommand::RNacos { remote, how } => {
-            export_to_registry(&remote, &how, SourceProduct::RNacos, false, settings).await
+        ExportCommand::RNacos { remote, secrets, how } => {
+            export_to_registry(&remote, &how, SourceProduct::RNacos, false, secrets, settings).await
         }
     }
 }
@@ -137,6 +154,7 @@ async fn export_to_registry(
     how: &MigrationOptions,
     kind: SourceProduct,
     prunes: bool,
+    secrets: ExportSecretsArgs,
     settings: &Settings,
 ) -> CommandResult {
     // With `--prune`, a stale read would delete configs from the target only because the node has not
@@ -156,13 +174,21 @@ async fn export_to_registry(
     }
     let mut target = TargetRegistry::open(client, context.client.clone(), kind, base).await?;
     if how.policy == ConflictPolicyArg::Abort {
-        let planned = copy_items(&mut context.client, &mut target, how, prunes, true).await?;
+        let planned = copy_items(&mut context.client, &mut target, how, prunes, secrets, true).await?;
         if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
             let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
             return Ok(output(&planned, context.json, true).with_failure_exit_code(is_no));
         }
     }
-    let mut report = copy_items(&mut context.client, &mut target, how, prunes, how.dry_run).await?;
+    let mut report = copy_items(
+        &mut context.client,
+        &mut target,
+        how,
+        prunes,
+        secrets,
+        how.dry_run,
+    )
+    .await?;
     if !how.dry_run {
         target.base.store(&mut context.client).await;
         compare_configs(&mut target.client, &mut report).await?;
@@ -196,17 +222,22 @@ async fn copy_items(
     target: &mut TargetRegistry,
     how: &MigrationOptions,
     prunes: bool,
+    secrets: ExportSecretsArgs,
     dry_run: bool,
 ) -> Result<Report, Failure> {
     let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
     let wanted = ImportFilter::new([], how.without_users);
+    let secrets = SecretFilter {
+        source: source_client.clone(),
+        args: secrets,
+    };
     let reading = async {
         let read = live_server::read_live_server(source_client, SourceProduct::Nacos, &wanted, &sender).await;
         drop(sender);
         ignore_closed_channel(read)
     };
     let mut ours = LocalItems::default();
-    let taking = write_items(receiver, target, &mut ours, how, dry_run);
+    let taking = write_items(receiver, target, &mut ours, secrets, how, dry_run);
     let (read, taken) = tokio::join!(Box::pin(reading), Box::pin(taking));
     let mut report = finish_report(read, taken?)?;
     for (label, done) in report.items() {
@@ -235,6 +266,7 @@ async fn write_items(
     mut found: Receiver<SourceEvent>,
     target: &mut TargetRegistry,
     ours: &mut LocalItems,
+    mut secrets: SecretFilter,
     how: &MigrationOptions,
     dry_run: bool,
 ) -> Result<Report, Failure> {
@@ -254,6 +286,9 @@ async fn write_items(
                     });
                     continue;
                 }
+                let Some(item) = secrets.apply(item, &mut report).await? else {
+                    continue;
+                };
                 if let Item::Config(it) = &item {
                     let md5 = domain::model::Md5::of(it.content.as_bytes()).to_string();
                     report.md5s.insert(it.name.clone(), md5);

@@ -33,6 +33,7 @@ mod profile;
 mod progress;
 mod recover;
 mod release;
+mod secret;
 mod server_selection;
 mod service;
 mod typo_hints;
@@ -43,6 +44,7 @@ mod webhook;
 use std::path::Path;
 use std::process::ExitCode;
 
+use self::arguments::secret::SecretCommand;
 pub use self::arguments::summary::commands_markdown;
 use self::arguments::{Action, ArgumentsError, Command};
 use self::context::Context;
@@ -181,6 +183,7 @@ fn resolve_target_server(
             ));
         }
         Command::Backup(backup) if backup.query.is_some() => {}
+        Command::Secret(secret) if matches!(**secret, SecretCommand::NewKey { .. }) => {}
         // `rnacos health` resolves the server address again for each attempt.
         Command::Cluster(_)
         | Command::Health(_)
@@ -195,6 +198,7 @@ fn resolve_target_server(
 async fn execute(command: Command, settings: &Settings, selection: &ServerSelection) -> CommandResult {
     match command {
         Command::Config(command) => Box::pin(config::run(&command, settings)).await,
+        Command::Secret(command) => Box::pin(secret::run(&command, settings)).await,
         Command::Service(command) => service::run(&command, settings).await,
         Command::Machine(command) => machine::run(&command, settings).await,
         Command::Namespace(command) => namespace::run(&command, settings).await,

@@ -2,8 +2,9 @@
 
 use http::header::ALLOW;
 use http::{Method, StatusCode};
-use serde_json::{Map, Value};
+use serde_json::{Value, json};
 
+use super::attributes::REQUIRE_SECRETS_FIELD;
 use super::configs::{Condition, NewConfig};
 use super::transport::ApiRequest;
 use super::{Client, HttpResponse, Result};
@@ -59,12 +60,11 @@ impl<'a> ConfigChange<'a> {
             Condition::Md5(md5) => fields.push(("md5", md5)),
             Condition::Absent => fields.push(("md5", "")),
         }
-        let fields = fields.into_iter();
-        Value::Object(
-            fields
-                .map(|(name, value)| (name.to_owned(), value.into()))
-                .collect::<Map<_, _>>(),
-        )
+        let fields = fields.into_iter().map(|(name, value)| match (name, self.new) {
+            (REQUIRE_SECRETS_FIELD, Some(new)) => ("secretVersions", json!(new.attributes.secret_versions)),
+            _ => (name, value.into()),
+        });
+        Value::from_iter(fields)
     }
 }
 
@@ -83,6 +83,8 @@ impl Client {
         if self.is_v1_only {
             return Ok(false);
         }
+        self.check_secret_support(changes.iter().filter_map(|change| Some(change.new?.attributes)))
+            .await?;
         let changes = Value::from_iter(changes.iter().copied().map(ConfigChange::to_json)).to_string();
         let mut params = vec![("namespaceId", namespace), ("changes", changes.as_str())];
         if !message.is_empty() {

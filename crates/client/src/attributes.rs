@@ -5,7 +5,10 @@ use serde_json::Value;
 
 use super::first_field_as_string;
 use domain::model;
-use domain::model::ConfigType;
+use domain::model::{ConfigType, SecretPins};
+
+/// The form field that makes the server reject content whose references to secrets do not resolve.
+pub(super) const REQUIRE_SECRETS_FIELD: &str = "requireSecrets";
 
 /// The attributes of a config. An empty string means that the attribute is not set.
 ///
@@ -38,6 +41,10 @@ pub struct Attributes {
     /// `None` if it is unknown whether the config has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub encrypted_data_key: Option<String>,
+    /// The versions of the secrets that the content refers to. The server selects them, so a publish only states
+    /// whether the references must resolve.
+    #[serde(skip_serializing_if = "SecretPins::is_empty")]
+    pub secret_versions: SecretPins,
 }
 
 impl From<&model::Attributes> for Attributes {
@@ -51,6 +58,7 @@ impl From<&model::Attributes> for Attributes {
             effect,
             schema,
             encrypted_data_key,
+            secret_versions,
         } = attributes;
         let given = |text: &Option<Box<str>>| text.as_deref().unwrap_or_default().to_owned();
         Attributes {
@@ -62,6 +70,7 @@ impl From<&model::Attributes> for Attributes {
             effect: given(effect),
             schema: given(schema),
             encrypted_data_key: Some(encrypted_data_key.to_string()),
+            secret_versions: secret_versions.clone(),
         }
     }
 }
@@ -78,6 +87,7 @@ impl Attributes {
             effect,
             schema,
             encrypted_data_key,
+            secret_versions,
         } = self;
         let given = |text: &String| (!text.is_empty()).then(|| text.as_str().into());
         model::Attributes {
@@ -92,6 +102,7 @@ impl Attributes {
             effect: given(effect),
             schema: given(schema),
             encrypted_data_key: encrypted_data_key.as_deref().unwrap_or_default().into(),
+            secret_versions: secret_versions.clone(),
         }
     }
 
@@ -106,6 +117,7 @@ impl Attributes {
             effect: first_field_as_string(row, &["effect"]),
             schema: first_field_as_string(row, &["schema"]),
             encrypted_data_key: Some(first_field_as_string(row, &["encryptedDataKey"])),
+            secret_versions: secret_versions_of(row),
         }
     }
 
@@ -130,6 +142,7 @@ impl Attributes {
                 .get("encryptedDataKey")
                 .is_some()
                 .then(|| first_field_as_string(row, &["encryptedDataKey"])),
+            secret_versions: secret_versions_of(&row["attributes"]),
         }
     }
 
@@ -144,6 +157,7 @@ impl Attributes {
             effect,
             schema,
             encrypted_data_key,
+            secret_versions,
         } = self;
         let key = encrypted_data_key.as_deref().unwrap_or_default();
         let all = [
@@ -155,6 +169,10 @@ impl Attributes {
             ("effect", effect),
             ("schema", schema),
             ("encryptedDataKey", key),
+            (
+                REQUIRE_SECRETS_FIELD,
+                if secret_versions.is_empty() { "" } else { "true" },
+            ),
         ];
         all.into_iter().filter(|(_, value)| !value.is_empty()).collect()
     }
@@ -173,6 +191,7 @@ impl Attributes {
             effect,
             schema,
             encrypted_data_key,
+            secret_versions,
         } = self;
         let either = |own: String, other: &String| if own.is_empty() { other.clone() } else { own };
         Attributes {
@@ -184,10 +203,15 @@ impl Attributes {
             effect: either(effect, &other.effect),
             schema: either(schema, &other.schema),
             encrypted_data_key: encrypted_data_key.or_else(|| other.encrypted_data_key.clone()),
+            secret_versions: if secret_versions.is_empty() {
+                other.secret_versions.clone()
+            } else {
+                secret_versions
+            },
         }
     }
 
-    /// User-facing names of the attributes that differ.
+    /// User-facing names of the attributes that differ. Secret versions are ignored, because a publish cannot set them.
     pub fn differing_attribute_names(&self, other: &Attributes) -> Vec<&'static str> {
         let Attributes {
             kind,
@@ -198,6 +222,7 @@ impl Attributes {
             effect,
             schema,
             encrypted_data_key,
+            secret_versions: _,
         } = self;
         let key = |key: &Option<String>| key.clone().unwrap_or_default();
         let all = [
@@ -221,4 +246,8 @@ impl Attributes {
             .as_ref()
             .is_some_and(|key| !key.is_empty())
     }
+}
+
+fn secret_versions_of(row: &Value) -> SecretPins {
+    SecretPins::deserialize(&row["secretVersions"]).unwrap_or_default()
 }

@@ -138,6 +138,7 @@ impl Client {
     /// [`ClientError::Conflict`] if the current version is not the expected one. Also fails if the server rejects the
     /// request or does not respond.
     pub async fn publish(&mut self, key: ResourceKey<'_>, new: NewConfig<'_>) -> Result<()> {
+        self.check_secret_support([new.attributes]).await?;
         let condition = new.condition.cas_md5_header().map(|md5| ("casMd5", md5));
         let with = |mut params: Vec<_>, tags_name: &'static str| {
             params.push(("content", new.content));

@@ -27,6 +27,7 @@ impl Client {
         content: &str,
         attributes: &Attributes,
     ) -> Result<()> {
+        self.check_secret_support([attributes]).await?;
         let headers = match audience {
             GrayReleaseTarget::Addresses(addresses) => vec![("betaIps", addresses)],
             GrayReleaseTarget::Tag(_) => Vec::new(),

@@ -81,6 +81,7 @@ impl Limits {
             effect,
             schema,
             encrypted_data_key,
+            secret_versions: _,
         } = attributes;
         let given = validate::Attributes {
             config_tags: tags,

@@ -20,6 +20,8 @@ pub struct ReleaseOptions {
     pub is_dry_run: bool,
     /// ID of an earlier release to which these changes are added.
     pub part_of: Option<u64>,
+    /// Whether a reference to a secret is added even if current listeners may not read the secret.
+    pub is_forced: bool,
 }
 
 impl ReleaseOptions {
@@ -58,6 +60,7 @@ impl ReleaseOptions {
             ("emergencyReason", json!(self.emergency)),
             ("dryRun", json!(self.is_dry_run)),
             ("partOf", json!(self.part_of)),
+            ("force", json!(self.is_forced)),
         ];
         let is_given = |value: &Value| !value.is_null() && *value != false && *value != "";
         all.into_iter().filter(|(_, value)| is_given(value)).collect()
@@ -134,6 +137,8 @@ impl Client {
         reason: &str,
         route: &ReleaseOptions,
     ) -> Result<Option<ReleaseResult>> {
+        self.check_secret_support(changes.iter().filter_map(|change| Some(change.new?.attributes)))
+            .await?;
         let changes = changes.iter().map(|change| {
             let mut change = change.to_json();
             change["namespaceId"] = namespace.into();
@@ -145,7 +150,7 @@ impl Client {
             // Fall back to the proposal route of rnacos 0.3, which accepts the same request body.
             response = self.post_release("/v3/console/rnacos/proposals", &body).await?;
         }
-        response.map(parse_release_response).transpose()
+        response.map(parse_response).transpose()
     }
 
     /// Reverts releases, in one namespace or in all. `None` if the server does not support releases.
@@ -171,7 +176,7 @@ impl Client {
             .await?;
         response
             .filter(|response| !response.is_null())
-            .map(parse_release_response)
+            .map(parse_response)
             .transpose()
     }
 
@@ -209,7 +214,7 @@ fn release_request_body(
     Value::from_iter(fields).to_string().into()
 }
 
-fn parse_release_response<Answer: serde::de::DeserializeOwned>(response: Value) -> Result<Answer> {
+pub(super) fn parse_response<T: serde::de::DeserializeOwned>(response: Value) -> Result<T> {
     serde_json::from_value(response)
         .map_err(|error| ClientError::Refused(format!("failed to parse the server's response: {error}")))
 }

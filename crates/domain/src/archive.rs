@@ -49,6 +49,8 @@ pub struct Writer<W: Write> {
     manifest: String,
     /// Configs that were skipped because the format cannot represent them, one per line.
     skipped: String,
+    /// Configs that were skipped because they use secrets, one per line.
+    with_secrets: String,
 }
 
 impl<W: Write> Writer<W> {
@@ -59,15 +61,22 @@ impl<W: Write> Writer<W> {
             format,
             manifest: format.header().to_owned(),
             skipped: String::new(),
+            with_secrets: String::new(),
         }
     }
 
     /// Adds a config. The V1 manifest cannot store an encrypted data key, so a config with a key is skipped: it could
-    /// not be decrypted. The archive then has an entry that lists the skipped configs.
+    /// not be decrypted. A config that uses secrets is always skipped, because Nacos would serve its
+    /// references unresolved. The archive then has an entry that lists the skipped configs.
     ///
     /// # Errors
     /// Writing to the destination fails.
     pub fn add(&mut self, about: &ConfigDescriptor, content: &[u8]) -> io::Result<()> {
+        if !about.attributes.secret_versions.is_empty() {
+            self.with_secrets
+                .push_str(&format!("{}/{}\r\n", about.group, about.data_id));
+            return Ok(());
+        }
         let path = paths::entry_path(&about.group, &about.data_id);
         let is_usual = path == paths::standard_entry_path(&about.group, &about.data_id)
             && ManifestFormat::from_file_name(&about.data_id).is_none();
@@ -86,11 +95,17 @@ impl<W: Write> Writer<W> {
     /// # Errors
     /// Writing to the destination fails.
     pub fn finish(mut self) -> io::Result<()> {
-        let left_out = std::mem::take(&mut self.skipped);
-        if !left_out.is_empty() {
-            let reason = "These configs were skipped. The export format (export=true) cannot store the key of an encrypted \
-                 config, or certain config names. Export them with exportV2=true.\r\n\r\n";
-            self.write_entry(SKIPPED_CONFIGS_ENTRY, format!("{reason}{left_out}").as_bytes())?;
+        let unsupported = "These configs were skipped. The export format (export=true) cannot store the key of an encrypted \
+             config, or certain config names. Export them with exportV2=true.";
+        let with_secrets = "These configs were skipped, because they use secrets. To export them with the values, run: \
+             rnacos export zip --resolve-secrets";
+        let lists = [(unsupported, &self.skipped), (with_secrets, &self.with_secrets)].into_iter();
+        let lists = lists.filter(|(_, names)| !names.is_empty());
+        let report: String = lists
+            .map(|(reason, names)| format!("{reason}\r\n\r\n{names}"))
+            .collect();
+        if !report.is_empty() {
+            self.write_entry(SKIPPED_CONFIGS_ENTRY, report.as_bytes())?;
         }
         let manifest = std::mem::take(&mut self.manifest);
         // Nacos adds the V1 manifest only if it is not empty.

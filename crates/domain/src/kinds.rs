@@ -67,6 +67,8 @@ kinds! {
     Prompt: "prompts",
     /// A skill with its versions.
     Skill: "skills",
+    /// A secret with its encrypted versions.
+    Secret: "secrets",
     /// The settings of a service and its clusters.
     Service: "service settings",
     /// A persistent instance.
@@ -199,7 +201,7 @@ pub enum CountLimit {
 use StoredKind::{
     Agent, ApprovalRule, Audit, ClientLimit, Config, Follow, History, Instance, Lock, LoginSetting,
     McpServer, Membership, Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal, Quota, Role,
-    Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
+    Secret, Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
 };
 
 impl StoredKind {
@@ -223,6 +225,7 @@ impl StoredKind {
             Agent => Groups(&[agent::AGENT_SUMMARY_GROUP, agent::AGENT_CARD_GROUP]),
             Prompt => Prefix(&[t::AI_RESOURCES, t::AI_RESOURCE_CONTENTS], "prompt"),
             Skill => Prefix(&[t::AI_RESOURCES, t::AI_RESOURCE_CONTENTS], "skill"),
+            Secret => Tables(&[t::SECRETS]),
             Service => Tables(&[t::SERVICES, t::CLUSTERS]),
             Instance => Tables(&[t::INSTANCES]),
             Override => Tables(&[t::OVERRIDES]),
@@ -250,7 +253,8 @@ impl StoredKind {
     pub fn is_namespaced(self) -> bool {
         match self {
             Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
-            | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting | Quota => true,
+            | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting | Quota
+            | Secret => true,
             Membership | Session | Switch | Webhook | ClientLimit | User | Role | Permission | Token
             | LoginSetting | SigningSecret | Audit | Lock | Follow => false,
         }
@@ -263,6 +267,7 @@ impl StoredKind {
             Config | Variant | Proposal | NamespaceSetting => WriteAccess::Permitted(access::Kind::Config),
             McpServer | Agent | Prompt | Skill => WriteAccess::Permitted(access::Kind::Ai),
             Service | Instance | Override => WriteAccess::Permitted(access::Kind::Naming),
+            Secret => WriteAccess::Permitted(access::Kind::Secret),
             Lock => WriteAccess::Permitted(access::Kind::Lock),
             Membership | Namespace | ApprovalRule | SyntaxRule | Quota | Switch | Webhook | ClientLimit
             | User | Role | Permission | Token | LoginSetting | Follow => WriteAccess::Administrator,
@@ -278,6 +283,7 @@ impl StoredKind {
             Config | Variant | McpServer | Agent => &[A::ConfigPublish, A::ConfigRemove],
             Prompt => &[A::PromptChange, A::PromptDelete],
             Skill => &[A::SkillChange, A::SkillDelete],
+            Secret => &[A::SecretSet, A::SecretDelete, A::SecretExport],
             Service => &[
                 A::ServiceCreate,
                 A::ServiceUpdate,
@@ -332,7 +338,7 @@ impl StoredKind {
             Proposal => Some(WebhookTopic::Proposal),
             Namespace | Prompt | Skill | Service | Override | ApprovalRule | SyntaxRule
             | NamespaceSetting | Quota | Switch | Webhook | ClientLimit | User | Role | Permission
-            | Token | LoginSetting | Audit | Follow => Some(WebhookTopic::Administration),
+            | Token | LoginSetting | Audit | Follow | Secret => Some(WebhookTopic::Administration),
             Membership | Session | History | Instance | SigningSecret | Lock => None,
         }
     }
@@ -342,7 +348,7 @@ impl StoredKind {
         match self {
             Membership | Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
-            | Quota | Switch | Webhook | ClientLimit | Follow => BackupInclusion::All,
+            | Quota | Switch | Webhook | ClientLimit | Follow | Secret => BackupInclusion::All,
             User | Role | Permission | Token | LoginSetting | SigningSecret | Audit => {
                 BackupInclusion::WithUsers
             }
@@ -355,7 +361,7 @@ impl StoredKind {
         match self {
             // With these secrets, a restored cluster would accept the original cluster's tokens. The URL of a chat
             // webhook contains its access token.
-            Token | SigningSecret | Webhook => SecretRedaction::Whole,
+            Token | SigningSecret | Webhook | Secret => SecretRedaction::Whole,
             User => SecretRedaction::Part("password hash"),
             Follow => SecretRedaction::Part("password"),
             // rnacos 0.3 wrote the credentials of a synced registry into change reasons.
@@ -375,6 +381,8 @@ impl StoredKind {
             Membership | Session | History | Service | Instance | Override | Proposal | SyntaxRule
             | NamespaceSetting | Quota | Switch | Webhook | ClientLimit | User | Role | Permission
             | Token | LoginSetting | SigningSecret | Audit | Lock | Follow => ApprovalScope::No,
+            // A new version takes effect only through a release of the configs that use it, and rules apply to those.
+            Secret => ApprovalScope::No,
         }
     }
 
@@ -384,7 +392,7 @@ impl StoredKind {
         match self {
             Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
             | Instance | Override | Proposal | Webhook | ClientLimit | User | Role | Permission | Token
-            | Audit | Lock | Follow => true,
+            | Audit | Lock | Follow | Secret => true,
             // Objects of these kinds are small and are only ever replaced.
             Membership | Session | ApprovalRule | SyntaxRule | NamespaceSetting | Quota | Switch
             | LoginSetting | SigningSecret => false,
@@ -429,6 +437,7 @@ impl StoredKind {
                 "versions per skill",
                 "`rnacos skill rm NAME --keep N`",
             ),
+            Secret => count(crate::secret::SECRETS_MAX, "secrets", "`rnacos secret rm NAME`"),
             Proposal => count(
                 crate::proposal::OPEN_PROPOSALS_MAX,
                 "open proposals",

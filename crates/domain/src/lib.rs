@@ -16,6 +16,7 @@ pub mod namespace;
 pub mod naming;
 pub mod overload;
 pub mod proposal;
+pub mod secret;
 pub mod seeded;
 pub mod state;
 pub mod syntax;

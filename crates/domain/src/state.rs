@@ -56,7 +56,7 @@ pub use audit::{AUDIT_ROWS_MAX, Record};
 pub use command::{
     Author, AuthorType, BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope,
     HistoryRetentionBoundary, IMPORTED_HISTORY_MAX, LOCK_EXPIRIES_MAX, NAMING_BATCH_MAX,
-    NAMING_SWITCH_BYTES_MAX, NamingCommand, ProposalEdit, REMOVE_BATCH_MAX,
+    NAMING_SWITCH_BYTES_MAX, NamingCommand, ProposalEdit, REMOVE_BATCH_MAX, decode_secret, encode_secret,
 };
 pub use dedup::DEDUP_WINDOW as SESSION_WINDOW;
 pub use digest::{DIGEST_VERSION as DIGEST_DEFINITION, Digest};
@@ -69,6 +69,7 @@ pub use row_codec::{RowError, STATE_REPAIR_LAYOUT};
 
 use crate::model::NamespaceId;
 use crate::proposal::{ProposalIndex, Rules};
+use crate::secret::Secrets;
 use audit::AuditLogState;
 use dedup::Sessions;
 use history_ranges::OrphanedHistories;
@@ -121,6 +122,8 @@ pub struct State {
     rules: Rules,
     /// All proposals, by ID.
     proposals: ProposalIndex,
+    /// All secrets. Readers share the value until the next change.
+    secrets: Arc<Secrets>,
     /// Number of locks that are held or waited for.
     locks: usize,
     trim_from: apply::TrimCursor,
@@ -192,6 +195,7 @@ impl State {
             audit: loaded.audit,
             rules: loaded.rules,
             proposals: loaded.proposals,
+            secrets: reader.secrets(),
             locks: loaded.locks,
             trim_from: apply::TrimCursor::default(),
             failed: false,
@@ -295,6 +299,7 @@ impl State {
         let point = DigestAtIndex::new(self.applied, self.digest);
         self.reader
             .replace_in_memory_state(loaded.view, point, self.level);
+        self.secrets = self.reader.secrets();
         Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! Backup files: reading the manifest, verifying a file, listing its contents, and restoring it into a data directory.
 //! `storage::backup` defines the file format.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -17,6 +18,8 @@ use domain::access::DirectoryChange;
 pub use domain::config::{
     ConfigHistoryRow, EntryWithAuthor, GrayVersion, Operation, VersionSelector as Version,
 };
+use domain::model::{Attributes, ConfigKey};
+use domain::secret::SecretId;
 pub use domain::state::backup::BackupRow;
 pub use domain::state::backup::BackupScope;
 use domain::state::backup::{decode_backup_row, has_secret, restored_row};
@@ -51,7 +54,7 @@ pub struct Manifest {
 }
 
 /// Number of items in a backup, by kind.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupItemCounts {
     /// Number of namespaces, excluding the default namespace.
@@ -70,6 +73,21 @@ pub struct BackupItemCounts {
     /// secrets in backups created without users.
     #[serde(skip)]
     pub secrets: u64,
+    /// The encrypted secrets that configs refer to.
+    #[serde(skip)]
+    pub config_secrets: BackupSecrets,
+}
+
+/// The secrets that the configs in a backup refer to.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BackupSecrets {
+    /// Number of secrets in the backup.
+    pub count: u64,
+    /// Fingerprints of the keys that decrypt the released and the pinned versions.
+    pub required_keys: BTreeSet<String>,
+    /// The secrets that configs pin and that the backup does not contain, as `namespace/name`.
+    pub missing: Vec<String>,
 }
 
 /// Error when creating or using a backup.
@@ -145,13 +163,35 @@ impl Backup {
     /// # Errors
     /// The file is corrupt or incomplete.
     pub fn verify(&self) -> Result<BackupItemCounts, BackupError> {
-        let mut counts = BackupItemCounts::default();
+        let (mut counts, mut pinned) = (BackupItemCounts::default(), BTreeMap::<_, BTreeSet<_>>::new());
         for row in self.file.rows()? {
             let row = row?;
             counts.secrets += u64::from(has_secret(&row)?);
+            let mut add_pins = |key: &ConfigKey, attributes: &Attributes| {
+                for (name, version) in attributes.secret_versions.iter() {
+                    pinned
+                        .entry(SecretId::new(&key.namespace_id(), name))
+                        .or_default()
+                        .insert(version);
+                }
+            };
             let count = match decode_backup_row(row)? {
-                BackupRow::Config(_) => &mut counts.configs,
-                BackupRow::Gray(_) => &mut counts.variants,
+                BackupRow::Config(config) => {
+                    add_pins(&config.entry.key, &config.entry.attributes);
+                    &mut counts.configs
+                }
+                BackupRow::Gray(gray) => {
+                    add_pins(&gray.key, &gray.attributes);
+                    &mut counts.variants
+                }
+                // The table of secrets follows those of configs and gray versions.
+                BackupRow::Secret(id, secret) => {
+                    let numbers = pinned.remove(&id).into_iter().flatten().chain([secret.released]);
+                    let keys =
+                        numbers.filter_map(|number| Some(secret.version(number)?.value.key.to_string()));
+                    counts.config_secrets.required_keys.extend(keys);
+                    &mut counts.config_secrets.count
+                }
                 BackupRow::History { .. } => &mut counts.history,
                 BackupRow::Namespace(..) => &mut counts.namespaces,
                 BackupRow::Instance => &mut counts.instances,
@@ -160,6 +200,7 @@ impl Backup {
             };
             *count += 1;
         }
+        counts.config_secrets.missing = pinned.keys().map(ToString::to_string).collect();
         Ok(counts)
     }
 

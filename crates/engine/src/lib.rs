@@ -18,6 +18,7 @@ pub mod open_files;
 pub mod platform;
 pub mod probe;
 pub mod push;
+pub mod secret_keys;
 pub mod settings;
 pub mod shared_json;
 pub mod shutdown;

@@ -51,7 +51,10 @@ pub async fn skipped_namespace_data(
 }
 
 /// Number of items of each kind in a namespace; `None` if the source provides no counts.
-pub(crate) async fn namespace_counts(
+///
+/// # Errors
+/// The source does not respond.
+pub async fn namespace_counts(
     source: &mut Client,
     namespace: &str,
 ) -> Result<Option<BTreeMap<String, usize>>> {

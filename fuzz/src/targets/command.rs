@@ -15,6 +15,9 @@ use domain::config::{
 use domain::lock::{Kind, LockEdit, LockKey, LockRequester};
 use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use domain::namespace::NamespaceFields;
+use domain::secret::{
+    EncryptedValue, KeyFingerprint, Secret, SecretEdit, SecretId, SecretVersion, TAG_BYTES,
+};
 use domain::state::{
     BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope, HistoryRetentionBoundary,
     NamingCommand, REMOVE_BATCH_MAX,
@@ -29,7 +32,7 @@ use crate::input::FuzzInput;
 const MEMORY_PER_INPUT_BYTE_MAX: usize = 384;
 
 /// Number of command types that the generator can produce.
-const COMMAND_KIND_COUNT: usize = 12 + naming::NAMING_COMMAND_KIND_COUNT;
+const COMMAND_KIND_COUNT: usize = 13 + naming::NAMING_COMMAND_KIND_COUNT;
 
 /// Checks that log commands decode without panicking and round-trip.
 pub fn check(data: &[u8]) {
@@ -194,12 +197,35 @@ fn arbitrary_command(input: &mut FuzzInput<'_>) -> Command {
         },
         10 => Command::Lock(Box::new(arbitrary_lock_operation(input))),
         kind if kind < 11 + naming::NAMING_COMMAND_KIND_COUNT => naming::arbitrary_command(kind - 11, input),
+        kind if kind == COMMAND_KIND_COUNT - 1 => arbitrary_secret_command(input),
         _ => Command::ConfigBatch(
             (0..input.number_below(5))
                 .map(|_| arbitrary_batch_step(input))
                 .collect(),
         ),
     }
+}
+
+fn arbitrary_secret_command(input: &mut FuzzInput<'_>) -> Command {
+    let version = SecretVersion {
+        number: input.read_u64(),
+        value: EncryptedValue {
+            key: KeyFingerprint(input.read_u64().to_le_bytes()),
+            nonce: [input.number_below(256) as u8; 12],
+            ciphertext: vec![0; TAG_BYTES + input.number_below(200)].into(),
+        },
+        created_ms: input.read_u64() as i64,
+        user: input.read_string(),
+    };
+    let edit = match input.number_below(3) {
+        0 => SecretEdit::Put(version),
+        1 => SecretEdit::Copy(Secret {
+            released: version.number,
+            versions: vec![version],
+        }),
+        _ => SecretEdit::Remove,
+    };
+    Command::Secret(Box::new((SecretId::new(&NamespaceId::new("dev"), "db"), edit)))
 }
 
 fn arbitrary_batch_step(input: &mut FuzzInput<'_>) -> BatchStep {

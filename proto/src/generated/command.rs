@@ -21,7 +21,7 @@ pub struct Envelope {
     /// The command. A node stops applying entries if the kind is unknown.
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 40, 41, 42, 44"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 40, 41, 42, 44, 45"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -108,6 +108,9 @@ pub mod envelope {
         /// Changes a proposal or the approval rules. Level 3.
         #[prost(message, tag = "44")]
         ProposalEdit(super::ProposalEdit),
+        /// Stores, copies or removes a secret, or records its export. Level 5.
+        #[prost(message, tag = "45")]
+        SecretEdit(super::SecretEdit),
     }
 }
 /// An update of the state of the sync with a remote registry; see crates/domain/src/follow.
@@ -740,6 +743,9 @@ pub struct ConfigPut {
     /// Level 3.
     #[prost(message, repeated, tag = "15")]
     pub earlier: ::prost::alloc::vec::Vec<EarlierChange>,
+    /// The secrets that the content refers to. Level 5.
+    #[prost(message, repeated, tag = "16")]
+    pub secrets: ::prost::alloc::vec::Vec<PinRequest>,
 }
 /// A history entry imported from another registry.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1243,6 +1249,83 @@ pub struct NamingSweep {
     /// At most 1,024 overrides.
     #[prost(message, repeated, tag = "2")]
     pub overrides: ::prost::alloc::vec::Vec<SweptOverride>,
+}
+/// Selects the version of a secret that a published config pins.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PinRequest {
+    /// Name of the secret, in the namespace of the config.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The version to pin; 0 keeps the version that the config already pins.
+    #[prost(uint64, tag = "2")]
+    pub version: u64,
+    /// If `version` is 0 and the config does not pin the secret: pin its released version instead of rejecting the command.
+    #[prost(bool, tag = "3")]
+    pub may_add: bool,
+}
+/// An operation on a secret.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SecretEdit {
+    /// Namespace of the secret; empty for the default one.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Name of the secret.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// Exactly one is set. A node stops applying entries if the kind is unknown.
+    #[prost(oneof = "secret_edit::Edit", tags = "3, 4, 5, 6")]
+    pub edit: ::core::option::Option<secret_edit::Edit>,
+}
+/// Nested message and enum types in `SecretEdit`.
+pub mod secret_edit {
+    /// Exactly one is set. A node stops applying entries if the kind is unknown.
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Edit {
+        /// Adds a version. Its number is assigned when the command is applied.
+        #[prost(message, tag = "3")]
+        Put(super::SecretVersion),
+        /// Replaces all versions with those of the primary cluster.
+        #[prost(message, tag = "4")]
+        Copy(super::Secret),
+        /// Removes the secret, unless it is in use.
+        #[prost(bool, tag = "5")]
+        Remove(bool),
+        /// Records in the audit log that this config was exported with the value of the secret.
+        #[prost(message, tag = "6")]
+        Export(super::ConfigKey),
+    }
+}
+/// A secret. This is also the row of the secrets table.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Secret {
+    /// The retained versions, oldest first.
+    #[prost(message, repeated, tag = "1")]
+    pub versions: ::prost::alloc::vec::Vec<SecretVersion>,
+    /// The version that a new reference pins.
+    #[prost(uint64, tag = "2")]
+    pub released: u64,
+}
+/// An encrypted value of a secret.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SecretVersion {
+    /// Version number, starting at 1.
+    #[prost(uint64, tag = "1")]
+    pub number: u64,
+    /// The first 8 bytes of the SHA-256 hash of the key.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub key_fingerprint: ::prost::bytes::Bytes,
+    /// The AES-256-GCM nonce, 12 bytes.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub nonce: ::prost::bytes::Bytes,
+    /// The encrypted value, followed by the 16-byte authentication tag.
+    #[prost(bytes = "bytes", tag = "4")]
+    pub ciphertext: ::prost::bytes::Bytes,
+    /// Creation time, milliseconds since the epoch.
+    #[prost(int64, tag = "5")]
+    pub created_ms: i64,
+    /// User who set the value.
+    #[prost(string, tag = "6")]
+    pub user: ::prost::alloc::string::String,
 }
 /// Phase of a sync task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]

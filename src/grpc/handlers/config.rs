@@ -19,6 +19,7 @@ use crate::grpc::dispatch::{
     Call, EncodedResponse, Failure, HandlerEntry, handler_table, malformed_body_response,
 };
 use crate::grpc::guard;
+use crate::service::access::Identity;
 use crate::service::config::{PublishRequest, RawConfigName, ServedVersion};
 use domain::config::{Client, Entry, GrayVersion, RuleKind, VersionSelector};
 use domain::model::{ConfigKey, Md5Hex, validate};
@@ -75,12 +76,14 @@ async fn response_with_content(
     {
         return EncodedResponse::from_result(Ok(not_modified_response(response)), id);
     }
-    if let Some(json) = call
-        .services()
-        .clients
-        .large_contents
-        .get_or_encode(reading.content())
-        .await
+    // Resolved content is built for each request, and must not stay in a cache.
+    if !reading.uses_secrets()
+        && let Some(json) = call
+            .services()
+            .clients
+            .large_contents
+            .get_or_encode(reading.content())
+            .await
     {
         call.compress(&json).await;
         return call.response_with_field(&response.with_request_id(id), "content", &json);
@@ -115,7 +118,11 @@ async fn read_config(
     // Record the read before fetching the config, so that a change in between triggers a notification instead of
     // counting as already read.
     let reports_late = listen::record_read(call, &key);
-    let reading = services.configs.read(&key, tag, &gray_match_properties(call));
+    let mut reading = services.configs.read(&key, tag, &gray_match_properties(call));
+    if let Some(stored) = reading.take_if(|stored| stored.uses_secrets()) {
+        let who = call.identity.get().unwrap_or(&Identity::Anonymous);
+        reading = Some(Box::pin(services.configs.resolve_secrets(who, stored)).await?);
+    }
     if reports_late && let Some(reading) = &reading {
         listen::record_received_version(call, &key, reading);
     }
@@ -234,6 +241,7 @@ async fn publish<'a>(
         source_user: more("src_user"),
         message: None,
         is_copy: false,
+        requires_secrets: false,
     };
     let services = call.services();
     let publication = services.configs.prepare_publish(new, &call.caller())?;

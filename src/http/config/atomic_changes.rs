@@ -15,7 +15,7 @@ use crate::service::config::{Configs, NewGrayVersion, PublishRequest, RawConfigN
 use crate::service::release::Release;
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::{VersionSelector, label_expression};
-use domain::model::{ConfigKey, Md5};
+use domain::model::{ConfigKey, Md5, SecretPins};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -46,6 +46,9 @@ pub(super) struct ChangeJson {
     effect: Option<String>,
     schema: Option<String>,
     encrypted_data_key: Option<String>,
+    /// The attribute of the config from which the content was copied. If it is not empty, the change is rejected unless
+    /// the namespace has the secrets. The version numbers are ignored.
+    secret_versions: SecretPins,
     /// The expected MD5 of the current content; empty if the config must not exist. If absent, there is no
     /// precondition.
     md5: Option<String>,
@@ -135,6 +138,7 @@ impl ChangeJson {
             schema: self.schema.as_deref(),
             encrypted_data_key: self.encrypted_data_key.as_deref(),
             is_copy: true,
+            requires_secrets: !self.secret_versions.is_empty(),
             ..PublishRequest::default()
         };
         release.publish(configs.prepare_publish(new, caller)?, expected);

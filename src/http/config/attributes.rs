@@ -4,7 +4,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use domain::config::ConfigHistoryRow;
-use domain::model::Attributes;
+use domain::model::{Attributes, SecretPins};
 
 /// All attributes of a config. A client that copies a config sends them back unchanged.
 #[derive(Debug, Serialize)]
@@ -18,6 +18,8 @@ pub(super) struct AttributesJson<'a> {
     pub(super) effect: Option<&'a str>,
     pub(super) schema: Option<&'a str>,
     pub(super) encrypted_data_key: &'a str,
+    #[serde(skip_serializing_if = "SecretPins::is_empty")]
+    pub(super) secret_versions: &'a SecretPins,
 }
 
 impl<'a> From<&'a Attributes> for AttributesJson<'a> {
@@ -31,6 +33,7 @@ impl<'a> From<&'a Attributes> for AttributesJson<'a> {
             effect,
             schema,
             encrypted_data_key,
+            secret_versions,
         } = attributes;
         AttributesJson {
             r#type: kind.as_str(),
@@ -41,6 +44,7 @@ impl<'a> From<&'a Attributes> for AttributesJson<'a> {
             effect: effect.as_deref(),
             schema: schema.as_deref(),
             encrypted_data_key,
+            secret_versions,
         }
     }
 }
@@ -66,6 +70,7 @@ pub(in crate::http) fn ext_info(row: &ConfigHistoryRow) -> String {
         effect,
         schema,
         encrypted_data_key: _,
+        secret_versions: _,
     } = AttributesJson::from(&*row.attributes);
     let fields = [
         ("type", Some(r#type)),

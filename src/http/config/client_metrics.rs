@@ -86,6 +86,7 @@ fn parse_and_authorize(call: &Call<'_>) -> Result<ClientMetricsRequest> {
             Action::Read,
         )?;
     }
+    call.services.configs.check_client_caches_visible(&metered)?;
     Ok(metered)
 }
 

@@ -82,7 +82,9 @@ fn long_poll(mut call: Call<'_>) -> Result<HandlerOutput> {
         Some(timeout) if !has_no_hangup_header(request) => Some(poll_hold_duration(timeout)?),
         _ => None,
     };
+    let permissions = Arc::new(permissions);
     let listen = ListenRequest {
+        secret_reader: Some(permissions.clone()),
         entries,
         ip: request.client_ip(),
         tag: request.header("vipserver-tag").map(str::to_owned),

@@ -3,11 +3,14 @@
 
 use super::proposals::{SaveProposalJson, SavedProposalJson};
 use super::releases::{ReleaseJson, ReleaseOutcomeJson};
+use super::secrets::SecretJson;
 use crate::http::openapi::{
     JsonEncoded, NAMESPACE_PARAMETERS, Operation, Parameter, operations, parameters, v3_json,
 };
+use crate::service::config::secrets::SecretRelease;
 use crate::service::proposals::{ApprovalRulesView, ListedProposal};
 use domain::proposal::{self, review::ProposedContent};
+use domain::secret::listing::SecretList;
 use domain::syntax;
 
 #[rustfmt::skip]
@@ -18,6 +21,23 @@ const RELEASE_OPTIONS: &[Parameter] = parameters! {
     Optional "reason": String, "Alternative to `reason` in the request body.";
     Optional "emergencyReason": String, "Alternative to `emergencyReason` in the request body.";
     Optional "partOf": u64, "Alternative to `partOf` in the request body.";
+    Optional "force": bool, "Alternative to `force` in the request body.";
+};
+
+#[rustfmt::skip]
+const SECRET_OPTIONS: &[Parameter] = parameters! {
+    Optional "dryRun": bool, "Only validates the request.";
+    Optional "propose": bool, "Opens a proposal for the configs that use the secret. Rejected for a deletion.";
+    Optional "atMs": i64, "Publish time of that proposal, as Unix time in milliseconds. Rejected for a deletion.";
+    Optional "reason": String, "The change message for the config history.";
+    Optional "emergencyReason": String, "The reason for bypassing approval rules.";
+    Optional "partOf": u64, "The ID of an earlier release to which the changes are added.";
+    Optional "force": bool, "Skips the check that the listeners of the converted config may read the secret.";
+};
+
+#[rustfmt::skip]
+const SECRET_NAME: &[Parameter] = parameters! {
+    Required "name": String, "The name of the secret.";
 };
 
 #[rustfmt::skip]
@@ -74,4 +94,33 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "patterns": JsonEncoded<Vec<syntax::Rule>>,
             "A JSON array of Data ID patterns that override the syntax check mode.";
     } => v3_json::<bool>();
+
+    /// Lists the secrets of a namespace, without their values.
+    Get "/v3/console/rnacos/secrets" listSecrets [NAMESPACE_PARAMETERS] => v3_json::<SecretList>();
+
+    /// Like `listSecrets`, in the admin API.
+    Get "/v3/admin/rnacos/secrets" listAdminSecrets [NAMESPACE_PARAMETERS] => v3_json::<SecretList>();
+
+    /// Stores a new version of a secret, and releases it to all configs that use the secret.
+    Post "/v3/console/rnacos/secrets" setSecret (SecretJson) [SECRET_OPTIONS] => v3_json::<SecretRelease>();
+
+    /// Like `setSecret`, in the admin API.
+    Post "/v3/admin/rnacos/secrets" setAdminSecret (SecretJson) [SECRET_OPTIONS] => v3_json::<SecretRelease>();
+
+    /// Deletes a secret that no config or open proposal uses.
+    Delete "/v3/console/rnacos/secrets" deleteSecret [NAMESPACE_PARAMETERS, SECRET_NAME, SECRET_OPTIONS] => v3_json::<bool>();
+
+    /// Like `deleteSecret`, in the admin API.
+    Delete "/v3/admin/rnacos/secrets" deleteAdminSecret [NAMESPACE_PARAMETERS, SECRET_NAME, SECRET_OPTIONS] => v3_json::<bool>();
+
+    /// Returns the encrypted versions of a secret in base64, for a read-only replica.
+    Get "/v3/admin/rnacos/secrets/ciphertext" getSecretCiphertext [NAMESPACE_PARAMETERS, SECRET_NAME] => v3_json::<String>();
+
+    /// Returns the content of a config with the values of its secrets, and records that in the audit log.
+    Post "/v3/admin/rnacos/secrets/export" exportResolvedConfig {
+        Optional "namespaceId": String, "The namespace. The default is `public`.";
+        Required "groupName": String, "The group of the config.";
+        Required "dataId": String, "The Data ID of the config.";
+        Optional "grayName": String, "The gray version. The default is the stable version.";
+    } => v3_json::<String>();
 };

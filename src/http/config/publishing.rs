@@ -43,6 +43,7 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
         source_user: params.first_present(&["src_user", "srcUser"]),
         message: params.first_present(&["message", "publishMessage", "changeMessage"]),
         is_copy: params.get("copy") == Some("true"),
+        requires_secrets: params.get("requireSecrets") == Some("true"),
     };
     let publication = call.services.configs.prepare_publish(new, &caller)?;
     let (services, dialect) = (Arc::clone(call.services), call.route.dialect);

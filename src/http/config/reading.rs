@@ -12,6 +12,7 @@ use crate::http::reply::{Reply, TEXT_PLAIN_UTF8, disable_caching};
 use crate::http::request::Request;
 use crate::http::routes::Call;
 use crate::service::Services;
+use crate::service::access::Identity;
 use crate::service::config::ServedVersion;
 use domain::config::{Client, EntryWithAuthor, GrayVersion, RuleKind};
 use domain::model::{Attributes, ConfigKey, HttpDate, Md5Hex};
@@ -35,8 +36,23 @@ pub(super) enum ConfigRenderer {
 }
 
 impl ConfigRenderer {
-    fn render(self, services: &Arc<Services>, reading: Option<ServedVersion>) -> Result<HandlerOutput> {
+    fn render(
+        self,
+        services: &Arc<Services>,
+        who: &Identity,
+        reading: Option<ServedVersion>,
+    ) -> Result<HandlerOutput> {
         match (self, reading) {
+            (_, Some(stored)) if stored.uses_secrets() => {
+                let (configs, who) = (Arc::clone(&services.configs), who.clone());
+                Ok(HandlerOutput::deferred(async move {
+                    let resolved = Some(configs.resolve_secrets(&who, stored).await?);
+                    match self {
+                        ConfigRenderer::Plain(show) => show(resolved),
+                        ConfigRenderer::InJson(show) => show(resolved, None),
+                    }
+                }))
+            }
             (ConfigRenderer::Plain(show), reading) => show(reading).map(HandlerOutput::Ready),
             (ConfigRenderer::InJson(show), Some(reading))
                 if reading.content().len() >= SHARED_JSON_BYTES_MIN =>
@@ -60,15 +76,17 @@ pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: ConfigRenderer) -> Res
     if !is_linearizable_by_default(call.services, &call.params)? {
         return show.render(
             call.services,
+            &call.identity,
             read_served_version(call.services, client, &key, tag)?,
         );
     }
     let services = Arc::clone(call.services);
-    let tag = tag.map(str::to_owned);
+    let (tag, who) = (tag.map(str::to_owned), call.identity.clone());
     Ok(HandlerOutput::deferred(async move {
         services.configs.catch_up().await?;
         match show.render(
             &services,
+            &who,
             read_served_version(&services, client, &key, tag.as_deref())?,
         )? {
             HandlerOutput::Ready(reply) => Ok(reply),

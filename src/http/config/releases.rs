@@ -42,6 +42,8 @@ pub(super) struct ReleaseJson {
     proposal: Option<u64>,
     revision: u64,
     emergency_reason: String,
+    /// Adds references to secrets even if current listeners may not read them.
+    force: bool,
     /// ID of an earlier release to which these changes are added.
     part_of: Option<u64>,
 }
@@ -118,6 +120,7 @@ fn caller_for_release(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
         });
     }
     routing.is_dry_run |= body.dry_run;
+    routing.is_forced |= body.force;
     if body.part_of.is_some() {
         routing.multi_part = Some(MultiPartRelease::from_id(body.part_of));
     }

@@ -20,6 +20,7 @@ use crate::service::config::{RawConfigName, ServedVersion};
 use domain::access::Kind;
 use domain::config::{Entry, EntryWithAuthor, GrayVersion, Pattern, Query};
 use domain::model::NamespaceId;
+use domain::model::SecretPins;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -249,6 +250,8 @@ struct ConfigAdvanceInfoJson<'a> {
     effect: Option<&'a str>,
     schema: Option<&'a str>,
     config_tags: Option<String>,
+    #[serde(skip_serializing_if = "SecretPins::is_empty")]
+    secret_versions: &'a SecretPins,
 }
 
 impl<'a> From<&'a EntryWithAuthor> for ConfigAdvanceInfoJson<'a> {
@@ -262,6 +265,7 @@ impl<'a> From<&'a EntryWithAuthor> for ConfigAdvanceInfoJson<'a> {
             schema,
             app_name: _,
             encrypted_data_key: _,
+            secret_versions,
         } = AttributesJson::from(&*detail.entry.attributes);
         ConfigAdvanceInfoJson {
             r#type,
@@ -274,6 +278,7 @@ impl<'a> From<&'a EntryWithAuthor> for ConfigAdvanceInfoJson<'a> {
             effect,
             schema,
             config_tags: Some(config_tags).filter(|tags| !tags.is_empty()),
+            secret_versions,
         }
     }
 }

@@ -188,6 +188,7 @@ pub(super) fn gray_version_json(gray: &GrayVersion, kind: Option<ConfigType>) ->
         effect,
         schema,
         encrypted_data_key,
+        secret_versions,
     } = AttributesJson::from(&*gray.attributes);
     let mut shown = json!({
         "id": gray.id.0.to_string(),
@@ -217,6 +218,9 @@ pub(super) fn gray_version_json(gray: &GrayVersion, kind: Option<ConfigType>) ->
         .filter_map(|(name, text)| Some((name.to_owned(), text?.into())));
     if let Some(shown) = shown.as_object_mut() {
         shown.extend(more);
+        shown.extend(
+            (!secret_versions.is_empty()).then(|| ("secretVersions".to_owned(), json!(secret_versions))),
+        );
     }
     shown
 }

@@ -118,6 +118,7 @@ const IMPORT_OPTIONS: &[Parameter] = parameters! {
     Optional "reason": String, "The reason for the release.";
     Optional "emergencyReason": String, "The reason for writing without the required approvals.";
     Optional "partOf": u64, "ID of an earlier release to which these changes are added.";
+    Optional "force": bool, "Adds references to secrets even if current listeners may not read them.";
     Hidden "propose": bool, "Rejected.";
     Hidden "atMs": i64, "Rejected.";
 };

@@ -15,8 +15,10 @@ use crate::service::Services;
 use engine::capacity::Capacity;
 use engine::listener::{Limits, Listener, maximize_backlog};
 use engine::open_files::FileDescriptorBudget;
+use engine::secret_keys::{self, KeyRing};
 use engine::settings::{Network, Settings};
 use engine::shutdown::Shutdown;
+use engine::tls::Reloadable;
 
 /// The HTTP and DNS ports, and the state shared by all ports.
 #[derive(Debug)]
@@ -30,6 +32,8 @@ pub(crate) struct Ports {
     pub(crate) http_address: SocketAddr,
     pub(crate) grpc_address: SocketAddr,
     pub(crate) certificates: Certificates,
+    /// The keys for secrets. Like the certificates, they are loaded before any port is opened.
+    pub(crate) secret_keys: Arc<Reloadable<KeyRing>>,
     /// The limits derived from memory and the open file limit.
     pub(crate) capacity: Arc<Capacity>,
     files: Arc<FileDescriptorBudget>,
@@ -43,6 +47,7 @@ impl Ports {
         let http_address = http.local_addr()?;
         let console = bind_console(&settings.network).await?;
         let certificates = Certificates::load(settings).await?;
+        let secret_keys = load_secret_keys(settings).await?;
         let files = FileDescriptorBudget::for_process();
         let capacity = Arc::new(Capacity::new(
             settings.operation.memory_bytes,
@@ -69,6 +74,7 @@ impl Ports {
             http_address,
             grpc_address,
             certificates,
+            secret_keys,
             capacity,
             files,
         };
@@ -152,4 +158,17 @@ async fn bind_console(network: &Network) -> anyhow::Result<Option<TcpListener>> 
             Ok(None)
         }
     }
+}
+
+async fn load_secret_keys(settings: &Settings) -> anyhow::Result<Arc<Reloadable<KeyRing>>> {
+    let (file, data_dir) = (
+        settings.access.secrets_key_file.clone(),
+        settings.storage.dir.clone(),
+    );
+    let context = format!(
+        "cannot use {} (RNACOS_SECRETS_KEY_FILE)",
+        file.as_deref().unwrap_or_default()
+    );
+    let keys = crate::server::run_blocking(move || secret_keys::load(file.as_deref(), &data_dir)).await?;
+    Ok(Arc::new(keys.context(context)?))
 }

@@ -41,6 +41,7 @@ use crate::service::naming::subscribers::Subscribers;
 use crate::service::peer_queries::PeerQuerier;
 use crate::service::proposals::{self, Proposals};
 use crate::service::release::Releases;
+use crate::service::secret_resolver::SecretResolver;
 use crate::service::webhooks::{self, Webhooks};
 use crate::service::{MigrationServices, NamingServices, OperationalServices, Services, SharedDependencies};
 use domain::state::Reader;
@@ -78,13 +79,7 @@ pub(crate) fn build_services(
     let registry = build_registry(from, &shared);
     let schedules = Arc::clone(&observers.schedules);
     let proposals = Arc::new(Proposals::new(&shared, Arc::clone(&access), schedules));
-    let releases = Arc::new(Releases::new(
-        &shared,
-        Arc::clone(&access),
-        Arc::clone(&proposals),
-    ));
-    let push = Arc::clone(&observers.config_push);
-    let configs = Arc::new(Configs::new(&shared, push, releases, settings.config));
+    let configs = build_configs(from, &shared, &access, &proposals);
     let ai = build_ai_registry(from, &shared, &configs, &registry);
     let follower = SyncDependencies {
         follow: Arc::new(RegistrySync::new(&shared, Arc::clone(&observers.sync_changes))),
@@ -99,7 +94,7 @@ pub(crate) fn build_services(
         cluster: Arc::new(Cluster::new(
             &shared,
             Arc::clone(&clients),
-            build_operator_notices(from, &shared, &access),
+            build_operator_notices(from, &shared, &access, &configs.releases.resolver),
             ServerList::new(settings.cluster.client_address.clone()),
         )),
         locks: Locks::new(&shared, Arc::clone(&observers.locks)),
@@ -119,6 +114,33 @@ pub(crate) fn build_services(
         access,
         node: shared.node,
     })
+}
+
+fn build_configs(
+    from: &ServiceBuildContext<'_>,
+    shared: &SharedDependencies,
+    access: &Arc<Access>,
+    proposals: &Arc<Proposals>,
+) -> Arc<Configs> {
+    let (keys, push) = (Arc::clone(&from.ports.secret_keys), &from.observers.config_push);
+    let resolver = Arc::new(SecretResolver::new(
+        shared,
+        keys,
+        Arc::clone(access),
+        Arc::clone(push),
+    ));
+    let releases = Arc::new(Releases::new(
+        shared,
+        Arc::clone(access),
+        Arc::clone(proposals),
+        resolver,
+    ));
+    Arc::new(Configs::new(
+        shared,
+        Arc::clone(push),
+        releases,
+        from.settings.config,
+    ))
 }
 
 fn build_operational_services(
@@ -186,9 +208,11 @@ fn build_operator_notices(
     from: &ServiceBuildContext<'_>,
     shared: &SharedDependencies,
     access: &Arc<Access>,
+    resolver: &Arc<SecretResolver>,
 ) -> Notices {
     Notices::new(
         Arc::clone(access),
+        Arc::clone(resolver),
         from.connections.transport.clone(),
         from.connections.credentials.token.clone(),
         from.ports.certificates.tls_configs(),
@@ -310,6 +334,7 @@ pub(crate) async fn start_service_tasks(
     stopping.spawn_until_shutdown(Arc::clone(&services.ai.mcp).reconcile_services());
     start_scheduled_tasks(services, from);
     start_webhooks(services, from);
+    start_secret_tasks(services, from);
     stopping.spawn_until_shutdown(access::prepare_access_control(
         from.handle.clone(),
         Arc::clone(from.reader),
@@ -394,6 +419,19 @@ fn start_client_tasks(services: &Services, stopping: &Shutdown) {
     stopping.spawn_until_shutdown(async move { clients.large_contents.run_eviction_loop().await });
     let proxied = Arc::clone(&services.naming.proxied);
     stopping.spawn_until_shutdown(async move { proxied.run().await });
+}
+
+fn start_secret_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
+    let (keys, resolver) = (
+        Arc::clone(&from.ports.secret_keys),
+        Arc::clone(&services.configs.releases.resolver),
+    );
+    if !keys.files().is_empty() {
+        from.stopping
+            .spawn_until_shutdown(keys.watch_files("the key file for secrets", || ()));
+    }
+    from.stopping
+        .spawn_until_shutdown(async move { resolver.notify_after_access_changes().await });
 }
 
 fn start_webhooks(services: &Services, from: &ServiceBuildContext<'_>) {

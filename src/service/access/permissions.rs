@@ -45,8 +45,8 @@ impl Access {
 /// A caller bundled with its permission checks, for work that continues after the request.
 #[derive(Clone, Debug)]
 pub struct CallerPermissions {
-    access: Arc<Access>,
-    caller: Caller,
+    pub(super) access: Arc<Access>,
+    pub(super) caller: Caller,
 }
 
 impl CallerPermissions {
@@ -119,7 +119,7 @@ impl CallerPermissions {
 
     /// Whether the caller may read any config, service or entry of the AI registry in a namespace.
     pub fn can_read_namespace(&self, namespace: &NamespaceId) -> bool {
-        let kinds = [Kind::Config, Kind::Naming, Kind::Ai];
+        let kinds = [Kind::Config, Kind::Naming, Kind::Ai, Kind::Secret];
         kinds
             .into_iter()
             .any(|kind| self.visibility_filter(kind, Some(namespace)).is_ok())

@@ -44,6 +44,11 @@ impl Caller {
     pub fn registry_sync() -> Caller {
         Caller {
             identity: Identity::RegistrySync,
+            // A replica must follow its source, even if some of its own listeners may not read a secret.
+            release_options: ReleaseOptions {
+                is_forced: true,
+                ..ReleaseOptions::default()
+            },
             ..Caller::default()
         }
     }
@@ -55,6 +60,13 @@ impl Caller {
             address: Some(address),
             ..Caller::default()
         }
+    }
+
+    /// The same caller, whose releases are only validated.
+    pub(in crate::service) fn with_dry_run(&self) -> Caller {
+        let mut caller = self.clone();
+        caller.release_options.is_dry_run = true;
+        caller
     }
 
     /// The user name for the config history and the audit log; empty for an anonymous caller.

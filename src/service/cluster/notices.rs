@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::capacity::CapacityGauges;
 use crate::service::access::Access;
 use crate::service::access::api_tokens::ListedApiToken;
+use crate::service::secret_resolver::SecretResolver;
 use domain::model::format_date_time;
 use engine::capacity::LimitUsage;
 use engine::clock::{self, Validity};
@@ -48,6 +49,7 @@ impl Notice {
 #[derive(Debug)]
 pub struct Notices {
     access: Arc<Access>,
+    resolver: Arc<SecretResolver>,
     /// Connections to other nodes.
     pub(in crate::service) transport: Transport,
     /// The cluster token of this node.
@@ -65,6 +67,7 @@ impl Notices {
     /// messages about settings carried over from Nacos or an earlier version.
     pub fn new(
         access: Arc<Access>,
+        resolver: Arc<SecretResolver>,
         transport: Transport,
         token: ClusterToken,
         tls: Vec<Arc<Tls>>,
@@ -73,6 +76,7 @@ impl Notices {
     ) -> Notices {
         Notices {
             access,
+            resolver,
             transport,
             token,
             tls,
@@ -87,6 +91,11 @@ impl Notices {
         let mut notices = self.certificate_notices(now_ms);
         notices.extend(self.api_token_notices(now_ms));
         notices.extend(self.peer_notices());
+        notices.extend(self.resolver.problems().into_iter().map(|message| Notice {
+            message,
+            is_problem: true,
+            is_node_specific: true,
+        }));
         notices.extend(self.gauges.oversized_services());
         let shares = self.gauges.usage();
         let sentences = self
@@ -216,6 +225,12 @@ impl Notices {
     /// Renders the metrics for limits and expiry times.
     pub(in crate::service) fn render_metrics(&self, page: &mut MetricsWriter) {
         self.gauges.render_metrics(page);
+        page.add_header(&names::UNRESOLVABLE_CONFIGS);
+        page.add_integer(
+            &names::UNRESOLVABLE_CONFIGS,
+            &[],
+            self.resolver.unresolvable_versions().len() as u64,
+        );
         let in_use: Vec<(ActiveCertificate, String)> = self
             .tls
             .iter()

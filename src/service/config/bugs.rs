@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use super::listen::{ConfigStateSource, ListenedConfig};
 use super::request::PublishRequest;
+use crate::service::secret_resolver::ServedMd5;
 use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::seeded::{Bug, is_enabled};
@@ -49,7 +50,8 @@ pub(super) fn inject_listen_bug(
         return;
     }
     for entry in entries {
-        let current = watcher.with_client_properties(|client| truth.md5(&entry.key, client));
-        entry.seen = current.map_or(ClientConfigVersion::Absent, ClientConfigVersion::Md5);
+        if let ServedMd5::Stored(current) = truth.md5_for_watcher(&entry.key, watcher) {
+            entry.seen = current.map_or(ClientConfigVersion::Absent, ClientConfigVersion::Md5);
+        }
     }
 }

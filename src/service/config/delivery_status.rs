@@ -112,13 +112,7 @@ impl ConfigListenerReports {
 
     /// Notifies this node's outdated listeners of a config, for [`PeerQuery::NotifyLate`].
     pub(in crate::service) fn notify_outdated_locally(&self, key: &ConfigKey) -> usize {
-        let formal = self.state.get(key).map(|entry| entry.md5);
-        let grays = self.state.gray_versions(key);
-        self.push.notify_again(key, |watcher, seen| {
-            let gray =
-                watcher.with_client_properties(|client| grays.select_for_client(client).map(|gray| gray.md5));
-            !seen.is_up_to_date(gray.or(formal))
-        })
+        self.resolver.notify_outdated_listeners(key)
     }
 
     /// Clients of all nodes that listen to a config.
@@ -163,8 +157,8 @@ impl ConfigListenerReports {
     ) -> DeliveryStatus {
         let grays = self.state.gray_versions(key);
         let mut clients: Vec<_> = self
-            .push
-            .listening_clients(key)
+            .resolver
+            .displayed_listeners(key)
             .into_iter()
             .map(|(watcher, seen)| {
                 let gray = watcher.with_client_properties(|client| grays.select_for_client(client).cloned());

@@ -31,13 +31,15 @@ use tokio::time::Instant;
 use super::Configs;
 use super::RawConfigName;
 use crate::service::base::read_index::ReadPoint;
+use crate::service::secret_resolver::ServedMd5;
 use domain::access::AccessDenied;
-use domain::config::{Client, ClientConfigVersion, SelectedVersion};
-use domain::model::{ConfigKey, Md5};
+use domain::config::{Client, ClientConfigVersion};
+use domain::model::ConfigKey;
+use domain::secret::SecretReader;
 use engine::clock;
 use engine::consensus::ReadError;
 use engine::error::{Error, Result};
-use engine::push::{ConfigPush, ItemSelection, Slot};
+use engine::push::{ConfigPush, ConfigWatcher, ItemSelection, Slot};
 use engine::shutdown::Shutdown;
 
 /// Maximum number of configs in a request.
@@ -62,6 +64,8 @@ pub struct ListenRequest {
     pub ip: String,
     /// Tag of the client, which determines the tag version that it sees.
     pub tag: Option<String>,
+    /// The login of the client, which determines whether it gets the values of secrets.
+    pub secret_reader: Option<Arc<dyn SecretReader>>,
 }
 
 /// A config that a client listens to.
@@ -153,7 +157,12 @@ impl Configs {
 /// double.
 pub(in crate::service) trait ConfigStateSource: Sync {
     /// MD5 of the version that this client currently sees on this node.
-    fn md5(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Md5>;
+    fn md5(&self, key: &ConfigKey, client: &Client<'_>, reader: Option<&dyn SecretReader>) -> ServedMd5;
+
+    /// Like [`ConfigStateSource::md5`], for a registered listener.
+    fn md5_for_watcher(&self, key: &ConfigKey, watcher: &ConfigWatcher) -> ServedMd5 {
+        watcher.with_client_properties(|client| self.md5(key, client, watcher.secret_reader()))
+    }
 
     /// Returns the current point in time, for a later ReadIndex wait.
     fn current_read_point(&self) -> ReadPoint;
@@ -167,13 +176,8 @@ pub(in crate::service) trait ConfigStateSource: Sync {
 }
 
 impl ConfigStateSource for Configs {
-    fn md5(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Md5> {
-        self.state
-            .select_config_version(key, client)
-            .map(|selected| match selected {
-                SelectedVersion::Formal(entry) => entry.md5,
-                SelectedVersion::Gray(gray) => gray.md5,
-            })
+    fn md5(&self, key: &ConfigKey, client: &Client<'_>, reader: Option<&dyn SecretReader>) -> ServedMd5 {
+        self.releases.resolver.served_md5(key, client, reader)
     }
 
     fn current_read_point(&self) -> ReadPoint {
@@ -226,6 +230,9 @@ async fn wait_for_changes(
         drop(listen);
         return Err(reject_after_delay(stopping).await);
     };
+    if let Some(reader) = listen.secret_reader.clone() {
+        watch.watcher().set_secret_reader(reader);
+    }
     let stop = stopping.wait_for_signal();
     tokio::pin!(stop);
     let (mut which, mut since, mut is_fresh) = (ItemSelection::All, None, false);
@@ -292,10 +299,12 @@ fn changed_entries(
         tag: listen.tag.as_deref(),
         labels: None,
     };
+    let reader = listen.secret_reader.as_deref();
     let mut found = ChangedEntries::default();
     let mut look = |at: usize| {
         let entry = listen.entries.get(at);
-        let Some(entry) = entry.filter(|entry| !entry.seen.is_up_to_date(truth.md5(&entry.key, &client)))
+        let Some(entry) =
+            entry.filter(|entry| truth.md5(&entry.key, &client, reader).differs_from(entry.seen))
         else {
             return;
         };

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
+use crate::service::secret_resolver::SecretResolver;
 use domain::config::ClientConfigVersion;
-use domain::model::{ConfigKey, NamespaceId};
+use domain::model::{ConfigKey, NamespaceId, address};
 use domain::state::Reader;
 use engine::push::ConfigPush;
 
@@ -36,17 +37,32 @@ pub struct ConfigListenerReports {
     pub(super) state: Arc<Reader>,
     pub(super) push: Arc<ConfigPush>,
     pub(super) peers: PeerQuerier,
+    pub(super) resolver: Arc<SecretResolver>,
 }
 
 impl ConfigListenerReports {
     /// Clients of this node that listen to a config: their addresses and the versions that they have.
     pub fn local_listeners(&self, key: &ConfigKey) -> BTreeMap<String, ClientConfigVersion> {
-        self.push.listener_addresses(key)
+        if !self.resolver.protects_namespace(&key.namespace_id()) {
+            return self.push.listener_addresses(key);
+        }
+        let listeners = self.resolver.displayed_listeners(key).into_iter();
+        listeners
+            .map(|(watcher, seen)| (watcher.ip().to_owned(), seen))
+            .collect()
     }
 
     /// Configs that clients with this address listen to on this node, with the versions that they have.
     pub fn local_listened_configs(&self, ip: &str) -> BTreeMap<ConfigKey, ClientConfigVersion> {
-        self.push.configs_by_address(ip)
+        let mut configs = self.push.configs_by_address(ip);
+        for (key, seen) in &mut configs {
+            if self.resolver.protects_namespace(&key.namespace_id()) {
+                let mut listeners = self.resolver.displayed_listeners(key).into_iter();
+                let own = listeners.find(|(watcher, _)| address::same_host(watcher.ip(), ip));
+                *seen = own.map_or(ClientConfigVersion::Other, |(_, seen)| seen);
+            }
+        }
+        configs
     }
 
     /// Clients of all nodes that listen to a config: their addresses and the versions that they have. If an address has

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use crate::service::base::bugs;
+use crate::service::release::References;
 use domain::config::{GrayRule, RULE_VERSION, RuleKind, VersionSelector};
 use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, NamespaceId};
@@ -95,6 +96,9 @@ pub struct PublishRequest<'a> {
     /// Whether the attributes were copied from a config, in which case they may exceed the length limits for user
     /// input.
     pub is_copy: bool,
+    /// Whether the content was copied from a config that uses secrets. Its references must then resolve, even in a
+    /// namespace without secrets.
+    pub requires_secrets: bool,
 }
 
 impl<'a> PublishRequest<'a> {
@@ -113,6 +117,7 @@ impl<'a> PublishRequest<'a> {
             effect,
             schema,
             encrypted_data_key,
+            secret_versions,
         } = attributes;
         PublishRequest {
             name,
@@ -126,6 +131,7 @@ impl<'a> PublishRequest<'a> {
             schema: schema.as_deref(),
             encrypted_data_key: Some(encrypted_data_key),
             is_copy: true,
+            requires_secrets: !secret_versions.is_empty(),
             ..PublishRequest::default()
         }
     }
@@ -147,6 +153,14 @@ impl<'a> PublishRequest<'a> {
             &validate::PUBLISH_ATTRIBUTE_LIMITS
         };
         validate::attributes(&attributes, limits).map_err(to_request_error)
+    }
+
+    /// How references to secrets in the content are treated.
+    pub(super) fn references(&self) -> References {
+        match self.requires_secrets {
+            true => References::Required,
+            false => References::Detect,
+        }
     }
 
     /// The version that the request publishes.

@@ -20,6 +20,7 @@ use domain::config::{
 };
 use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId, PageRequest, ServiceKey};
+use domain::secret::{PinRequest, PinnedVersion};
 use engine::error::{Error, Result};
 
 /// Maximum gap between releases with the same reason and author that count as one release, in milliseconds. Scripts
@@ -330,7 +331,21 @@ impl Configs {
             caller,
         );
         publication.publish.version = change.version.clone();
-        release.publish(publication, expected);
+        // A secret that the config no longer uses may have been rotated since, so only a pin that remains is reverted.
+        let current = self
+            .state
+            .all_versions(key)
+            .iter()
+            .find(|now| now.gray_name() == change.version.gray_name());
+        let secrets = PinRequest::for_pins(&change.attributes.secret_versions, |name, before| match current
+            .as_ref()
+            .and_then(|now| now.pins().get(name))
+        {
+            None => PinnedVersion::CurrentOrReleased,
+            Some(now) if now == before => PinnedVersion::Current,
+            Some(_) => PinnedVersion::Exact(before),
+        });
+        release.publish(publication.with_secrets(secrets), expected);
         Ok(if now.is_some() {
             UndoEffect::Change
         } else {

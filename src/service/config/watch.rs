@@ -40,8 +40,10 @@ use super::Configs;
 use super::bugs;
 use super::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
 use crate::service::base::read_index::ReadPoint;
+use crate::service::secret_resolver::ServedMd5;
 use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, Md5};
+use domain::secret::SecretReader;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics;
@@ -172,8 +174,12 @@ pub struct ClientUnresponsive;
 
 impl Configs {
     /// Creates the empty config watch state of a connection. Dropping it removes all its watches.
-    pub fn open_watch(&self, who: &ListenerInfo<'_>) -> ConfigWatch {
-        ConfigWatch::new(&self.push, who, self.read_index.read_point())
+    pub fn open_watch(&self, who: &ListenerInfo<'_>, login: Arc<dyn SecretReader>) -> ConfigWatch {
+        let watch = ConfigWatch::new(&self.push, who, self.read_index.read_point());
+        if !who.reads_stored_content() {
+            watch.watcher.set_secret_reader(login);
+        }
+        watch
     }
 
     /// Adds config watches to a connection, or updates the config versions that its client has. Returns the
@@ -408,13 +414,11 @@ impl ConfigWatchState {
         self.watched.get_mut(slot.0)?.as_mut()
     }
 
-    /// True if the client has the version that it would see on this node.
+    /// True if the client has the version that it would see on this node, or cannot read that version.
     fn client_is_current(&self, truth: &impl ConfigStateSource, entry: &ListenedConfig) -> bool {
-        let now = self
-            .watch
-            .watcher()
-            .with_client_properties(|client| truth.md5(&entry.key, client));
-        entry.seen.is_up_to_date(now)
+        !truth
+            .md5_for_watcher(&entry.key, self.watch.watcher())
+            .differs_from(entry.seen)
     }
 
     /// Number of configs that the client has requested.
@@ -434,6 +438,18 @@ impl ConfigWatchState {
         }
     }
 
+    /// Whether the client already has the resolved content, as after a password was converted to a secret. The state
+    /// machine reports such a change, because it cannot decrypt.
+    fn has_resolved_content(&self, truth: &impl ConfigStateSource, slot: Slot) -> bool {
+        let watched = self.watched.get(slot.0).and_then(Option::as_ref);
+        watched
+            .filter(|watched| !watched.was_notified)
+            .is_some_and(|watched| {
+                matches!(truth.md5_for_watcher(&watched.key, self.watch.watcher()), ServedMd5::Resolved(md5)
+                if self.watch.client_version(slot) == Some(ClientConfigVersion::Md5(md5)))
+            })
+    }
+
     /// Marks the config in this watch slot as notified and returns it. `None` if the watch no longer exists.
     fn mark_notified(&mut self, slot: usize) -> Option<ConfigKey> {
         let watched = self.watched.get_mut(slot)?.as_mut()?;
@@ -450,9 +466,10 @@ impl ConfigWatchState {
                 .watch
                 .client_version(Slot(slot))
                 .unwrap_or(ClientConfigVersion::Other);
-            let watcher = self.watch.watcher();
-            let now = watcher.with_client_properties(|client| truth.md5(&watched.key, client));
-            if seen.is_up_to_date(now) {
+            if truth
+                .md5_for_watcher(&watched.key, self.watch.watcher())
+                .matches(seen)
+            {
                 return None;
             }
         }
@@ -640,7 +657,9 @@ async fn enqueue_changes(
         ItemSelection::Some(slots) => {
             let mut inner = watch.lock_state();
             for slot in slots {
-                if let Some(key) = inner.mark_notified(slot.0) {
+                if !inner.has_resolved_content(truth, slot)
+                    && let Some(key) = inner.mark_notified(slot.0)
+                {
                     reminders.cancel(&key);
                     outbox.enqueue(key, due.since);
                 }

@@ -27,7 +27,10 @@ impl SyncWorker {
             Vec::new(),
             vec![skipped_data::skipped_cluster_data(CopyOperation::Follow)],
         );
+        let mut with_secrets = Vec::new();
         for namespace in &namespaces {
+            with_secrets.extend(self.sync_secrets(client, namespace).await?);
+            with_secrets.truncate(REPORTED_NAMES_MAX);
             for kind in Kind::ALL {
                 let compared = self
                     .compare_resources(client, kind, namespace, &mut failures)
@@ -53,7 +56,12 @@ impl SyncWorker {
         self.lock_sync_state()
             .set_failures(FailureCategory::Resources, failures);
         let of_others = (product != Product::Own).then(|| NOT_COPIED_FROM_NACOS_MESSAGE.to_owned());
-        self.lock_report().left_out = left.iter().map(ToString::to_string).chain(of_others).collect();
+        self.lock_report().left_out = left
+            .iter()
+            .map(ToString::to_string)
+            .chain(of_others)
+            .chain(with_secrets)
+            .collect();
         Ok(())
     }
 

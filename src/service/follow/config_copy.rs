@@ -110,25 +110,7 @@ impl SyncWorker {
                 self.save_overwritten_content(client, key).await?;
                 self.copy_to_remote(client, key, pair, pair.0).await
             }
-            SyncStep::RemoveFrom(SyncSide::Local) => {
-                let now = self.services.configs.state.get(key).map(|entry| entry.md5);
-                if now != pair.1 {
-                    return Ok(CopyOutcome::Deferred);
-                }
-                // Query the config directly: a paginated list can miss it while other configs are being
-                // deleted.
-                let there = client.get_config(config_name_parts(key)).await?;
-                if there.is_some() {
-                    return Ok(CopyOutcome::Deferred);
-                }
-                let caller = Caller::registry_sync();
-                let removed = self
-                    .services
-                    .configs
-                    .remove(key.clone(), VersionSelector::Formal, &caller);
-                removed.await?;
-                Ok(CopyOutcome::Deleted)
-            }
+            SyncStep::RemoveFrom(SyncSide::Local) => self.remove_local(client, key, pair).await,
             SyncStep::RemoveFrom(SyncSide::Remote) => {
                 let there = client.get_config(config_name_parts(key)).await?;
                 if there.is_some_and(|there| Md5::from_hex(&there.md5) != pair.0) {
@@ -141,6 +123,26 @@ impl SyncWorker {
                 Ok(CopyOutcome::Deferred)
             }
         }
+    }
+
+    async fn remove_local(&self, client: &mut Client, key: &ConfigKey, pair: Md5Pair) -> Result<CopyOutcome> {
+        let now = self.services.configs.state.get(key).map(|entry| entry.md5);
+        if now != pair.1 {
+            return Ok(CopyOutcome::Deferred);
+        }
+        // Query the config directly: a paginated list can miss it while other configs are being
+        // deleted.
+        let there = client.get_config(config_name_parts(key)).await?;
+        if there.is_some() {
+            return Ok(CopyOutcome::Deferred);
+        }
+        let caller = Caller::registry_sync();
+        let removed = self
+            .services
+            .configs
+            .remove(key.clone(), VersionSelector::Formal, &caller);
+        removed.await?;
+        Ok(CopyOutcome::Deleted)
     }
 
     async fn copy_to_local(
@@ -156,7 +158,7 @@ impl SyncWorker {
         let md5 = Md5::of(there.content.as_bytes());
         if ours != Some(md5)
             && !self
-                .publish_local(key, there.content, &there.attributes, ours)
+                .publish_local(client, key, there.content, &there.attributes, ours)
                 .await?
         {
             return Ok(CopyOutcome::Deferred);
@@ -190,11 +192,15 @@ impl SyncWorker {
     /// it was published.
     pub(super) async fn publish_local(
         &self,
+        client: &mut Client,
         key: &ConfigKey,
         content: String,
         attributes: &Attributes,
         before: Option<Md5>,
     ) -> Result<bool> {
+        let secrets = self
+            .copy_pinned_secrets(client, key, &attributes.secret_versions)
+            .await?;
         let attributes = attributes.to_stored_attributes(key.data_id());
         // No content has the MD5 `0`, so the config must not exist.
         let expected = before.map_or_else(|| "0".to_owned(), |md5| md5.to_string());
@@ -207,7 +213,10 @@ impl SyncWorker {
         let configs = &self.services.configs;
         let publication = configs.prepare_publish(new, &Caller::registry_sync())?;
         match configs
-            .publish(publication.mark_as_imported(), &Caller::registry_sync())
+            .publish(
+                publication.mark_as_imported().with_secrets(secrets),
+                &Caller::registry_sync(),
+            )
             .await
         {
             Ok(_) => Ok(true),
@@ -226,7 +235,7 @@ impl SyncWorker {
         let (state, wanted) = (Arc::clone(&self.services.configs.state), key.clone());
         let here = tokio::task::spawn_blocking(move || state.config_with_author(&wanted)).await;
         let here = here??;
-        let Some(here) = here else {
+        let Some(here) = here.filter(|here| here.entry.attributes.secret_versions.is_empty()) else {
             return Ok(CopyOutcome::Deferred);
         };
         let entry = &here.entry;
@@ -261,7 +270,7 @@ impl SyncWorker {
         let both = merge_application_lists(&there.content, &ours);
         if ours != both
             && !self
-                .publish_local(key, both.clone(), &there.attributes, pair.1)
+                .publish_local(client, key, both.clone(), &there.attributes, pair.1)
                 .await?
         {
             return Ok(CopyOutcome::Deferred);
@@ -307,7 +316,10 @@ impl SyncWorker {
         let configs = &self.services.configs;
         let publication = configs.prepare_publish(new, &Caller::registry_sync())?;
         configs
-            .publish(publication.mark_as_imported(), &Caller::registry_sync())
+            .publish(
+                publication.mark_as_imported().with_secrets(Vec::new()),
+                &Caller::registry_sync(),
+            )
             .await?;
         let variant = VersionSelector::Gray {
             name: OVERWRITTEN_GRAY_NAME.into(),

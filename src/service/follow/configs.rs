@@ -119,6 +119,16 @@ impl SyncedKind for RemoteConfigs {
         scope: ComparisonScope<ConfigKey>,
     ) -> Result<()> {
         let follower = &tools.worker;
+        if let ComparisonScope::Changed(keys) = &scope
+            && follower.task.is_read_only
+        {
+            // A new value of a secret changes only the attributes of its configs.
+            for key in keys.iter().filter(|key| follower.uses_secrets(key)) {
+                follower
+                    .copy_attributes_of(tools.pool.primary_client()?, key)
+                    .await?;
+            }
+        }
         let (notes, work) = follower.plan_config_sync(self, scope);
         follower.record_synced_configs(notes).await?;
         let mut copied = Vec::new();
@@ -205,7 +215,9 @@ impl SyncWorker {
                 (None, changed.into_iter().collect())
             }
         };
-        keys.retain(|key| theirs.is_in_synced_namespace(key) && is_synced(key));
+        keys.retain(|key| {
+            theirs.is_in_synced_namespace(key) && is_synced(key) && !self.is_excluded_for_secrets(key)
+        });
         let mut memory = self.lock_sync_state();
         let memory = &mut *memory;
         let (mut notes, mut work) = (Vec::new(), Vec::new());

@@ -252,6 +252,20 @@ impl SyncWorker {
     }
 
     async fn check_config(&self, client: &mut Client, key: &ConfigKey) -> Result<Option<String>> {
+        if self.uses_secrets(key) {
+            // SDK routes return resolved content, so the stored content is compared instead.
+            let theirs = client
+                .get_config(config_name_parts(key))
+                .await?
+                .filter(|_| self.task.is_read_only);
+            let differs = theirs
+                .zip(self.services.configs.state.get(key))
+                .is_some_and(|(theirs, ours)| {
+                    !theirs.has_md5(ours.md5_hex.as_str())
+                        || theirs.attributes.secret_versions != ours.attributes.secret_versions
+                });
+            return Ok(differs.then(|| "the content or the versions of its secrets differ".to_owned()));
+        }
         let theirs = client.get_config_as_sdk(config_name_parts(key)).await?;
         let ours = self.services.configs.state.get(key).map(|entry| entry.md5);
         let reason = match (theirs, ours) {

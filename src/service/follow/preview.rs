@@ -224,7 +224,8 @@ impl SyncWorker {
 
     fn preview_configs(&self, theirs: &RemoteConfigs, preview: &mut Preview) {
         for key in self.all_configs(theirs) {
-            if !theirs.is_in_synced_namespace(&key) || !is_synced(&key) {
+            if !theirs.is_in_synced_namespace(&key) || !is_synced(&key) || self.is_excluded_for_secrets(&key)
+            {
                 continue;
             }
             let there = theirs.md5(&key);

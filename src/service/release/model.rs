@@ -1,9 +1,13 @@
 //! A release as plain data: a list of steps, each with a precondition. Building one has no side effects.
 
+use std::collections::BTreeMap;
+
+use crate::service::base::release_options::ReleaseOptions;
 use domain::ai::resource::AiResourceWrite;
 use domain::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
 use domain::config::{ConfigId, ImportedChange, Publish, PublishPrecondition, Removal};
 use domain::model::{Md5, NamespaceId};
+use domain::secret::PinRequest;
 use domain::state::{BATCH_STEPS_MAX, Command};
 
 /// Maximum total size of the contents in one part of a large release, in bytes. A log entry is limited to 12 MiB.
@@ -16,12 +20,31 @@ pub struct ValidatedPublish {
     /// Whether the content comes from a registry or backup where applications already use it. If so, it is not rejected
     /// for a syntax error.
     pub(in crate::service) is_copy: bool,
+    pub(in crate::service) references: References,
+}
+
+/// How the references to secrets in published content are treated.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::service) enum References {
+    /// They are resolved if the namespace has secrets, and are literal text otherwise.
+    #[default]
+    Detect,
+    /// The content was copied from a config that uses secrets, so they must resolve.
+    Required,
+    /// [`Publish::secrets`] is already final, as in an undo or a password rotation.
+    Planned,
 }
 
 impl ValidatedPublish {
     /// Attaches the config's history from another registry.
     pub(in crate::service) fn with_history(mut self, earlier: Vec<ImportedChange>) -> ValidatedPublish {
         self.publish.imported_history = earlier;
+        self
+    }
+
+    /// Pins exactly these secrets. With none, the content stays literal.
+    pub(in crate::service) fn with_secrets(mut self, requests: Vec<PinRequest>) -> ValidatedPublish {
+        (self.publish.secrets, self.references) = (requests, References::Planned);
         self
     }
 
@@ -42,6 +65,11 @@ pub struct Release {
     /// The MCP server, agent, prompt or skill that the release changes. Permissions are checked for this entry instead
     /// of its underlying configs.
     pub(super) subject: Option<(NamespaceId, String)>,
+    /// The positions of the steps whose references are not [`References::Detect`].
+    pub(super) references: BTreeMap<usize, References>,
+    /// Whether the release only pins a new version of a secret. Its permission then applies instead of those of the
+    /// configs.
+    pub(super) is_rotation: bool,
 }
 
 /// The kind of log entry that a release becomes.
@@ -59,9 +87,19 @@ pub(super) enum ReleaseEntryKind {
 }
 
 impl From<ValidatedPublish> for Release {
-    fn from(ValidatedPublish { publish, is_copy }: ValidatedPublish) -> Release {
+    fn from(
+        ValidatedPublish {
+            publish,
+            is_copy,
+            references,
+        }: ValidatedPublish,
+    ) -> Release {
         Release {
             is_copy,
+            references: (references != References::Detect)
+                .then_some((0, references))
+                .into_iter()
+                .collect(),
             ..Release::from_single_change(BatchStepOperation::Publish(publish))
         }
     }
@@ -116,8 +154,19 @@ impl Release {
         }
     }
 
+    /// Starts a release that pins a new version of a secret in the configs that use it.
+    pub(in crate::service) fn for_rotation() -> Release {
+        Release {
+            is_rotation: true,
+            ..Release::default()
+        }
+    }
+
     /// Adds a config publish to the release. `expected` replaces the precondition of the request (`casMd5`).
     pub fn publish(&mut self, publication: ValidatedPublish, expected: BatchStepPrecondition) {
+        if publication.references != References::Detect {
+            self.references.insert(self.steps.len(), publication.references);
+        }
         let publish = Publish {
             precondition: PublishPrecondition::None,
             imported_history: Vec::new(),
@@ -137,28 +186,42 @@ impl Release {
         self.steps.is_empty() && !matches!(self.entry_kind, ReleaseEntryKind::Resource(_))
     }
 
+    /// Like [`Release::into_parts`], but a proposal is never split.
+    pub(in crate::service) fn into_parts_for(self, options: &ReleaseOptions) -> Vec<Release> {
+        match options.proposal {
+            Some(_) => Vec::from_iter((!self.is_empty()).then_some(self)),
+            None => self.into_parts(),
+        }
+    }
+
     /// Splits a large release into parts that fit one log entry each.
     pub(in crate::service) fn into_parts(self) -> Vec<Release> {
         let (mut parts, mut bytes) = (Vec::<Release>::new(), 0);
-        for step in self.steps {
+        for (position, step) in self.steps.into_iter().enumerate() {
             let size = match &step.change {
                 BatchStepOperation::Publish(publish) => publish.content.len(),
                 BatchStepOperation::Remove(_) => 0,
             };
             bytes += size;
-            match parts.last_mut() {
-                Some(part) if part.steps.len() < BATCH_STEPS_MAX && bytes <= PART_BYTES_MAX => {
-                    part.steps.push(step)
-                }
-                _ => {
-                    bytes = size;
-                    parts.push(Release {
-                        steps: vec![step],
-                        entry_kind: ReleaseEntryKind::Batch,
-                        is_copy: self.is_copy,
-                        subject: self.subject.clone(),
-                    });
-                }
+            if parts
+                .last()
+                .is_none_or(|part| part.steps.len() >= BATCH_STEPS_MAX || bytes > PART_BYTES_MAX)
+            {
+                bytes = size;
+                parts.push(Release {
+                    is_copy: self.is_copy,
+                    subject: self.subject.clone(),
+                    is_rotation: self.is_rotation,
+                    ..Release::default()
+                });
+            }
+            if let Some(part) = parts.last_mut() {
+                part.references.extend(
+                    self.references
+                        .get(&position)
+                        .map(|references| (part.steps.len(), *references)),
+                );
+                part.steps.push(step);
             }
         }
         parts

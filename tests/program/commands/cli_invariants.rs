@@ -89,6 +89,8 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("config undo --release 999", "no change"),
     ("config pull tree -n nosuch", "nosuch"),
     ("config push nosuch --yes", "nosuch"),
+    ("secret set nosuch", "empty"),
+    ("secret rm nosuch", "nosuch"),
     ("service get nosuch", "ADDRESS"),
     ("service callers nosuch --must-exist", "nosuch"),
     ("service register app 10.0.0.2:80", "ephemeral"),
@@ -157,7 +159,7 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
 /// Commands that cannot fail because of a missing object: they list, search, wait, or create what is missing.
 const COMMANDS_WITHOUT_FAILURE_CASE: &str = "config ls, config search, config watch, config edit, service ls, service lost, service watch, \
     namespace ls, mcp ls, agent ls, prompt ls, skill ls, webhook ls, limit ls, changes, clients, health, user list, role list, \
-    permission list, cluster status, completions, man, version";
+    permission list, cluster status, completions, man, version, secret ls, secret new-key";
 
 #[test]
 fn commands_without_effect_fail() {

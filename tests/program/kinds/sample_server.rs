@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use domain::kinds::StoredKind;
 use serde_json::Value;
-use support::accounts::{PASSWORD, admin_token, create_user};
+use support::accounts::{PASSWORD, TEST_KEY_FILE, admin_token, create_user};
 use support::test_server::TestServer;
 use tempfile::TempDir;
 
@@ -46,6 +46,7 @@ impl SampleServer {
 
     pub(super) async fn start_in_directory(dir: Arc<TempDir>, more: &[(&str, &str)]) -> SampleServer {
         let settings = [
+            ("RNACOS_SECRETS_KEY_FILE", TEST_KEY_FILE),
             ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
             ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
             ("RNACOS_NAMING_KEEP_EMPTY_SERVICES", "true"),

@@ -76,6 +76,7 @@ pub(super) fn requests_for_kind(kind: StoredKind) -> ObjectRequests {
         K::Agent => program("agent put -n NS", SAMPLE_AGENT_CARD, "agent get NAME -n NS", "agent rm NAME -n NS"),
         K::Prompt => program("prompt put NAME -n NS", "NAME", "prompt get NAME -n NS", "prompt rm NAME -n NS"),
         K::Skill => program("skill push DIR -n NS", "", "skill ls -n NS", "skill rm NAME -n NS"),
+        K::Secret => program("secret set NAME -n NS", "value", "secret ls -n NS", "secret rm NAME -n NS"),
         K::Service => http(
             "POST /v1/ns/service?namespaceId=NS&serviceName=NAME&protectThreshold=0.5",
             "GET /v1/ns/service?namespaceId=NS&serviceName=NAME",

@@ -27,6 +27,7 @@ async fn responses_and_parameters_match_document() {
     let server = TestServer::start_ready(&[
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_CLUSTER_NAME", "test"),
+        ("RNACOS_SECRETS_KEY_FILE", accounts::TEST_KEY_FILE),
         ("RNACOS_CLUSTER_COLOUR", "#1a7f37"),
         ("RNACOS_BACKUP_DIR", &backups.path().to_string_lossy()),
         ("RNACOS_BACKUP_TOKEN", BACKUP_TOKEN),
@@ -49,6 +50,7 @@ async fn responses_and_parameters_match_document() {
     let client = connect_application(&server).await;
     check_config_routes(&mut api, &server, &admin).await;
     check_proposal_routes(&mut api).await;
+    check_secret_routes(&mut api, &server, &admin).await;
     check_service_routes(&mut api, &server).await;
     check_ops_routes(&mut api, &remote).await;
     check_import_routes(&mut api, &remote).await;
@@ -227,6 +229,51 @@ async fn check_proposal_routes(api: &mut ValidatingClient) {
     api.call("exportAuditLog", "").await;
     api.call("searchActivity", "emergency=false").await;
     api.call("exportActivity", "").await;
+}
+
+async fn check_secret_routes(api: &mut ValidatingClient, server: &TestServer, admin: &str) {
+    for (set, delete) in [
+        ("setSecret", "deleteSecret"),
+        ("setAdminSecret", "deleteAdminSecret"),
+    ] {
+        let converted = json!({"groupName": "g", "dataId": "db"});
+        api.call_with_body(
+            set,
+            "",
+            json!({"name": "old", "value": "v", "convert": converted}),
+        )
+        .await;
+        api.call(delete, "name=old").await;
+    }
+    api.call_with_body("setSecret", "", json!({"name": "db", "value": "first"}))
+        .await;
+    let config = "dataId=db&group=g&content=%24%7Brnacos.secret.db%7D";
+    assert_eq!(
+        accounts::post_with_token(server, "/nacos/v1/cs/configs", config, admin)
+            .await
+            .body,
+        "true"
+    );
+    api.call_with_body(
+        "setSecret",
+        "reason=rotation",
+        json!({"name": "db", "value": "second"}),
+    )
+    .await;
+    api.call("listSecrets", "").await;
+    api.call("listAdminSecrets", "").await;
+    api.call("getSecretCiphertext", "name=db").await;
+    accounts::create_user(server, admin, "exporter", "public:*:*", "r").await;
+    let grant = "role=of-exporter&resource=public:*:secret/db&action=r";
+    assert_eq!(
+        accounts::post_with_token(server, "/nacos/v1/auth/permissions", grant, admin)
+            .await
+            .status,
+        200
+    );
+    log_in(api, "exporter").await;
+    api.call("exportResolvedConfig", "groupName=g&dataId=db").await;
+    log_in(api, "nacos").await;
 }
 
 async fn check_service_routes(api: &mut ValidatingClient, server: &TestServer) {

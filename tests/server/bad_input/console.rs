@@ -16,7 +16,7 @@ fn missing_param_case(name: &str) -> InvalidRequestCase {
 }
 
 pub(crate) fn console_route_cases() -> Vec<RouteCases> {
-    let mut rows = Vec::new();
+    let mut rows = secret_route_cases();
     let mut row = |method, path, cases| {
         rows.push(RouteCases {
             method,
@@ -432,4 +432,42 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
     let wrong = case("token=x", 500, "RNACOS_BACKUP_TOKEN");
     row("GET", "/rnacos/backup", vec![wrong]);
     rows
+}
+
+fn secret_route_cases() -> Vec<RouteCases> {
+    let illegal = || case("namespaceId=t@t&name=a", 400, "illegal characters");
+    let named = || {
+        vec![
+            illegal(),
+            case("", 400, "name"),
+            case("name=nosuch", 404, "secret nosuch does not exist"),
+        ]
+    };
+    let mut rows = vec![
+        ("GET", "/v3/admin/rnacos/secrets/ciphertext", named()),
+        (
+            "POST",
+            "/v3/admin/rnacos/secrets/export",
+            invalid_config_name_cases(""),
+        ),
+    ];
+    for path in ["/v3/admin/rnacos/secrets", "/v3/console/rnacos/secrets"] {
+        let mut removals = named();
+        removals.push(case("name=a%20b", 400, "invalid secret name"));
+        removals.push(case("name=a&propose=true", 400, "cannot be proposed"));
+        rows.push(("DELETE", path, removals));
+        rows.push(("GET", path, vec![illegal()]));
+        rows.push((
+            "POST",
+            path,
+            vec![case("name=a&value=b", 400, "must be a JSON object")],
+        ));
+    }
+    let to_route = |(method, path, cases)| RouteCases {
+        method,
+        path,
+        reads: false,
+        cases,
+    };
+    rows.into_iter().map(to_route).collect()
 }

@@ -10,6 +10,9 @@ use crate::wait::wait_until;
 
 pub const PASSWORD: &str = "correct horse";
 
+/// A key file for secrets.
+pub const TEST_KEY_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../fixtures/secrets.key");
+
 /// Starts a server that requires authentication for all routes and has an administrator.
 pub async fn server_with_auth() -> TestServer {
     server_with_auth_in_dir(Arc::new(tempfile::tempdir().expect("a directory"))).await

@@ -14,7 +14,14 @@ pub(crate) enum FollowCommand {
         #[arg(long, value_enum, default_value_t = ConflictWinner::Theirs)]
         configs: ConflictWinner,
         /// Sync only these namespaces, separated by commas [default: all].
-        #[arg(long, value_name = "IDS", default_value = "", hide_default_value = true)]
+        #[arg(
+            short,
+            long,
+            alias = "namespace",
+            value_name = "IDS",
+            default_value = "",
+            hide_default_value = true
+        )]
         namespaces: String,
         /// Start even if another cluster is already syncing with the remote registry. That cluster stops syncing.
         #[arg(long)]
@@ -36,7 +43,7 @@ pub(crate) enum FollowCommand {
         #[command(flatten)]
         remote: RemoteRegistryArgs,
         /// Namespaces to replicate, separated by commas.
-        #[arg(long, value_name = "IDS")]
+        #[arg(short, long, alias = "namespace", value_name = "IDS")]
         namespaces: String,
         #[command(flatten)]
         server: ConnectionArgs,

@@ -98,6 +98,8 @@ pub(crate) enum ExportCommand {
         )]
         namespace: String,
         #[command(flatten)]
+        secrets: ExportSecretsArgs,
+        #[command(flatten)]
         server: ConnectionArgs,
     },
     /// Export all data to a running Nacos 1, 2 or 3, and report what Nacos cannot store.
@@ -108,6 +110,8 @@ pub(crate) enum ExportCommand {
         /// they are only reported.
         #[arg(long)]
         prune: bool,
+        #[command(flatten)]
+        secrets: ExportSecretsArgs,
         #[command(flatten)]
         how: MigrationOptions,
     },
@@ -120,8 +124,19 @@ pub(crate) enum ExportCommand {
         #[command(flatten)]
         remote: RemoteRegistryArgs,
         #[command(flatten)]
+        secrets: ExportSecretsArgs,
+        #[command(flatten)]
         how: MigrationOptions,
     },
+}
+
+/// How an export treats configs that use secrets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Args)]
+pub(crate) struct ExportSecretsArgs {
+    /// Export configs that use secrets with the values in plaintext, instead of skipping them. Requires read permission
+    /// for the secrets, and is recorded in the audit log.
+    #[arg(long)]
+    pub(crate) resolve_secrets: bool,
 }
 
 /// A remote registry and its credentials.

@@ -18,6 +18,9 @@ pub(crate) struct ApprovalFlags {
     /// history.
     #[arg(long, value_name = "REASON", value_parser = NonEmptyStringValueParser::new(), conflicts_with_all = ["propose", "at"])]
     pub(crate) emergency: Option<String>,
+    /// Add a reference to a secret even if current listeners of the config may not read the secret.
+    #[arg(long)]
+    pub(crate) force: bool,
 }
 
 impl ApprovalFlags {
@@ -28,6 +31,7 @@ impl ApprovalFlags {
             emergency: self.emergency.clone().unwrap_or_default(),
             is_dry_run,
             part_of: None,
+            is_forced: self.force,
         }
     }
 }

@@ -8,7 +8,15 @@ use clap::Command;
 pub(super) const HELP_COMMAND_GROUPS: [(&str, &[&str]); 6] = [
     (
         "Configs and services",
-        &["config", "service", "machine", "namespace", "changes", "webhook"],
+        &[
+            "config",
+            "secret",
+            "service",
+            "machine",
+            "namespace",
+            "changes",
+            "webhook",
+        ],
     ),
     ("AI registry", &["mcp", "agent", "prompt", "skill"]),
     ("Access control", &["user", "role", "permission"]),

@@ -12,6 +12,7 @@ use client::{
     Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, ReleaseOptions, ReleaseResult,
 };
 use domain::archive::infer_config_type_name;
+use domain::secret::reference;
 
 /// Maximum number of publish attempts when the same config is modified concurrently.
 const PUBLISH_ATTEMPTS_MAX: usize = 20;
@@ -301,12 +302,12 @@ async fn try_put(
     // A proposal is created even for unchanged content, because the config may change before the proposal is published.
     if known.is_some()
         && there.content == new.content
-        && attributes == there.attributes
         && !how.release_options.becomes_proposal()
+        && let Some(hint) = unchanged_hint(context, name, &attributes, there).await
     {
         return Ok(Output::success(
             context.json,
-            format!("{} is unchanged", full_name(name)),
+            format!("{} is unchanged{hint}", full_name(name)),
         ));
     }
     check_md5(name, new, known, how.release_options.becomes_proposal())?;
@@ -341,6 +342,31 @@ async fn try_put(
         done.push_str(shown.trim_end());
     }
     Ok(release::release_output(context, done, &released))
+}
+
+/// For a publish of the current content: the end of the message if it changes nothing, and `None` if it is needed.
+async fn unchanged_hint(
+    context: &mut Context,
+    name: &ConfigName,
+    new: &Attributes,
+    there: &Config,
+) -> Option<&'static str> {
+    let (pins, mut with_current_pins) = (&there.attributes.secret_versions, new.clone());
+    with_current_pins.secret_versions.clone_from(pins);
+    if with_current_pins != there.attributes {
+        return None;
+    }
+    if pins.is_empty() && reference::is_in(there.content.as_bytes()) {
+        // References that are older than their secret stay literal until the config is published again.
+        let list = context.client.list_secrets(&name.place.namespace).await;
+        return (!list.is_ok_and(|list| !list.secrets.is_empty())).then_some("");
+    }
+    Some(match new.secret_versions == *pins {
+        true => "",
+        false => {
+            ": a rollback keeps the current values of secrets; to revert those, use `rnacos config undo`"
+        }
+    })
 }
 
 /// Checks `--if-md5` on the client, because the server skips the check for a missing config and for a

@@ -44,7 +44,9 @@ pub(super) fn read_backup(backup: &Backup, each: ItemCallback<'_>) -> Result<()>
                 Some(item) => item,
                 None => continue,
             },
-            BackupRow::History { .. } | BackupRow::Instance | BackupRow::Other => continue,
+            BackupRow::History { .. } | BackupRow::Instance | BackupRow::Secret(..) | BackupRow::Other => {
+                continue;
+            }
         };
         each(SourceEvent::Item(item))?;
     }

@@ -9,7 +9,8 @@ use tokio::sync::mpsc::{self, Receiver};
 
 use super::READ_AHEAD_ITEMS;
 use super::backup_items::read_backup;
-use crate::arguments::import::{ConflictPolicyArg, MigrationOptions};
+use super::secrets::SecretFilter;
+use crate::arguments::import::{ConflictPolicyArg, ExportSecretsArgs, MigrationOptions};
 use crate::backup::download;
 use crate::import::ignore_closed_channel;
 use crate::import::report::output;
@@ -28,6 +29,7 @@ use migration::source::read_blocking;
 pub(super) async fn export_to_file(
     file: &Path,
     how: &MigrationOptions,
+    secrets: ExportSecretsArgs,
     settings: &Settings,
 ) -> CommandResult {
     if how.policy != ConflictPolicyArg::Overwrite && !how.dry_run && file.exists() {
@@ -53,6 +55,10 @@ pub(super) async fn export_to_file(
     let unfinished = download(&mut context.client, &params, place.clone()).await?;
     let backup = Backup::open(&place)?;
 
+    let secrets = SecretFilter {
+        source: context.client.clone(),
+        args: secrets,
+    };
     let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
     let reading = async {
         let read = read_blocking(sender.clone(), move |each| read_backup(&backup, each)).await;
@@ -61,7 +67,7 @@ pub(super) async fn export_to_file(
         drop(sender);
         Ok::<_, Failure>(())
     };
-    let taking = write_items(receiver, written.as_file());
+    let taking = write_items(receiver, secrets, written.as_file());
     let (read, taken) = tokio::join!(Box::pin(reading), Box::pin(taking));
     // If the disk is full, the task that reads the items only sees a closed channel, so this error is checked first.
     let report = taken.map_err(Failure::file_error_mapper(file))?;
@@ -86,7 +92,11 @@ pub(super) async fn export_to_file(
     Ok(output(&report, context.json, how.dry_run).with_failure_exit_code(is_incomplete))
 }
 
-async fn write_items(mut found: Receiver<SourceEvent>, file: &File) -> io::Result<Report> {
+async fn write_items(
+    mut found: Receiver<SourceEvent>,
+    mut secrets: SecretFilter,
+    file: &File,
+) -> io::Result<Report> {
     let progress = Progress::new(None, Unit::Items);
     let now_ms = clock::wall_ms().unsigned_abs();
     let mut writer = ExportFileWriter::new(BufWriter::new(file), now_ms)?;
@@ -96,6 +106,9 @@ async fn write_items(mut found: Receiver<SourceEvent>, file: &File) -> io::Resul
             SourceEvent::Skipped(left) => report.add_skipped(left),
             SourceEvent::Configs(_) | SourceEvent::Notice(..) => continue,
             SourceEvent::Item(item) => {
+                let Some(item) = secrets.apply(item, &mut report).await.map_err(io::Error::other)? else {
+                    continue;
+                };
                 let shown = item.label();
                 if let Some(written) = writer.write_item(item)? {
                     record_write_result(&mut report, shown, written);

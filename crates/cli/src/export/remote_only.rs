@@ -40,8 +40,11 @@ pub(super) struct RemoteOnlyScan<'a> {
 impl LocalItems {
     pub(super) fn add(&mut self, item: &Item) {
         self.names.extend(canonical_item_names(item));
-        self.subjects
-            .extend(sync_key_and_md5(item).map(|subject| (item.label(), subject)));
+        // The target has the resolved content, whose MD5 must not be stored.
+        if !matches!(item, Item::Config(config) if !config.attributes.secret_versions.is_empty()) {
+            self.subjects
+                .extend(sync_key_and_md5(item).map(|subject| (item.label(), subject)));
+        }
     }
 
     pub(super) fn sync_key_and_md5(&self, label: &str) -> Option<&(SyncKey, Md5)> {

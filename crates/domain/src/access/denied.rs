@@ -24,6 +24,16 @@ pub enum AccessDenied {
     /// The user does not have the required permission.
     #[error("authorization failed!")]
     NotAllowed,
+    /// The config uses secrets, and the client is not logged in or may not read all of them.
+    #[error(
+        "the config uses secrets: log in as a user with read permission for the config and for each of its secrets"
+    )]
+    NoSecretReadPermission,
+    /// The user may not change a secret or add a reference to it.
+    #[error(
+        "changing a secret, or adding a reference to it, requires a login with write permission for the secret"
+    )]
+    NoSecretWritePermission,
     /// There were too many failed logins from the same address.
     #[error("too many failed logins: try again in a minute")]
     TooManyFailures,

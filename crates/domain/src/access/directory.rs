@@ -610,11 +610,13 @@ impl Directory {
     ) -> Option<(&'r str, &str)> {
         let mut text = None;
         roles.find_map(|role| {
-            if role == ADMINISTRATOR_ROLE {
+            // Administrators can read the value of a secret only with an explicit permission.
+            if role == ADMINISTRATOR_ROLE && (resource.kind, action) != (Kind::Secret, Action::Read) {
                 return Some((role, "*"));
             }
             let rule = self.role_permissions(role).find(|(pattern, actions)| {
                 actions.includes_action(action)
+                    && resource.kind.accepts_pattern(pattern)
                     && matches(pattern, text.get_or_insert_with(|| resource.to_string()))
             });
             rule.map(|(pattern, _)| (role, pattern))

@@ -65,12 +65,14 @@ pub enum Kind {
     Lock,
     /// An MCP server, agent, prompt or skill.
     Ai,
+    /// A secret. Only a pattern that names this type matches it; `*` does not.
+    Secret,
 }
 
 impl Kind {
-    /// Parses `config`, `naming`, `lock` or `ai`.
+    /// Parses `config`, `naming`, `lock`, `ai` or `secret`.
     pub fn parse(text: &str) -> Option<Kind> {
-        [Kind::Config, Kind::Naming, Kind::Lock, Kind::Ai]
+        [Kind::Config, Kind::Naming, Kind::Lock, Kind::Ai, Kind::Secret]
             .into_iter()
             .find(|kind| kind.as_str() == text)
     }
@@ -81,7 +83,17 @@ impl Kind {
             Kind::Naming => "naming",
             Kind::Lock => "lock",
             Kind::Ai => "ai",
+            Kind::Secret => "secret",
         }
+    }
+
+    /// Whether a permission pattern applies to this kind of resource at all.
+    pub(super) fn accepts_pattern(self, pattern: &str) -> bool {
+        self != Kind::Secret
+            || pattern
+                .splitn(3, ':')
+                .nth(2)
+                .is_some_and(|last| last.starts_with("secret/"))
     }
 }
 
@@ -128,6 +140,16 @@ impl<'a> Resource<'a> {
             group: name.map(|_| "DEFAULT_GROUP"),
             kind: Kind::Ai,
             name,
+        }
+    }
+
+    /// Creates the permission resource for a secret. Secrets have no group, so the default group is used.
+    pub fn secret(namespace: &'a str, name: &'a str) -> Resource<'a> {
+        Resource {
+            namespace,
+            group: Some("DEFAULT_GROUP"),
+            kind: Kind::Secret,
+            name: Some(name),
         }
     }
 

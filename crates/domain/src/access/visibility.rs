@@ -47,7 +47,9 @@ impl VisibilityFilter {
         let all = namespace.map(|namespace| Resource::all_in_namespace(kind, namespace).to_string());
         let mut patterns = Vec::new();
         for (pattern, actions) in permissions {
-            if !actions.includes_action(Action::Read)
+            // A list of secrets contains no values, so the write permission is also sufficient.
+            if !(actions.includes_action(Action::Read) || kind == Kind::Secret)
+                || !kind.accepts_pattern(pattern)
                 || !pattern_may_match_namespace(pattern, kind, namespace)
             {
                 continue;

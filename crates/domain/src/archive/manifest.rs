@@ -13,7 +13,7 @@ use saphyr_parser::{Event, Parser, ScalarStyle};
 
 use super::yaml_1_1::{self, ReplacedCharacters};
 use super::{ConfigDescriptor, paths};
-use crate::model::{Attributes, ConfigType};
+use crate::model::{Attributes, ConfigType, SecretPins};
 
 /// Format of an archive's manifest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,9 +78,10 @@ impl ManifestFormat {
             effect,
             schema,
             encrypted_data_key,
+            secret_versions,
         } = &about.attributes;
         let given = |text: &'_ str| !text.is_empty();
-        let tags = tags.join(",");
+        let (tags, secret_versions) = (tags.join(","), secret_versions.to_string());
         match self {
             ManifestFormat::V1 if app_name.is_empty() => {}
             ManifestFormat::V1 => {
@@ -105,6 +106,10 @@ impl ManifestFormat {
                     ),
                     ("group", Some(&*about.group)),
                     ("schema", schema.as_deref()),
+                    (
+                        "secretVersions",
+                        Some(&*secret_versions).filter(|text| given(text)),
+                    ),
                     ("type", Some(kind.as_str())),
                     ("use", purpose.as_deref()),
                 ];
@@ -326,6 +331,7 @@ fn parse_row(mut row: BTreeMap<String, String>) -> Option<(String, ConfigDescrip
         effect: text("effect"),
         schema: text("schema"),
         encrypted_data_key: text("encryptedDataKey").unwrap_or_default(),
+        secret_versions: SecretPins::parse(&text("secretVersions").unwrap_or_default()),
     };
     let about = ConfigDescriptor {
         group,

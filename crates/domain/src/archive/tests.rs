@@ -119,6 +119,7 @@ fn configs_round_trip_with_all_attributes() {
             effect: Some(text().into()),
             schema: Some(text().into()),
             encrypted_data_key: text().into(),
+            secret_versions: Default::default(),
         };
         let mut configs = Vec::new();
         for group in EDGE_CASE_NAMES {

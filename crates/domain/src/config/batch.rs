@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use super::change::{self, ConfigAndHistoryIds, PublishRejection, VersionsAfterChange, VersionsBeforeChange};
 use super::{
-    Authorship, ConfigChangeResult, Entry, GrayError, GrayVersions, Publish, Removal, VersionSelector,
+    Authorship, ConfigChangeResult, Entry, GrayError, GrayVersions, Publish, Removal, SelectedVersion,
+    VersionSelector,
 };
 use crate::model::{ConfigKey, Md5};
+use crate::secret::{PinRequest, SecretError, Secrets};
 
 /// One config change of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,6 +51,9 @@ pub enum BatchStepError {
     /// The gray version cannot be published.
     #[error(transparent)]
     Gray(#[from] GrayError),
+    /// The content refers to a secret that does not exist.
+    #[error(transparent)]
+    Secret(#[from] SecretError),
 }
 
 /// The stable version and the gray versions of one config.
@@ -58,6 +63,23 @@ pub struct StoredConfigVersions {
     pub formal: Option<Arc<Entry>>,
     /// The gray versions.
     pub grays: GrayVersions,
+}
+
+impl StoredConfigVersions {
+    /// The stable version, followed by the gray versions.
+    pub fn iter(&self) -> impl Iterator<Item = SelectedVersion> {
+        let grays = self.grays.as_slice().iter().cloned().map(SelectedVersion::Gray);
+        self.formal
+            .clone()
+            .map(SelectedVersion::Formal)
+            .into_iter()
+            .chain(grays)
+    }
+
+    /// Whether any version of the config pins this secret.
+    pub fn pins_secret(&self, name: &str) -> bool {
+        self.iter().any(|version| version.pins().get(name).is_some())
+    }
 }
 
 /// A validated step with its result.
@@ -98,6 +120,14 @@ impl BatchStep {
         match &self.change {
             BatchStepOperation::Publish(publish) => &publish.key,
             BatchStepOperation::Remove(removal) => &removal.key,
+        }
+    }
+
+    /// The secrets that the published content refers to.
+    pub fn pin_requests(&self) -> &[PinRequest] {
+        match &self.change {
+            BatchStepOperation::Publish(publish) => &publish.secrets,
+            BatchStepOperation::Remove(_) => &[],
         }
     }
 
@@ -149,11 +179,13 @@ impl BatchStep {
         &self,
         StoredConfigVersions { formal, grays }: &StoredConfigVersions,
         numbers: ConfigAndHistoryIds,
+        secrets: &Secrets,
     ) -> Result<Option<ConfigChangeResult>, BatchStepError> {
         let before = VersionsBeforeChange {
             formal: formal.as_deref(),
             grays,
             stores_all_attributes: true,
+            secrets,
         };
         match &self.change {
             BatchStepOperation::Remove(removal) => Ok(change::remove(before, removal, numbers)),
@@ -161,6 +193,7 @@ impl BatchStep {
                 Ok(edit) => Ok(Some(edit)),
                 Err(PublishRejection::CasMismatch) => Err(BatchStepError::PreconditionFailed),
                 Err(PublishRejection::Gray(error)) => Err(BatchStepError::Gray(error)),
+                Err(PublishRejection::Secret(error)) => Err(BatchStepError::Secret(error)),
             },
         }
     }
@@ -172,11 +205,12 @@ impl BatchStep {
 ///
 /// # Errors
 /// The position of the rejected step, and the reason. No change may be applied in that case.
-pub fn evaluate_batch(
-    steps: &[BatchStep],
+pub fn evaluate_batch<'a>(
+    steps: &'a [BatchStep],
+    secrets: &Secrets,
     stored: impl Fn(&ConfigKey) -> StoredConfigVersions,
     numbers: impl Fn(usize) -> ConfigAndHistoryIds,
-) -> Result<Vec<ValidatedBatchStep<'_>>, (usize, BatchStepError)> {
+) -> Result<Vec<ValidatedBatchStep<'a>>, (usize, BatchStepError)> {
     let mut seen: HashMap<&ConfigKey, StoredConfigVersions> = HashMap::new();
     let mut decided = Vec::with_capacity(steps.len());
     for (position, step) in steps.iter().enumerate() {
@@ -185,7 +219,7 @@ pub fn evaluate_batch(
             return Err((position, BatchStepError::PreconditionFailed));
         }
         let edit = step
-            .compute_change_result(now, numbers(position))
+            .compute_change_result(now, numbers(position), secrets)
             .map_err(|rejection| (position, rejection))?;
         let Some(edit) = edit else { continue };
         let before = now.clone();

@@ -12,7 +12,8 @@ use super::{
     ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, GrayError, GrayRule, GrayVersion, GrayVersions,
     HistoryId, Operation, PackedHistoryRange,
 };
-use crate::model::{Attributes, ConfigKey, ConfigType, HttpDate, Md5};
+use crate::model::{Attributes, ConfigKey, ConfigType, HttpDate, Md5, SecretPins};
+use crate::secret::{PinRequest, SecretError, Secrets};
 
 /// Selects a version of a config: the stable version or a gray version.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -109,6 +110,8 @@ pub struct Publish {
     pub schema: Option<String>,
     /// Data key of an encrypted config. The server stores the key without interpreting it.
     pub encrypted_data_key: String,
+    /// The secrets that the content refers to; empty if the content is served literally. Requires feature level 5.
+    pub secrets: Vec<PinRequest>,
     /// Condition for the publish (compare and set).
     pub precondition: PublishPrecondition,
     /// The version to publish.
@@ -176,11 +179,17 @@ impl Publish {
             effect: None,
             schema: None,
             encrypted_data_key: String::new(),
+            secrets: Vec::new(),
             precondition: PublishPrecondition::None,
             version: VersionSelector::Formal,
             imported_history: Vec::new(),
             authorship,
         }
+    }
+
+    /// Whether a client plugin has encrypted the content, so that the server cannot interpret it.
+    pub fn is_encrypted_by_client(&self) -> bool {
+        self.key.data_id().starts_with("cipher-") || !self.encrypted_data_key.is_empty()
     }
 
     /// Whether any attribute was given as an empty string. Feature levels below 3 do not distinguish empty from
@@ -204,6 +213,7 @@ impl Publish {
             effect,
             schema,
             encrypted_data_key,
+            secrets: _,
             precondition: _,
             version: _,
             imported_history: _,
@@ -221,6 +231,7 @@ impl Publish {
             effect: given(effect),
             schema: given(schema),
             encrypted_data_key: encrypted_data_key.as_str().into(),
+            secret_versions: SecretPins::default(),
         }
     }
 }
@@ -255,6 +266,26 @@ pub struct VersionsBeforeChange<'a> {
     pub grays: &'a GrayVersions,
     /// Whether gray version rows and history rows store all attributes. True from feature level 3.
     pub stores_all_attributes: bool,
+    /// The secrets that a publish can pin.
+    pub secrets: &'a Secrets,
+}
+
+impl VersionsBeforeChange<'_> {
+    /// The attributes after a publish that replaces a version with the attributes `old`. A secret that this version
+    /// does not pin yet keeps the version that the stable version or a gray version pins.
+    fn new_attributes(&self, publish: &Publish, old: Option<&Attributes>) -> Result<Attributes, SecretError> {
+        let mut attributes = publish.attributes(old);
+        if !publish.secrets.is_empty() {
+            let stable = self.formal.map(|entry| &*entry.attributes);
+            let grays = self.grays.as_slice().iter().map(|gray| &*gray.attributes);
+            let all = old.into_iter().chain(stable).chain(grays);
+            let current = |name: &str| all.clone().find_map(|version| version.secret_versions.get(name));
+            attributes.secret_versions = self
+                .secrets
+                .select_pins(&publish.key, &publish.secrets, current)?;
+        }
+        Ok(attributes)
+    }
 }
 
 /// Result of a config change. Every change adds exactly one history row.
@@ -290,6 +321,9 @@ pub enum PublishRejection {
     /// The gray version cannot be published.
     #[error(transparent)]
     Gray(#[from] GrayError),
+    /// The content refers to a secret that does not exist.
+    #[error(transparent)]
+    Secret(#[from] SecretError),
 }
 
 /// Computes the result of a publish.
@@ -352,8 +386,8 @@ fn publish_stable(
         content: copy_content(&publish.content),
         md5: publish.md5,
         md5_hex: publish.md5.hex(),
-        attributes: publish
-            .attributes(old.map(|entry| &*entry.attributes))
+        attributes: before
+            .new_attributes(publish, old.map(|entry| &*entry.attributes))?
             .into_shared(),
         created_ms: old.map_or(now_ms, |entry| entry.created_ms),
         modified_ms: now_ms,
@@ -364,7 +398,7 @@ fn publish_stable(
         Some(old) => stable_history_row(old, Operation::Update, &publish.authorship, numbers),
         None => stable_history_row(&entry, Operation::Insert, &publish.authorship, numbers),
     };
-    let affects_clients = old.is_none_or(|old| old.md5 != entry.md5);
+    let affects_clients = old.is_none_or(|old| old.content_id() != entry.content_id());
     let detail = EntryWithAuthor {
         entry,
         user: publish.authorship.user.clone(),
@@ -394,7 +428,7 @@ fn publish_gray(
         return Err(GrayError::TooMany.into());
     }
     let now_ms = publish.authorship.now_ms;
-    let mut attributes = publish.attributes(old.map(|gray| &*gray.attributes));
+    let mut attributes = before.new_attributes(publish, old.map(|gray| &*gray.attributes))?;
     if !before.stores_all_attributes {
         attributes = Attributes {
             kind: attributes.kind,
@@ -422,7 +456,8 @@ fn publish_gray(
         Some(old) => gray_history_row(old, Operation::Update, &publish.authorship, numbers),
         None => gray_history_row(&gray, Operation::Insert, &publish.authorship, numbers),
     };
-    let affects_clients = old.is_none_or(|old| old.md5 != gray.md5 || old.rule != gray.rule);
+    let affects_clients =
+        old.is_none_or(|old| old.content_id() != gray.content_id() || old.rule != gray.rule);
     let all = before.grays.with_version_replaced(name, Some(gray.clone()));
     Ok(ConfigChangeResult {
         after: VersionsAfterChange::Gray(gray, all),

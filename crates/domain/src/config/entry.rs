@@ -38,6 +38,21 @@ pub struct Entry {
     pub history: PackedHistoryRange,
 }
 
+impl Entry {
+    /// A hash that changes whenever applications may get different content.
+    pub fn content_id(&self) -> Md5 {
+        content_id(self.md5, &self.attributes)
+    }
+}
+
+/// The MD5 of the stored content, combined with the pinned secret versions if there are any.
+pub(super) fn content_id(md5: Md5, attributes: &Attributes) -> Md5 {
+    match &attributes.secret_versions {
+        pins if pins.is_empty() => md5,
+        pins => Md5::of(format!("{md5}{pins}").as_bytes()),
+    }
+}
+
 /// The range of a config's history rows, packed into 64 bits (`state/history_ranges.rs`); 0 if it is not
 /// known. It is ignored when configs are compared.
 #[derive(Clone, Copy, Debug, Default)]

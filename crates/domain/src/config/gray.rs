@@ -64,6 +64,13 @@ pub struct GrayVersion {
     pub ip: Box<str>,
 }
 
+impl GrayVersion {
+    /// Like [`Entry::content_id`](super::Entry::content_id).
+    pub fn content_id(&self) -> Md5 {
+        super::entry::content_id(self.md5, &self.attributes)
+    }
+}
+
 /// Selects the clients that see a gray version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GrayRule {

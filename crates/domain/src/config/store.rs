@@ -1,7 +1,7 @@
 //! The applied configs in memory, shared by all readers.
 
 use std::borrow::Borrow;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::convert::Infallible;
 use std::hash::{BuildHasher, Hash, Hasher};
 use std::ops::Range;
@@ -13,7 +13,7 @@ use storage::RandomSeedHashBuilder;
 use super::index::{Index, IndexedConfigName, NameMatcher};
 use super::{Client, ConfigId, Entry, GrayVersion, GrayVersions, Pattern, Query};
 use crate::access::{Resource, VisibilityFilter};
-use crate::model::{ConfigKey, NamespaceId, Page, PageRequest};
+use crate::model::{Attributes, ConfigKey, Md5, NamespaceId, Page, PageRequest, SecretPins};
 
 /// Number of shards of the config map, a power of two. With one writer (the Raft apply thread) and many readers,
 /// contention is rare at this count, and resizing a shard blocks only a small fraction of the keys.
@@ -42,6 +42,8 @@ pub struct Store {
     grays: RwLock<HashMap<ConfigKey, GrayVersions>>,
     /// Number of keys in `grays`. While it is 0, which is usual, reads skip the gray version lookup.
     grays_len: AtomicUsize,
+    /// The configs whose stable version pins a secret.
+    with_secrets: RwLock<BTreeSet<ConfigKey>>,
     /// Approximate memory usage of all configs and gray versions, in bytes.
     bytes: AtomicUsize,
 }
@@ -80,6 +82,53 @@ pub enum SelectedVersion {
     Gray(Arc<GrayVersion>),
 }
 
+impl SelectedVersion {
+    /// Name of the config.
+    pub fn key(&self) -> &ConfigKey {
+        match self {
+            SelectedVersion::Formal(entry) => &entry.key,
+            SelectedVersion::Gray(gray) => &gray.key,
+        }
+    }
+
+    /// Name of the gray version; empty for the stable version.
+    pub fn gray_name(&self) -> &str {
+        match self {
+            SelectedVersion::Formal(_) => "",
+            SelectedVersion::Gray(gray) => &gray.name,
+        }
+    }
+
+    /// The stored content, in which references to secrets are not resolved.
+    pub fn content(&self) -> &bytes::Bytes {
+        match self {
+            SelectedVersion::Formal(entry) => &entry.content,
+            SelectedVersion::Gray(gray) => &gray.content,
+        }
+    }
+
+    /// MD5 of the stored content.
+    pub fn md5(&self) -> Md5 {
+        match self {
+            SelectedVersion::Formal(entry) => entry.md5,
+            SelectedVersion::Gray(gray) => gray.md5,
+        }
+    }
+
+    /// Attributes of the version.
+    pub fn attributes(&self) -> &Attributes {
+        match self {
+            SelectedVersion::Formal(entry) => &entry.attributes,
+            SelectedVersion::Gray(gray) => &gray.attributes,
+        }
+    }
+
+    /// The secret versions that the content refers to.
+    pub fn pins(&self) -> &SecretPins {
+        &self.attributes().secret_versions
+    }
+}
+
 impl Default for Store {
     fn default() -> Store {
         Store {
@@ -88,6 +137,7 @@ impl Default for Store {
             index: RwLock::default(),
             grays: RwLock::default(),
             grays_len: AtomicUsize::new(0),
+            with_secrets: RwLock::default(),
             bytes: AtomicUsize::new(0),
         }
     }
@@ -105,6 +155,28 @@ impl Store {
             return GrayVersions::default();
         }
         read_lock(&self.grays).get(key).cloned().unwrap_or_default()
+    }
+
+    /// All stable and gray versions that pin a secret, sorted by config.
+    pub fn versions_with_secrets(&self) -> Vec<SelectedVersion> {
+        let keys = read_lock(&self.with_secrets).clone();
+        let mut versions: Vec<_> = keys
+            .iter()
+            .filter_map(|key| self.get(key))
+            .map(SelectedVersion::Formal)
+            .collect();
+        let grays = read_lock(&self.grays);
+        versions.extend(
+            grays
+                .values()
+                .flat_map(GrayVersions::as_slice)
+                .cloned()
+                .map(SelectedVersion::Gray),
+        );
+        drop(grays);
+        versions.retain(|version| !version.pins().is_empty());
+        versions.sort_by(|a, b| (a.key(), a.gray_name()).cmp(&(b.key(), b.gray_name())));
+        versions
     }
 
     /// The configs with gray versions.
@@ -346,6 +418,8 @@ impl Store {
         let new = entry.as_ref().map(|entry| entry.id);
         let bytes_of = |entry: &Entry| CONFIG_OVERHEAD_BYTES + entry.content.len();
         let added = entry.as_deref().map_or(0, bytes_of);
+        let has_secrets = |entry: &Entry| !entry.attributes.secret_versions.is_empty();
+        let is_pinning = entry.as_deref().is_some_and(has_secrets);
         let old = match entry {
             Some(entry) => {
                 assert!(
@@ -358,6 +432,11 @@ impl Store {
             None => write_lock(self.shard(key)).take(key),
         };
         self.update_memory_usage(added, old.as_ref().map_or(0, |found| bytes_of(&found.0)));
+        if is_pinning {
+            write_lock(&self.with_secrets).insert(key.clone());
+        } else if old.as_ref().is_some_and(|old| has_secrets(&old.0)) {
+            write_lock(&self.with_secrets).remove(key);
+        }
         // The old entry is dropped after the lock is released, so that the drop does not block readers.
         let old = old.map(|found| found.0.id);
         if old == new {
@@ -427,6 +506,7 @@ mod tests {
             formal: None,
             grays: &GrayVersions::default(),
             stores_all_attributes: true,
+            secrets: &crate::secret::Secrets::default(),
         };
         let numbers = ConfigAndHistoryIds {
             config: ConfigId(id),

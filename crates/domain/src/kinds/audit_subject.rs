@@ -39,7 +39,8 @@ impl<'a> AuditSubject<'a> {
             | K::Service
             | K::Override
             | K::Prompt
-            | K::Skill => resource(kind).unwrap_or(within(None)),
+            | K::Skill
+            | K::Secret => resource(kind).unwrap_or(within(None)),
             // The target of a proposal that changes approval rules is a namespace instead of a config.
             K::Proposal => {
                 let namespace = target.rsplit_once(" proposal ").map(|(namespace, _)| namespace);
@@ -82,7 +83,7 @@ impl<'a> AuditSubject<'a> {
         Some(AuditSubject {
             kind,
             namespace: Some(namespace_or_public(namespace)),
-            item: (resource_type != "ai").then_some((group, name)),
+            item: (!matches!(resource_type, "ai" | "secret")).then_some((group, name)),
         })
     }
 }

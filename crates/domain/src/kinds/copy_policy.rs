@@ -4,7 +4,7 @@
 use super::StoredKind::{
     self, Agent, ApprovalRule, Audit, ClientLimit, Config, Follow, History, Instance, Lock, LoginSetting,
     McpServer, Membership, Namespace, NamespaceSetting, Override, Permission, Prompt, Proposal, Quota, Role,
-    Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
+    Secret, Service, Session, SigningSecret, Skill, Switch, SyntaxRule, Token, User, Variant, Webhook,
 };
 
 /// An operation that copies the contents of a namespace.
@@ -113,6 +113,10 @@ impl StoredKind {
             (Prompt | Skill, Clone) => Skipped(
                 "clone copies only the selected configs; use `rnacos config promote` to copy prompts and skills",
             ),
+            (Secret, CopyOperation::Follow) => Copied,
+            (Secret, Import | Export | Promote | Clone) => {
+                Skipped("each namespace has its own values; set them with `rnacos secret set`")
+            }
             (Service, Import | Export) | (Instance, Import | Export | CopyOperation::Follow) => Copied,
             (Service, CopyOperation::Follow) => Skipped("service settings are not synced between registries"),
             (Service | Instance, Promote | Clone) => Skipped("services are not copied between namespaces"),
@@ -145,9 +149,10 @@ impl StoredKind {
             Variant | History | Proposal | ApprovalRule | SyntaxRule => {
                 ObjectReferences::SameNamespace(Config)
             }
+            Config => ObjectReferences::SameNamespace(Secret),
             Agent | Instance | Override => ObjectReferences::SameNamespace(Service),
             Permission | Webhook | Follow => ObjectReferences::Namespaces,
-            Membership | Session | Namespace | Config | Prompt | Skill | Service | NamespaceSetting
+            Membership | Session | Namespace | Secret | Prompt | Skill | Service | NamespaceSetting
             | Quota | Switch | ClientLimit | User | Role | Token | LoginSetting | SigningSecret | Audit
             | Lock => ObjectReferences::None,
         }

@@ -67,3 +67,5 @@ pub(crate) const PROPOSAL_CONTENTS: Table = Table(49);
 pub(crate) const APPROVAL_RULES: Table = Table(50);
 /// For each user, the log index at which the password or external account was last set.
 pub(crate) const CREDENTIAL_CHANGE_INDEXES: Table = Table(51);
+/// Secrets with their encrypted versions.
+pub(crate) const SECRETS: Table = Table(52);

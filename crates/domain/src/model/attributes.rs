@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use super::ConfigType;
+use super::{ConfigType, SecretPins};
 
 /// The attributes of a config version. Copying a config (clone, export, import, rollback, restore) copies this entire
 /// value.
@@ -28,6 +28,8 @@ pub struct Attributes {
     /// `encryptedDataKey`, which applications use to decrypt the content. The server does not interpret it; empty for
     /// none.
     pub encrypted_data_key: Box<str>,
+    /// `secretVersions`. The state machine sets it from the references in the content.
+    pub secret_versions: SecretPins,
 }
 
 impl Attributes {

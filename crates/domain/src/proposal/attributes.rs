@@ -5,6 +5,7 @@ use serde::Serialize;
 use super::PublishedVersion;
 use crate::config::{GrayRule, Publish, VersionSelector};
 use crate::model::Attributes;
+use crate::secret::{PinRequest, PinnedVersion};
 
 /// The attributes of a config and the rule of a gray version, keyed by publish parameter name.
 pub(super) type AttributeValues = [(&'static str, String); 11];
@@ -80,7 +81,25 @@ pub(super) fn attribute_changes(live: Option<&PublishedVersion>, publish: &Publi
         live: before.next().unwrap_or_default(),
         proposed,
     });
-    all.filter(|change| change.live != change.proposed).collect()
+    let pins = live
+        .map(|live| live.attributes.secret_versions.clone())
+        .unwrap_or_default();
+    let proposed =
+        publish
+            .secrets
+            .iter()
+            .map(|PinRequest { name, version }| match (*version, pins.get(name)) {
+                (PinnedVersion::Exact(number), _) | (_, Some(number)) => format!("{name}={number}"),
+                (_, None) => name.clone(),
+            });
+    let secrets = AttributeChange {
+        name: "secretVersions",
+        live: pins.to_string(),
+        proposed: proposed.collect::<Vec<_>>().join(","),
+    };
+    all.chain([secrets])
+        .filter(|change| change.live != change.proposed)
+        .collect()
 }
 
 fn gray_rule(publish: &Publish) -> Option<&GrayRule> {
@@ -101,6 +120,8 @@ pub(super) fn attribute_values(attributes: &Attributes, rule: Option<&GrayRule>)
         effect,
         schema,
         encrypted_data_key,
+        // Selected when the proposal is published, so a password rotation does not make a proposal outdated.
+        secret_versions: _,
     } = attributes;
     let given = |text: &Option<Box<str>>| text.as_deref().unwrap_or_default().to_owned();
     let of_rule = |part: fn(&GrayRule) -> String| rule.map(part).unwrap_or_default();

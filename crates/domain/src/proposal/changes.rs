@@ -8,7 +8,8 @@ use super::{Proposal, Rules, is_default};
 use crate::access::Resource;
 use crate::ai::resource::{AiResourceWrite, Key, Kind};
 use crate::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition, StoredConfigVersions};
-use crate::model::{Attributes, ConfigKey, Md5, NamespaceId};
+use crate::model::{Attributes, ConfigKey, Md5, NamespaceId, SecretPins};
+use crate::secret::{PinRequest, SecretId};
 
 /// A proposed change of a config, prompt or skill.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +42,9 @@ pub struct ProposedChange {
     /// applies to this config.
     #[serde(skip_serializing_if = "is_default")]
     pub subject: Option<String>,
+    /// The secrets that the proposed content refers to. The version is 0 unless the proposal changes it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub secret_versions: SecretPins,
 }
 
 /// A currently published version of a config.
@@ -87,6 +91,8 @@ impl ProposedChange {
     /// Describes the proposed change of a config.
     pub fn from_batch_step(step: &BatchStep) -> ProposedChange {
         let key = step.key();
+        let requested_pin =
+            |request: &PinRequest| (request.name.clone(), request.version.exact().unwrap_or(0));
         ProposedChange {
             namespace_id: key.public_namespace().to_owned(),
             group_name: key.group().to_owned(),
@@ -100,6 +106,7 @@ impl ProposedChange {
                 BatchStepOperation::Publish(publish) => publish.md5.to_string(),
                 BatchStepOperation::Remove(_) => String::new(),
             },
+            secret_versions: step.pin_requests().iter().map(requested_pin).collect(),
             ..ProposedChange::default()
         }
     }
@@ -129,6 +136,13 @@ impl ProposedChange {
     /// Namespace of the proposed change.
     pub fn namespace(&self) -> NamespaceId {
         NamespaceId::new(&self.namespace_id)
+    }
+
+    /// The entry of [`ProposedChange::secret_versions`] for this secret.
+    pub fn secret_version(&self, id: &SecretId) -> Option<u64> {
+        self.secret_versions
+            .get(&id.name)
+            .filter(|_| self.namespace() == id.namespace)
     }
 
     /// The key of the prompt or skill; `None` for a config.

@@ -8,6 +8,7 @@ mod namespace;
 mod naming;
 mod proposal;
 mod resource;
+mod secret;
 mod trim;
 
 use std::collections::HashMap;
@@ -112,6 +113,9 @@ pub enum ApplyError {
     /// A row that must exist is missing or cannot be read.
     #[error(transparent)]
     Row(#[from] RowError),
+    /// The reader failed to read the tables.
+    #[error(transparent)]
+    Read(#[from] super::ReadError),
     /// The tables could not be reloaded after a snapshot was installed.
     #[error(transparent)]
     Reload(#[from] OpenError),
@@ -146,6 +150,8 @@ struct PendingChanges {
     digest: Digest,
     /// Whether proposals or approval rules have changed.
     proposals_changed: bool,
+    /// Whether secrets have changed.
+    secrets_changed: bool,
     /// ID of the release that the current command belongs to; 0 for none.
     release: u64,
     /// The state digest after each log entry of the range.
@@ -169,6 +175,7 @@ impl PendingChanges {
             naming: naming::RowCache::default(),
             digest,
             proposals_changed: false,
+            secrets_changed: false,
             release: 0,
             points: Vec::new(),
             done: AppliedEntries::default(),
@@ -276,8 +283,10 @@ impl State {
         let index = entry.index();
         let (operation, outcome) = match Envelope::decode(&entry.payload) {
             Ok(envelope) => {
-                if let Ok(Command::TrimHistory { .. } | Command::TrimAudit { .. }) = envelope.command {
-                    // Trimming scans the tables, so commit all pending changes first.
+                if let Ok(Command::TrimHistory { .. } | Command::TrimAudit { .. } | Command::Secret(_)) =
+                    envelope.command
+                {
+                    // These commands scan the tables, which must contain everything applied before them.
                     let next = PendingChanges::new(&self.tables, pending.digest);
                     self.commit(std::mem::replace(pending, next), done)?;
                 }
@@ -395,6 +404,9 @@ impl State {
             if let Outcome::ProposalDone(id) = outcome {
                 add_proposal_to_audit_row(pending, id, &mut record)?;
             }
+            if let Outcome::SecretDone(number @ 1..) = outcome {
+                record.target.push_str(&format!(" version {number}"));
+            }
             self.append_audit_row(pending, record);
         }
         Ok(outcome)
@@ -420,6 +432,7 @@ impl State {
                 self.remove_config_batch(pending, configs, &authorship, index)
             }
             Command::Resource(put) => self.put_resource(pending, *put, index),
+            Command::Secret(edit) => self.apply_secret_edit(pending, edit.0, edit.1),
             Command::ConfigBatch(steps) => self.apply_config_batch(pending, &steps, index),
             // Proposal commands need the author, so they are dispatched before this function is called.
             Command::Proposal(_) => Ok(Outcome::Refused(InvalidCommand::Malformed)),
@@ -459,12 +472,15 @@ impl State {
             formal: formal.as_deref(),
             grays: &grays,
             stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
+            secrets: &self.secrets,
         };
         let mut edit = match change::publish(before, publish, allocate_ids(index, 0)) {
             Ok(edit) => edit,
             Err(change::PublishRejection::CasMismatch) => return Ok(Outcome::CasMismatch),
             Err(change::PublishRejection::Gray(error)) => return Ok(Outcome::GrayRefused(error)),
+            Err(change::PublishRejection::Secret(error)) => return Ok(Outcome::SecretRefused(error)),
         };
+        self.release_secret_versions(pending, &publish.key, &publish.secrets)?;
         let id = edit.history.config_id;
         let outcome = match edit.history.operation {
             Operation::Insert => Outcome::ConfigInserted(id),
@@ -527,6 +543,7 @@ impl State {
             formal: formal.as_deref(),
             grays: &grays,
             stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
+            secrets: &self.secrets,
         };
         let Some(edit) = change::remove(before, removal, allocate_ids(index, position)) else {
             return Ok(false);
@@ -615,12 +632,12 @@ impl State {
         }
         pending.heads.insert(key.clone(), head);
         pending.digest -= replaced_version_digest(&edit.after, formal.as_deref(), &grays);
-        let formal = formal.map(|entry| entry.md5);
+        let formal = formal.map(|entry| entry.content_id());
         let before = ConfigVersionMd5s { formal, grays };
         let mut after = before.clone();
         match edit.after {
             VersionsAfterChange::Formal(detail) => {
-                after.formal = Some(detail.entry.md5);
+                after.formal = Some(detail.entry.content_id());
                 pending.digest += Digest::of_config(&detail.entry);
                 let row = row_codec::encode_config(&detail);
                 row_codec::put(&mut pending.batch, row_codec::CONFIGS, key.as_bytes(), &row);
@@ -775,6 +792,7 @@ impl State {
             naming: _,
             digest,
             proposals_changed,
+            secrets_changed,
             release: _,
             points,
             done: part,
@@ -804,6 +822,9 @@ impl State {
         }
         if let Some(documents) = documents {
             self.reader.set_documents(documents);
+        }
+        if secrets_changed {
+            self.reader.set_secrets(Arc::clone(&self.secrets));
         }
         if proposals_changed {
             self.reader.set_rules_and_proposals(&self.rules, &self.proposals);

@@ -21,6 +21,7 @@ use crate::kinds::{Action, StoredKind, document};
 use crate::model::{Md5, format_date_time};
 use crate::naming::{MetadataPatch, OverridePatch};
 use crate::proposal::Edit as ProposalEdit;
+use crate::secret::{SecretEdit, SecretId};
 use crate::state::Feature;
 
 /// Maximum number of audit rows kept. Part of the Raft log format, as are the limits in `state.rs`.
@@ -219,6 +220,7 @@ pub(super) fn is_state_changing_outcome(outcome: Outcome) -> bool {
             | Outcome::AccessDone
             | Outcome::FollowDone
             | Outcome::ResourceDone
+            | Outcome::SecretDone(_)
             | Outcome::ProposalDone(_)
     )
 }
@@ -273,6 +275,7 @@ pub(super) fn describe_command(command: &Command, level: u32) -> Option<(Action,
         Command::Access(edit) => return describe_access_edit(edit, level),
         Command::Follow(edit) => return describe_sync_edit(edit),
         Command::Resource(put) => describe_resource(put),
+        Command::Secret(edit) => describe_secret_edit(&edit.0, &edit.1),
         Command::Proposal(edit) => return describe_proposal(&edit.edit),
         Command::OpenSession
         | Command::ConfigPut(_)
@@ -368,6 +371,21 @@ fn describe_resource(put: &AiResourceWrite) -> (Action, String) {
         ..Resource::all_in_namespace(Kind::Ai, put.key.namespace.as_str())
     };
     (action, resource.to_string())
+}
+
+fn describe_secret_edit(id: &SecretId, edit: &SecretEdit) -> (Action, String) {
+    let secret = Resource {
+        group: None,
+        ..Resource::secret(id.namespace.as_str(), &id.name)
+    };
+    match edit {
+        SecretEdit::Put(_) | SecretEdit::Copy(_) => (Action::SecretSet, secret.to_string()),
+        SecretEdit::Remove => (Action::SecretDelete, secret.to_string()),
+        SecretEdit::Export(key) => (
+            Action::SecretExport,
+            format!("{secret} in {}/{}", key.group(), key.data_id()),
+        ),
+    }
 }
 
 fn describe_proposal(edit: &ProposalEdit) -> Option<(Action, String)> {

@@ -22,6 +22,7 @@ use crate::config::{ConfigHistoryRow, EntryWithAuthor, GrayVersion};
 use crate::kinds::{BackupInclusion, SecretRedaction, StoredKind};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
+use crate::secret::{Secret, SecretId};
 use crate::state::Feature;
 
 /// What a backup contains besides configs, namespaces and services.
@@ -59,6 +60,8 @@ pub enum BackupRow {
     Namespace(NamespaceId, Namespace),
     /// A persistent instance.
     Instance,
+    /// A secret with its encrypted versions.
+    Secret(SecretId, Secret),
     /// A user, a role of a user, or a permission of a role.
     Access(DirectoryChange),
     /// A row of any other object kind.
@@ -215,6 +218,10 @@ pub fn decode_backup_row((table, key, value): Row) -> Result<BackupRow, RowError
         row_codec::NAMESPACES => {
             let id = NamespaceId::from(std::str::from_utf8(&key).ok());
             BackupRow::Namespace(id, row_codec::read_namespace(value)?)
+        }
+        row_codec::SECRETS => {
+            let (id, secret) = row_codec::read_secret(&key, value)?;
+            BackupRow::Secret(id, secret)
         }
         naming::INSTANCES => BackupRow::Instance,
         access::USERS | access::ROLES | access::PERMISSIONS => {

@@ -8,6 +8,7 @@ mod lock;
 mod naming;
 mod proposal;
 mod resource;
+mod secret;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message;
@@ -26,6 +27,7 @@ pub use proposal::ProposalEdit;
 pub(super) use resource::{
     from_wire as put_from_wire, resource_from_wire, resource_to_wire, to_wire as put_to_wire,
 };
+pub use secret::{decode_secret, encode_secret};
 
 use crate::access::DirectoryEdit;
 use crate::ai::resource::AiResourceWrite;
@@ -36,6 +38,7 @@ use crate::config::{
 use crate::kinds::StoredKind;
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceFields;
+use crate::secret::{SecretEdit, SecretId};
 use crate::state::Feature;
 
 /// Version of the command encoding (envelope), stored in the first byte of every command.
@@ -84,6 +87,8 @@ pub enum Command {
     Resource(Box<AiResourceWrite>),
     /// Changes a proposal or the approval rules. Requires feature level 3.
     Proposal(Box<ProposalEdit>),
+    /// Stores, copies or removes a secret, or records its export. Requires feature level 5.
+    Secret(Box<(SecretId, SecretEdit)>),
     /// Creates a namespace.
     NamespaceCreate(NamespaceFields),
     /// Renames a namespace.
@@ -250,9 +255,20 @@ impl Command {
         bytes.freeze()
     }
 
+    fn uses_secrets(&self) -> bool {
+        let has_pins = |steps: &[BatchStep]| steps.iter().any(|step| !step.pin_requests().is_empty());
+        match self {
+            Command::ConfigPut(publish) => !publish.secrets.is_empty(),
+            Command::ConfigBatch(steps) => has_pins(steps),
+            Command::Proposal(edit) => has_pins(&edit.steps),
+            command => matches!(command, Command::Secret(_)),
+        }
+    }
+
     /// The lowest feature level at which this command can be applied.
     fn required_feature_level(&self, author: Option<&Author>) -> u32 {
         match (author, self) {
+            _ if self.uses_secrets() => Feature::Secrets.level(),
             (
                 _,
                 Command::TrimHistory {
@@ -334,6 +350,10 @@ impl Command {
                 steps.map(|step| step.key().namespace_id()).collect()
             }
             Command::NamespaceDelete(id) => vec![id.clone()],
+            Command::Secret(edit) => match &**edit {
+                (id, SecretEdit::Put(_) | SecretEdit::Copy(_)) => vec![id.namespace.clone()],
+                (_, SecretEdit::Remove | SecretEdit::Export(_)) => Vec::new(),
+            },
             Command::Naming(
                 NamingCommand::InstancePut { service, .. } | NamingCommand::InstanceRemove { service, .. },
             ) => vec![service.namespace_id()],
@@ -420,6 +440,7 @@ impl Command {
                     && removes(K::from_config_group(step.key().group()))
             }),
             Command::Proposal(edit) => edit.is_allowed_on_full_disk() && removes(K::Proposal),
+            Command::Secret(edit) => edit.1 == SecretEdit::Remove && removes(K::Secret),
             Command::OpenSession => true,
             Command::ConfigRemove(Removal {
                 gray_name: Some(_), ..
@@ -459,6 +480,7 @@ impl Command {
             Command::ConfigRemove(removal) => Wire::ConfigRemove(removal_to_wire(removal)),
             Command::ConfigBatch(steps) => Wire::ConfigBatch(batch::to_wire(steps)),
             Command::Resource(put) => Wire::ResourcePut(resource::to_wire(put)),
+            Command::Secret(edit) => Wire::SecretEdit(secret::to_wire(&edit.0, &edit.1)),
             Command::Proposal(edit) => Wire::ProposalEdit(proposal::to_wire(edit)),
             Command::ConfigRemoveBatch { configs, authorship } => {
                 let numbered = |(key, id): &(ConfigKey, ConfigId)| wire::Numbered {
@@ -530,6 +552,7 @@ impl Command {
             Wire::ConfigRemove(remove) => Command::ConfigRemove(removal_from_wire(remove)?),
             Wire::ConfigBatch(batch) => Command::ConfigBatch(batch::from_wire(batch)?),
             Wire::ResourcePut(put) => Command::Resource(Box::new(resource::from_wire(put)?)),
+            Wire::SecretEdit(edit) => Command::Secret(Box::new(secret::from_wire(edit)?)),
             Wire::ProposalEdit(edit) => Command::Proposal(Box::new(proposal::from_wire(edit)?)),
             Wire::ConfigRemoveBatch(batch) => {
                 if batch.configs.len() > REMOVE_BATCH_MAX {
@@ -646,6 +669,7 @@ fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
         effect: publish.effect.clone(),
         schema: publish.schema.clone(),
         encrypted_data_key: publish.encrypted_data_key.clone(),
+        secrets: publish.secrets.iter().map(secret::pin_request_to_wire).collect(),
         cas_md5,
         origin: Some(authorship_to_wire(&publish.authorship)),
         variant: version_selector_to_wire(&publish.version),
@@ -682,6 +706,7 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
         effect: put.effect,
         schema: put.schema,
         encrypted_data_key: put.encrypted_data_key,
+        secrets: secret::pin_requests_from_wire(put.secrets)?,
         precondition,
         version: version_selector_from_wire(put.variant)?,
         imported_history: put

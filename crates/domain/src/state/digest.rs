@@ -7,9 +7,9 @@
 //!
 //! | Included data | Hashed fields |
 //! |---|---|
-//! | configs and their gray versions | key, ID, MD5, times, type, application, tags and encrypted data key |
+//! | configs and their gray versions | key, ID, MD5, secret versions, times, type, application, tags and encrypted data key |
 //! | namespaces, feature level, membership | all fields |
-//! | persistent instances; settings of services, clusters and instances; naming switches; users, roles, permissions, API tokens, access settings; locks | the stored row |
+//! | persistent instances; settings of services, clusters and instances; naming switches; users, roles, permissions, API tokens, access settings; locks; secrets | the stored row |
 //!
 //! The digest excludes history rows, the other attributes and the author of a config, and the outcomes of operations.
 //! It is always compared together with the checksum of the last applied entry (`DigestPoint`). That checksum depends on
@@ -61,7 +61,7 @@ impl Digest {
         let mut fields = FieldEncoder::for_table(row_codec::CONFIGS)
             .append_bytes(entry.key.as_bytes())
             .append_u64(entry.id.0)
-            .append_bytes(entry.md5.as_bytes())
+            .append_bytes(entry.content_id().as_bytes())
             .append_str(entry.attributes.kind.as_str())
             .append_u64(entry.created_ms as u64)
             .append_u64(entry.modified_ms as u64)
@@ -78,7 +78,7 @@ impl Digest {
             .append_bytes(gray.key.as_bytes())
             .append_str(&gray.name)
             .append_u64(gray.id.0)
-            .append_bytes(gray.md5.as_bytes())
+            .append_bytes(gray.content_id().as_bytes())
             .append_str(gray.attributes.kind.as_str())
             .append_u64(gray.created_ms as u64)
             .append_u64(gray.modified_ms as u64)

@@ -61,6 +61,7 @@ features! {
     OrderedRetention = 5, "History expires in write order, regardless of clock skew";
     SyncBase = 5, "Import, export and registry sync share the last-synced state of each config";
     LocalAdministrators = 5, "Additional local administrators";
+    Secrets = 5, "Secrets, and references to them in configs";
 }
 
 impl Feature {

@@ -4,6 +4,7 @@ use crate::config::batch::BatchStepError;
 use crate::config::{ConfigId, GrayError};
 use crate::lock::LockOutcome;
 use crate::proposal::ProposalError;
+use crate::secret::SecretError;
 use crate::{access, follow, lock, namespace, naming};
 
 /// Result of a command, the same on every node that applies it. The type is small because the outcomes of the newest
@@ -73,6 +74,10 @@ pub enum Outcome {
     Released(u64),
     /// Users, roles or permissions have changed since the proposer checked them. Nothing was changed.
     AccessOutdated,
+    /// An operation on a secret was applied. Contains the number of the new version, or 0.
+    SecretDone(u64),
+    /// An operation on a secret, or a publish that refers to one, was rejected. Nothing was changed.
+    SecretRefused(SecretError),
     /// A step of a batch was rejected. Nothing was changed.
     BatchRefused {
         /// Position of the step in the batch.
@@ -143,6 +148,8 @@ impl Outcome {
             Outcome::ConfigsChanged(count) => (32, count.into(), 0),
             Outcome::Released(id) => (60, id, 0),
             Outcome::AccessOutdated => (61, 0, 0),
+            Outcome::SecretDone(number) => (62, number, 0),
+            Outcome::SecretRefused(error) => (63, variant_index(&SECRET_ERRORS, &error), 0),
             Outcome::ApprovalMissing => (44, 0, 0),
             Outcome::ProposalDone(id) => (45, id, 0),
             Outcome::ProposalRefused(rejection) => (46, variant_index(&PROPOSAL_REJECTIONS, &rejection), 0),
@@ -192,6 +199,8 @@ impl Outcome {
             32 => Outcome::ConfigsChanged(number()?),
             60 => Outcome::Released(first),
             61 => Outcome::AccessOutdated,
+            62 => Outcome::SecretDone(first),
+            63 => Outcome::SecretRefused(*variant_at_index(&SECRET_ERRORS, first)?),
             44 => Outcome::ApprovalMissing,
             45 => Outcome::ProposalDone(first),
             46 => Outcome::ProposalRefused(*variant_at_index(&PROPOSAL_REJECTIONS, first)?),
@@ -245,12 +254,19 @@ const SYNC_REJECTIONS: [follow::SyncEditRejection; 3] = [
     follow::SyncEditRejection::NoTask,
     follow::SyncEditRejection::NotEmpty,
 ];
-const BATCH_STEP_REJECTIONS: [BatchStepError; 5] = [
+const BATCH_STEP_REJECTIONS: [BatchStepError; 6] = [
     BatchStepError::PreconditionFailed,
     BatchStepError::Gray(GrayError::TooMany),
     BatchStepError::Gray(GrayError::RuleFormat),
     BatchStepError::Gray(GrayError::RuleVersion),
     BatchStepError::Gray(GrayError::RuleKind),
+    BatchStepError::Secret(SecretError::Missing),
+];
+const SECRET_ERRORS: [SecretError; 4] = [
+    SecretError::Missing,
+    SecretError::InUse,
+    SecretError::TooMany,
+    SecretError::TooManyVersions,
 ];
 const PROPOSAL_REJECTIONS: [ProposalError; 12] = [
     ProposalError::Missing,
@@ -311,6 +327,7 @@ mod tests {
             Outcome::ApprovalMissing,
             Outcome::ProposalDone(7),
             Outcome::Released(8),
+            Outcome::SecretDone(9),
             Outcome::AccessOutdated,
         ];
         outcomes.extend(BATCH_STEP_REJECTIONS.map(|reason| Outcome::BatchRefused {
@@ -320,6 +337,7 @@ mod tests {
         outcomes.extend(PROPOSAL_REJECTIONS.map(Outcome::ProposalRefused));
         outcomes.extend(LOCK_REJECTIONS.map(|rejection| Outcome::Lock(LockOutcome::Refused(rejection))));
         outcomes.extend(ACCESS_REJECTIONS.map(Outcome::AccessRefused));
+        outcomes.extend(SECRET_ERRORS.map(Outcome::SecretRefused));
         outcomes.extend(GRAY_ERRORS.map(Outcome::GrayRefused));
         outcomes.extend(NAMESPACE_REJECTIONS.map(Outcome::NamespaceRefused));
         outcomes.extend(INVALID_COMMANDS.map(Outcome::Refused));

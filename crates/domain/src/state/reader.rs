@@ -8,6 +8,7 @@ mod object_counts;
 mod proposal;
 mod release;
 mod resource;
+mod secret;
 mod trim;
 
 pub use audit::AuditRows;
@@ -32,15 +33,17 @@ use super::digest_history::{DigestAtIndex, DigestHistory};
 use super::history_ranges::{self, OrphanedHistories};
 use super::row_codec::{self, HistoryRowRange, RowError, StoredHistoryRow};
 use crate::access::{Directory, VisibilityFilter};
+use crate::config::batch::StoredConfigVersions;
 use crate::config::{
     Client, ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, GrayVersion, GrayVersions, HistoryId, Query,
     SelectedVersion, Store, VersionSelector,
 };
 use crate::follow::SyncTask;
 use crate::kinds::document::Documents;
-use crate::model::{ConfigKey, Md5, NamespaceId, Page, PageRequest};
+use crate::model::{Attributes, ConfigKey, Md5, NamespaceId, Page, PageRequest};
 use crate::namespace::{Namespaces, Summary};
 use crate::proposal::{ProposalIndex, Rules};
+use crate::secret::Secrets;
 
 /// The applied state, shared by any number of readers.
 ///
@@ -80,6 +83,7 @@ pub(super) struct InMemoryState {
     /// The current registry sync task, if any.
     sync_task: ArcSwapOption<SyncTask>,
     documents: ArcSwap<Documents>,
+    secrets: ArcSwap<Secrets>,
 }
 
 /// Reason why reading from the tables failed.
@@ -167,6 +171,14 @@ impl Reader {
         self.view.load().store.gray_versions(key)
     }
 
+    /// Returns the stable version and the gray versions of a config.
+    pub fn all_versions(&self, key: &ConfigKey) -> StoredConfigVersions {
+        StoredConfigVersions {
+            formal: self.get(key),
+            grays: self.gray_versions(key),
+        }
+    }
+
     /// Returns one gray version of a config.
     pub fn gray_version(&self, key: &ConfigKey, name: &str) -> Option<Arc<GrayVersion>> {
         self.gray_versions(key).by_name(name).cloned()
@@ -219,7 +231,8 @@ impl Reader {
 
     /// Returns the approximate memory usage of all configs and gray versions, in bytes.
     pub fn config_bytes(&self) -> usize {
-        self.view.load().store.memory_bytes()
+        let view = self.view.load();
+        view.store.memory_bytes() + view.secrets.load().ciphertext_bytes()
     }
 
     /// Returns the number of configs with gray versions.
@@ -346,19 +359,25 @@ impl Reader {
         self.check_not_reloading(None)
     }
 
-    /// Returns whether a config or one of its gray versions previously had content with this MD5.
+    /// Returns the attributes that a config or one of its gray versions had when it last had content with this MD5;
+    /// `None` if its history has no such content.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn history_contains_md5(&self, key: &ConfigKey, md5: Md5) -> Result<bool, ReadError> {
+    pub fn history_attributes(
+        &self,
+        key: &ConfigKey,
+        md5: Md5,
+    ) -> Result<Option<Arc<Attributes>>, ReadError> {
         let tables = self.tables()?;
         let head = read_history_row_range(&tables, key)?;
         for found in read_history_rows(&tables, key, (head.oldest..head.next).rev()) {
-            if found?.1.row.md5 == md5 {
-                return self.check_not_reloading(true);
+            let row = found?.1.row;
+            if row.md5 == md5 {
+                return self.check_not_reloading(Some(row.attributes));
             }
         }
-        self.check_not_reloading(false)
+        self.check_not_reloading(None)
     }
 
     /// Returns the earlier content of a config or one of its gray versions that has this MD5.
@@ -543,8 +562,16 @@ impl InMemoryState {
             let (name, text) = row_codec::naming::read_switch(&key, row)?;
             documents.set(&name, &text);
         }
+        let mut secrets = Secrets::default();
+        for row in tables.scan(row_codec::SECRETS, &[]) {
+            let (key, row) = row?;
+            digest += Digest::of_row(row_codec::SECRETS, &key, &row);
+            let (id, secret) = row_codec::read_secret(&key, row)?;
+            secrets.set(id, Some(secret));
+        }
         let view = InMemoryState {
             documents: ArcSwap::from_pointee(documents),
+            secrets: ArcSwap::from_pointee(secrets),
             store,
             namespaces: ArcSwap::from_pointee(namespaces),
             access: ArcSwap::from_pointee(access),

@@ -34,6 +34,7 @@
 //! | 49 proposal contents | ID | the changes in a proposal |
 //! | 50 approval rules | namespace | which configs can change only through approved proposals |
 //! | 51 credential indexes | user | log index at which the password or external account was last set |
+//! | 52 secrets | namespace, 0, name | the encrypted versions of a secret |
 //!
 //! Numbers in keys are 8 bytes, big-endian, so that rows sort numerically. A config key is
 //! `namespace 0 group 0 data_id`, a service key `namespace 0 group@@service`, and an endpoint `ip 0 port cluster` with
@@ -68,12 +69,13 @@ use crate::config::{
     PackedHistoryRange, VersionSelector,
 };
 use crate::follow::reason_without_credentials;
-use crate::model::{Attributes, ConfigKey, HttpDate};
+use crate::model::{Attributes, ConfigKey, HttpDate, NamespaceId, SecretPins};
 use crate::namespace::Namespace;
+use crate::secret::{Secret, SecretId};
 
 pub(super) use crate::kinds::tables::{
     CONFIGS, FEATURE_LEVEL, GRAY_VERSIONS, HISTORY, HISTORY_DAY_INDEX, HISTORY_RANGES, MEMBERSHIP,
-    NAMESPACES, OPERATION_OUTCOMES, SESSIONS,
+    NAMESPACES, OPERATION_OUTCOMES, SECRETS, SESSIONS,
 };
 
 /// Describes the layout of the state machine tables to the storage repair code.
@@ -261,6 +263,7 @@ pub(super) fn encode_config(detail: &EntryWithAuthor) -> wire::ConfigRow {
         effect,
         schema,
         encrypted_data_key,
+        secret_versions,
     } = &*entry.attributes;
     wire::ConfigRow {
         id: entry.id.0,
@@ -278,6 +281,7 @@ pub(super) fn encode_config(detail: &EntryWithAuthor) -> wire::ConfigRow {
         encrypted_data_key: encrypted_data_key.as_ref().to_owned(),
         user: detail.user.clone(),
         ip: detail.ip.clone(),
+        secrets: pins_to_wire(secret_versions),
     }
 }
 
@@ -295,6 +299,7 @@ pub(super) fn read_config(key: &[u8], row: Bytes) -> Result<EntryWithAuthor, Row
         effect: row.effect.map(String::into_boxed_str),
         schema: row.schema.map(String::into_boxed_str),
         encrypted_data_key: row.encrypted_data_key.into(),
+        secret_versions: pins_from_wire(row.secrets),
     };
     let entry = Entry {
         key,
@@ -324,6 +329,25 @@ pub(super) fn gray_key(key: &ConfigKey, name: &str) -> Vec<u8> {
     bytes
 }
 
+fn pins_to_wire(pins: &SecretPins) -> Vec<wire::SecretPin> {
+    let to_wire = |(name, version): (&str, u64)| wire::SecretPin {
+        name: name.to_owned(),
+        version,
+    };
+    pins.iter().map(to_wire).collect()
+}
+
+fn pins_from_wire(pins: Vec<wire::SecretPin>) -> SecretPins {
+    pins.into_iter().map(|pin| (pin.name, pin.version)).collect()
+}
+
+pub(super) fn read_secret(key: &[u8], row: Bytes) -> Result<(SecretId, Secret), RowError> {
+    let id = std::str::from_utf8(key).ok().and_then(|key| key.split_once('\0'));
+    let (namespace, name) = id.ok_or_else(|| row_error("secrets")("malformed row key"))?;
+    let secret = super::decode_secret(row).map_err(row_error("secrets"))?;
+    Ok((SecretId::new(&NamespaceId::new(namespace), name), secret))
+}
+
 fn optional_string_to_wire(text: &Option<Box<str>>) -> Option<String> {
     text.as_deref().map(str::to_owned)
 }
@@ -339,8 +363,10 @@ fn extra_attributes_to_wire(attributes: &Attributes) -> wire::MoreAttributes {
         purpose,
         effect,
         schema,
+        secret_versions,
     } = attributes;
     wire::MoreAttributes {
+        secrets: pins_to_wire(secret_versions),
         tags: tags.iter().map(|tag| tag.to_string()).collect(),
         description: optional_string_to_wire(description),
         purpose: optional_string_to_wire(purpose),
@@ -362,6 +388,7 @@ fn attributes_from_wire(
         purpose,
         effect,
         schema,
+        secrets,
     } = more.unwrap_or_default();
     let attributes = Attributes {
         kind: type_from_wire(kind)?,
@@ -372,6 +399,7 @@ fn attributes_from_wire(
         effect: effect.map(String::into_boxed_str),
         schema: schema.map(String::into_boxed_str),
         encrypted_data_key: encrypted_data_key.into(),
+        secret_versions: pins_from_wire(secrets),
     };
     Ok(attributes.into_shared())
 }

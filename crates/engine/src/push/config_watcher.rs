@@ -1,7 +1,7 @@
 //! A client that listens to configs, and the configs that have changed for it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use tokio::time::Instant;
 
@@ -9,6 +9,7 @@ use super::dirty_set::{DirtyItems, DirtySet};
 use super::listeners::Slot;
 use domain::config::{Client, ClientConfigVersion, ClientLabels};
 use domain::model::Md5;
+use domain::secret::SecretReader;
 use domain::seeded::{self, Bug};
 
 /// A client that listens to configs, with dirty flags for the configs that have changed since it last checked.
@@ -22,6 +23,8 @@ pub struct ConfigWatcher {
     tag: Mutex<Option<Box<str>>>,
     /// Labels that the client has sent for its connection.
     labels: Option<Arc<ClientLabels>>,
+    /// The login of the client. Not set for tools that read only the stored content of configs.
+    secret_reader: OnceLock<Arc<dyn SecretReader>>,
     /// MD5s of the configs that the client has fetched but not yet sent in a listen request.
     received: Mutex<BTreeMap<Slot, Md5>>,
     marks: DirtySet<Slot>,
@@ -40,6 +43,7 @@ impl ConfigWatcher {
             ip: ip.into(),
             tag: Mutex::new(tag.map(Box::from)),
             labels,
+            secret_reader: OnceLock::new(),
             received: Mutex::default(),
             marks: DirtySet::default(),
         }
@@ -53,6 +57,16 @@ impl ConfigWatcher {
     /// Address of the client.
     pub fn ip(&self) -> &str {
         &self.ip
+    }
+
+    /// Sets the login of the client. Later calls have no effect.
+    pub fn set_secret_reader(&self, reader: Arc<dyn SecretReader>) {
+        self.secret_reader.get_or_init(|| reader);
+    }
+
+    /// The login of the client; `None` for a tool that reads only the stored content of configs.
+    pub fn secret_reader(&self) -> Option<&dyn SecretReader> {
+        self.secret_reader.get().map(Arc::as_ref)
     }
 
     /// Changes the tag of the client.

@@ -35,6 +35,8 @@ pub struct Access {
     pub first_administrator: Option<(String, Secret)>,
     /// Token signing keys; with `None`, the cluster generates and stores a secret.
     pub token_keys: Option<Arc<TokenKeys>>,
+    /// Path of the file with the keys that encrypt secrets; see [`crate::secret_keys::load`].
+    pub secrets_key_file: Option<String>,
     /// Token lifetime in seconds.
     pub token_ttl_s: u32,
     /// Lifetime of web console tokens in seconds.
@@ -145,6 +147,7 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
         open_access_refused: !access && !is_local,
         first_administrator: read_first_administrator(sources),
         token_keys: sources.read_optional("RNACOS_TOKEN_SECRET_KEY", keys),
+        secrets_key_file: sources.read_optional("RNACOS_SECRETS_KEY_FILE", value::parse_string),
         token_ttl_s: u32::try_from(token_ttl).unwrap_or(u32::MAX),
         console_ttl_s: u32::try_from(console_ttl).unwrap_or(u32::MAX),
         failures_per_minute: u32::try_from(failures).unwrap_or(u32::MAX),

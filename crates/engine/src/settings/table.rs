@@ -658,6 +658,16 @@ pub const SETTINGS: &[Setting] = &[
     },
     define_setting(
         ACCESS_HELP_GROUP,
+        "0.5.0",
+        "RNACOS_SECRETS_KEY_FILE",
+        "secrets-key-file",
+        "FILE",
+        "none: secrets cannot be used",
+        "File with the keys that encrypt secrets, one per line, from `rnacos secret new-key`. It must be the same on all \
+         nodes and outside the data directory, and is reloaded when it changes. With a leading `-`, the file may be missing.",
+    ),
+    define_setting(
+        ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_API_LOGIN_TIMEOUT",
         "api-login-timeout",

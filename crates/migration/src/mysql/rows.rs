@@ -4,6 +4,7 @@ use mysql_async::Row;
 
 use crate::item::{ConfigHistoryEntry, Operation, Rule};
 use client::Attributes;
+use domain::model::SecretPins;
 
 /// The text in a column; empty for NULL, and if there is no such column.
 pub(super) fn string_column(row: &Row, column: &str) -> String {
@@ -45,6 +46,7 @@ pub(super) fn config_attributes(row: &Row) -> Attributes {
         effect: string_column(row, "effect"),
         schema: string_column(row, "c_schema"),
         encrypted_data_key: Some(string_column(row, "encrypted_data_key")),
+        secret_versions: SecretPins::default(),
     }
 }
 

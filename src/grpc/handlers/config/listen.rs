@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::future::Future;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use proto::nacos::config::{
@@ -19,15 +19,17 @@ use crate::grpc::gateway::Gateway;
 use crate::grpc::guard::{self, PermissionCheck};
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::Services;
-use crate::service::access::AccessRequirement;
 use crate::service::access::permission_recheck::PermissionRecheckCounts;
+use crate::service::access::secrets::SecretAccess;
+use crate::service::access::{Access, AccessRequirement};
 use crate::service::clients::Clients;
 use crate::service::config::ServedVersion;
 use crate::service::config::listen::ListenedConfig;
 use crate::service::config::watch::{ConfigNotification, ConfigPusher, ConfigWatch, ListenerInfo};
 use domain::access::{Action, Resource};
 use domain::config::ClientConfigVersion;
-use domain::model::ConfigKey;
+use domain::model::{ConfigKey, SecretPins};
+use domain::secret::SecretReader;
 use engine::cluster::BoxFuture;
 use engine::error::Error;
 
@@ -235,7 +237,11 @@ impl ConfigListenerState {
     ) -> Option<Arc<ConfigListenerState>> {
         client.get_or_init_extension(|| {
             let services = Arc::clone(gateway.services());
-            let watch = Arc::new(services.configs.open_watch(&listener_info(client, tag)));
+            let login = Arc::new(ConnectionLogin {
+                client: Arc::downgrade(client),
+                access: Arc::clone(&services.access),
+            });
+            let watch = Arc::new(services.configs.open_watch(&listener_info(client, tag), login));
             let (alive, gone) = oneshot::channel::<Infallible>();
             let pusher = ConfigStreamPusher {
                 client: Arc::clone(client),
@@ -259,6 +265,26 @@ impl ConfigListenerState {
                 _alive: alive,
             }
         })
+    }
+}
+
+/// The credentials that a client has presented on its connection.
+#[derive(Debug)]
+struct ConnectionLogin {
+    client: Weak<Client>,
+    access: Arc<Access>,
+}
+
+impl SecretReader for ConnectionLogin {
+    fn may_read(&self, key: &ConfigKey, pins: &SecretPins) -> bool {
+        let identities = self
+            .client
+            .upgrade()
+            .map(|client| self.access.connection_identities(&client.credentials));
+        identities
+            .iter()
+            .flatten()
+            .any(|who| SecretAccess(&self.access).may_read_config(who, key, pins.names()))
     }
 }
 

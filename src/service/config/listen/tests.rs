@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use super::*;
 use domain::config::{ConfigVersionMd5s, GrayVersions};
-use domain::model::NamespaceId;
+use domain::model::{Md5, NamespaceId};
 use domain::state::Event;
 use engine::capacity::{Capacity, WATCH_BYTES_MIN, WatchKind};
 
@@ -112,12 +112,12 @@ impl ScriptedNode {
 }
 
 impl ConfigStateSource for ScriptedNode {
-    fn md5(&self, key: &ConfigKey, _client: &Client<'_>) -> Option<Md5> {
+    fn md5(&self, key: &ConfigKey, _client: &Client<'_>, _reader: Option<&dyn SecretReader>) -> ServedMd5 {
         let seen = self.state.lock().unwrap().get(key).copied();
         if let Some((name, content)) = self.after_next_read.lock().unwrap().take() {
             self.publish(name, content);
         }
-        seen
+        ServedMd5::Stored(seen)
     }
 
     fn current_read_point(&self) -> ReadPoint {

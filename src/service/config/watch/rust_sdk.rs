@@ -57,6 +57,11 @@ impl ListenerInfo<'_> {
         self.ignores_listen_response() && self.module.is_none_or(|module| module == "config")
     }
 
+    /// True for `rnacos config watch` and `rnacos follow`, which read configs through the admin API.
+    pub(super) fn reads_stored_content(&self) -> bool {
+        self.agent.starts_with("rnacos-cli:") || self.agent.starts_with("rnacos-follow:")
+    }
+
     /// True if the client ignores the response to a listen request for a single config.
     pub(super) fn ignores_listen_response(&self) -> bool {
         self.agent.starts_with(RUST_SDK_PREFIX)

@@ -667,6 +667,7 @@ async fn gray_version_notifies_only_matching_clients() {
         formal: None,
         grays: &GrayVersions::default(),
         stores_all_attributes: true,
+        secrets: &domain::secret::Secrets::default(),
     };
     let numbers = ConfigAndHistoryIds {
         config: ConfigId(1),

@@ -61,7 +61,7 @@ impl MetadataFile {
         let differences = client::Attributes::from(&attributes).differing_attribute_names(&before.into());
         if attributes == plain {
             self.configs.remove(&path);
-        } else if !differences.is_empty() {
+        } else if !differences.is_empty() || attributes.secret_versions != before.secret_versions {
             let about = ConfigDescriptor {
                 group: group.to_owned(),
                 data_id: data_id.to_owned(),

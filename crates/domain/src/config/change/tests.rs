@@ -62,6 +62,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
             formal: None,
             grays: &none,
             stores_all_attributes: true,
+            secrets: &crate::secret::Secrets::default(),
         },
         &first,
         change_ids(7),
@@ -78,6 +79,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
         formal: Some(&inserted.entry),
         grays: &none,
         stores_all_attributes: true,
+        secrets: &crate::secret::Secrets::default(),
     };
     let edit = publish(before, &second, change_ids(8)).expect("updates");
     assert!(edit.affects_clients);
@@ -120,6 +122,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
         formal: Some(&updated.entry),
         grays: &none,
         stores_all_attributes: true,
+        secrets: &crate::secret::Secrets::default(),
     };
     let edit = publish(before, &third, change_ids(9)).expect("updates");
     assert!(!edit.affects_clients, "the content is the same");
@@ -140,6 +143,7 @@ fn cas_inserts_when_absent_and_rejects_md5_mismatch() {
         formal: None,
         grays: &none,
         stores_all_attributes: true,
+        secrets: &crate::secret::Secrets::default(),
     };
     let inserted =
         resulting_stable_version(publish(absent, &cas(Md5::of(b"any")), change_ids(1)).expect("inserts"));
@@ -147,6 +151,7 @@ fn cas_inserts_when_absent_and_rejects_md5_mismatch() {
         formal: Some(&inserted.entry),
         grays: &none,
         stores_all_attributes: true,
+        secrets: &crate::secret::Secrets::default(),
     };
     assert_eq!(
         publish(present, &cas(Md5::of(b"any")), change_ids(2)),
@@ -170,6 +175,7 @@ fn removal_records_content_and_ignores_missing_config() {
                 formal: None,
                 grays: &none,
                 stores_all_attributes: true,
+                secrets: &crate::secret::Secrets::default(),
             },
             &publish_request("one", 1),
             change_ids(1),
@@ -186,6 +192,7 @@ fn removal_records_content_and_ignores_missing_config() {
             formal: Some(&inserted.entry),
             grays: &none,
             stores_all_attributes: true,
+            secrets: &crate::secret::Secrets::default(),
         },
         &removal,
         change_ids(2),
@@ -202,6 +209,7 @@ fn removal_records_content_and_ignores_missing_config() {
                 formal: None,
                 grays: &none,
                 stores_all_attributes: true,
+                secrets: &crate::secret::Secrets::default(),
             },
             &removal,
             change_ids(3)
@@ -218,6 +226,7 @@ fn removal_records_content_and_ignores_missing_config() {
                 formal: Some(&inserted.entry),
                 grays: &none,
                 stores_all_attributes: true,
+                secrets: &crate::secret::Secrets::default(),
             },
             &gray,
             change_ids(3)
@@ -242,6 +251,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
                 formal: None,
                 grays: &grays,
                 stores_all_attributes: true,
+                secrets: &crate::secret::Secrets::default(),
             },
             &one,
             change_ids(number as u64),
@@ -271,6 +281,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
             formal: None,
             grays: &grays,
             stores_all_attributes: true,
+            secrets: &crate::secret::Secrets::default(),
         },
         &moved,
         change_ids(5),
@@ -294,6 +305,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
                     formal: None,
                     grays: &grays,
                     stores_all_attributes: true,
+                    secrets: &crate::secret::Secrets::default(),
                 },
                 &one,
                 change_ids(9),
@@ -309,6 +321,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
         formal: None,
         grays: &grays,
         stores_all_attributes: true,
+        secrets: &crate::secret::Secrets::default(),
     };
     assert_eq!(
         publish(before, &eleventh, change_ids(9)),

@@ -17,6 +17,7 @@ impl State {
     ) -> Result<Outcome, ApplyError> {
         let decided = batch::evaluate_batch(
             steps,
+            &self.secrets,
             |key| self.current_config_versions(pending, key),
             |position| allocate_ids(index, position as u64),
         );
@@ -35,6 +36,9 @@ impl State {
         } in decided
         {
             self.store_config_change(pending, before, edit, authorship, index)?;
+        }
+        for step in steps {
+            self.release_secret_versions(pending, step.key(), step.pin_requests())?;
         }
         Ok(Outcome::ConfigsChanged(count))
     }

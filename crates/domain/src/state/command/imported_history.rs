@@ -16,6 +16,7 @@ pub(super) fn to_wire(change: &ImportedChange) -> wire::EarlierChange {
         effect: _,
         schema: _,
         encrypted_data_key,
+        secret_versions: _,
     } = &change.attributes;
     wire::EarlierChange {
         operation: change.operation.as_str().into(),

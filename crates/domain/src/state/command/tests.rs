@@ -10,6 +10,9 @@ use crate::model::{Endpoint, ServiceKey};
 use crate::naming::{
     ClusterMetadata, Instance, Metadata, MetadataPatch, OverridePatch, ServiceMetadata, StoredInstance,
 };
+use crate::secret::{
+    EncryptedValue, KeyFingerprint, PinRequest, PinnedVersion, Secret, SecretEdit, SecretId, SecretVersion,
+};
 
 /// Every kind of command with every field set, by name.
 fn all_commands() -> Vec<(&'static str, Command)> {
@@ -39,6 +42,7 @@ fn all_commands() -> Vec<(&'static str, Command)> {
         description: "d".into(),
         now_ms: 1_763_802_000_123,
     };
+    let with_secrets = secret_commands(&key);
     let removal = Removal {
         key: key.clone(),
         gray_name: None,
@@ -98,7 +102,47 @@ fn all_commands() -> Vec<(&'static str, Command)> {
     ]
     .into_iter()
     .chain(naming_commands())
+    .chain(with_secrets)
     .collect()
+}
+
+fn secret_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
+    let version = SecretVersion {
+        number: 3,
+        value: EncryptedValue {
+            key: KeyFingerprint([1; 8]),
+            nonce: [2; 12],
+            ciphertext: vec![3; 20].into(),
+        },
+        created_ms: 1_763_802_000_123,
+        user: "nacos".into(),
+    };
+    let secret = Secret {
+        versions: vec![version.clone()],
+        released: 3,
+    };
+    let edit = |edit| Command::Secret(Box::new((SecretId::new(&NamespaceId::new("dev"), "db"), edit)));
+    let pins = [
+        ("a", PinnedVersion::Current),
+        ("b", PinnedVersion::CurrentOrReleased),
+        ("c", PinnedVersion::Exact(3)),
+    ];
+    let publish = Publish {
+        secrets: pins
+            .map(|(name, version)| PinRequest {
+                name: name.into(),
+                version,
+            })
+            .into(),
+        ..Publish::new(key.clone(), "x", Authorship::default())
+    };
+    vec![
+        ("secret-put", edit(SecretEdit::Put(version))),
+        ("secret-copy", edit(SecretEdit::Copy(secret))),
+        ("secret-remove", edit(SecretEdit::Remove)),
+        ("secret-export", edit(SecretEdit::Export(key.clone()))),
+        ("put-with-secrets", Command::ConfigPut(Box::new(publish))),
+    ]
 }
 
 /// All naming commands.
@@ -243,7 +287,7 @@ fn commands_round_trip() {
         let expected = Envelope {
             operation: Some(operation()),
             low_watermark: 69_000,
-            level: 1,
+            level: if name.contains("secret") { 5 } else { 1 },
             author: None,
             access_revision: None,
             command: Ok(command),

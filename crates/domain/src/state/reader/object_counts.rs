@@ -42,6 +42,7 @@ impl Reader {
             K::History => self.count_rows(tables::HISTORY_RANGES, &[id])?,
             K::Prompt => self.count_rows(tables::AI_RESOURCES, &["prompt", id])?,
             K::Skill => self.count_rows(tables::AI_RESOURCES, &["skill", id])?,
+            K::Secret => self.secrets().in_namespace(namespace).count(),
             K::Service => self.count_rows(tables::SERVICES, &[id])?,
             K::Instance => self.count_rows(tables::INSTANCES, &[id])?,
             K::Override => self.count_rows(tables::OVERRIDES, &[id])?,

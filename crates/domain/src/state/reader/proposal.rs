@@ -9,7 +9,7 @@ use super::{ReadError, Reader};
 use crate::access::Directory;
 use crate::ai::resource::{Key, Resource};
 use crate::config::Publish;
-use crate::config::batch::{BatchStep, BatchStepOperation, StoredConfigVersions};
+use crate::config::batch::{BatchStep, BatchStepOperation};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::resource::ResourceView;
 use crate::proposal::review::{EarlierScheduledChange, ProposalView, ProposedContent, Warning, lossy_text};
@@ -135,9 +135,7 @@ impl Reader {
 
     /// Returns the current version of the config that a change targets.
     pub fn current_version(&self, proposed: &ProposedChange) -> Option<PublishedVersion> {
-        let key = proposed.key();
-        let (formal, grays) = (self.get(&key), self.gray_versions(&key));
-        PublishedVersion::from_stored_versions(&StoredConfigVersions { formal, grays }, &proposed.gray_name)
+        PublishedVersion::from_stored_versions(&self.all_versions(&proposed.key()), &proposed.gray_name)
     }
 
     /// Whether the version that a proposed change is based on has been modified, or will never be published.

@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use super::{ReadError, Reader, history_error, read_history_rows};
 use crate::config::ConfigHistoryRow;
-use crate::config::batch::{self, BatchStep, BatchStepError, BatchStepPrecondition, StoredConfigVersions};
+use crate::config::batch::{self, BatchStep, BatchStepError, BatchStepPrecondition};
 use crate::model::{ConfigKey, NamespaceId};
 use crate::state::apply::allocate_ids;
 use crate::state::command::Command;
@@ -44,13 +44,12 @@ impl Reader {
     /// applied.
     pub fn predict_rejection(&self, command: &Command) -> Option<Outcome> {
         let decide = |steps: &[BatchStep]| {
-            let stored = |key: &ConfigKey| StoredConfigVersions {
-                formal: self.get(key),
-                grays: self.gray_versions(key),
-            };
-            batch::evaluate_batch(steps, stored, |position| {
-                allocate_ids(self.applied_index(), position as u64)
-            })
+            batch::evaluate_batch(
+                steps,
+                &self.secrets(),
+                |key| self.all_versions(key),
+                |position| allocate_ids(self.applied_index(), position as u64),
+            )
             .err()
         };
         match command {
@@ -58,6 +57,7 @@ impl Reader {
                 let step = BatchStep::publish((**publish).clone(), BatchStepPrecondition::Any);
                 decide(&[step]).map(|(_, reason)| match reason {
                     BatchStepError::Gray(error) => Outcome::GrayRefused(error),
+                    BatchStepError::Secret(error) => Outcome::SecretRefused(error),
                     BatchStepError::PreconditionFailed => Outcome::CasMismatch,
                 })
             }

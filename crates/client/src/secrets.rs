@@ -1,0 +1,132 @@
+//! Secrets, which only rnacos supports.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use http::Method;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::configs::v3_config_params;
+use super::releases::parse_response;
+use super::{Attributes, Client, ClientError, ReleaseOptions, ReleaseResult, ResourceKey, Result};
+use domain::secret::listing::SecretList;
+
+const ADMIN_ROUTE: &str = "/v3/admin/rnacos/secrets";
+/// Requires a login even if the admin API is open.
+const CONSOLE_ROUTE: &str = "/v3/console/rnacos/secrets";
+
+/// The result of setting a secret.
+#[derive(Clone, Debug, Deserialize)]
+pub struct SecretRelease {
+    /// Number of the new version; `None` after a dry run.
+    pub version: Option<u64>,
+    /// Number of config versions that the release changes.
+    pub configs: usize,
+    /// The release that pins the new version.
+    #[serde(flatten)]
+    pub released: ReleaseResult,
+}
+
+impl Client {
+    /// Lists the secrets of a namespace.
+    ///
+    /// # Errors
+    /// The server does not support secrets, rejects the request or does not respond.
+    pub async fn list_secrets(&mut self, namespace: &str) -> Result<SecretList> {
+        parse_response(
+            self.request_extension(Method::GET, ADMIN_ROUTE, &[("namespaceId", namespace)])
+                .await?,
+        )
+    }
+
+    /// Stores a new version of a secret, and releases it to the configs that use the secret.
+    ///
+    /// # Errors
+    /// Same as [`Client::list_secrets`].
+    pub async fn set_secret(
+        &mut self,
+        (namespace, name): (&str, &str),
+        value: &str,
+        reason: &str,
+        options: &ReleaseOptions,
+    ) -> Result<SecretRelease> {
+        let body = json!({"namespaceId": namespace, "name": name, "value": value}).to_string();
+        let params = options.params(reason);
+        let params: Vec<_> = params
+            .iter()
+            .map(|(name, value)| (*name, value.as_str()))
+            .collect();
+        let route = if options.needs_login() {
+            CONSOLE_ROUTE
+        } else {
+            ADMIN_ROUTE
+        };
+        parse_response(self.post_extension_json(route, &params, body).await?)
+    }
+
+    /// Deletes a secret that is not in use.
+    ///
+    /// # Errors
+    /// Same as [`Client::list_secrets`].
+    pub async fn delete_secret(
+        &mut self,
+        (namespace, name): (&str, &str),
+        reason: &str,
+        options: &ReleaseOptions,
+    ) -> Result<()> {
+        let options = options.params(reason);
+        let mut params = vec![("namespaceId", namespace), ("name", name)];
+        params.extend(options.iter().map(|(name, value)| (*name, value.as_str())));
+        self.request_extension(Method::DELETE, ADMIN_ROUTE, &params)
+            .await
+            .map(drop)
+    }
+
+    /// Reads the encrypted versions of a secret, as they are stored.
+    ///
+    /// # Errors
+    /// Same as [`Client::list_secrets`].
+    pub async fn fetch_encrypted_secret(&mut self, (namespace, name): (&str, &str)) -> Result<Vec<u8>> {
+        let params = [("namespaceId", namespace), ("name", name)];
+        let row: String = parse_response(
+            self.request_extension(Method::GET, "/v3/admin/rnacos/secrets/ciphertext", &params)
+                .await?,
+        )?;
+        STANDARD
+            .decode(row)
+            .map_err(|error| ClientError::Refused(format!("invalid ciphertext of secret {name}: {error}")))
+    }
+
+    /// Reads the content of a config version with the values of its secrets. The audit log records this.
+    ///
+    /// # Errors
+    /// Same as [`Client::list_secrets`].
+    pub async fn export_resolved_content(&mut self, key: ResourceKey<'_>, gray_name: &str) -> Result<String> {
+        let params = [v3_config_params(key), vec![("grayName", gray_name)]].concat();
+        parse_response(
+            self.request_extension(Method::POST, "/v3/admin/rnacos/secrets/export", &params)
+                .await?,
+        )
+    }
+
+    /// Rejects content that uses secrets if the server would serve its references unresolved.
+    pub(super) async fn check_secret_support<'a>(
+        &mut self,
+        published: impl IntoIterator<Item = &'a Attributes>,
+    ) -> Result<()> {
+        if published
+            .into_iter()
+            .all(|attributes| attributes.secret_versions.is_empty())
+        {
+            return Ok(());
+        }
+        match self.list_secrets("public").await {
+            Err(error) if error.is_unsupported() => Err(ClientError::Refused(
+                "the content refers to secrets, which this server does not support".to_owned(),
+            )),
+            Err(error @ ClientError::Unreachable(_)) => Err(error),
+            // A server that denies the list has the route.
+            _ => Ok(()),
+        }
+    }
+}

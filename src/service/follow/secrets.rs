@@ -1,0 +1,113 @@
+//! Secrets in a registry sync. A read-only replica copies their ciphertext. A live migration skips the configs that use
+//! them, because the remote registry cannot resolve references.
+
+use super::error::{Result, SyncError, isolate_item_failure};
+use super::keys::config_path;
+use super::worker::SyncWorker;
+use client::Client;
+use domain::model::{ConfigKey, NamespaceId, SecretPins};
+use domain::secret::listing::ListedSecret;
+use domain::secret::{PinRequest, PinnedVersion, Secret, SecretId};
+use domain::state::decode_secret;
+use migration::skipped_data::namespace_counts;
+
+const NOT_SYNCED_REASON: &str = "it uses secrets, which a live migration does not sync";
+
+impl SyncWorker {
+    /// Whether the stable version of a local config uses secrets.
+    pub(super) fn uses_secrets(&self, key: &ConfigKey) -> bool {
+        let entry = self.services.configs.state.get(key);
+        entry.is_some_and(|entry| !entry.attributes.secret_versions.is_empty())
+    }
+
+    /// Whether a config is excluded from the sync, because it uses secrets.
+    pub(super) fn is_excluded_for_secrets(&self, key: &ConfigKey) -> bool {
+        !self.task.is_read_only && self.uses_secrets(key)
+    }
+
+    /// Copies the secrets that a remote config pins, and returns the requests that pin the same versions. Other
+    /// references stay literal, so that a user of the remote registry cannot add a reference to a local secret.
+    pub(super) async fn copy_pinned_secrets(
+        &self,
+        client: &mut Client,
+        key: &ConfigKey,
+        pins: &SecretPins,
+    ) -> Result<Vec<PinRequest>> {
+        for name in pins.names() {
+            if !self.task.is_read_only {
+                return Err(SyncError::NeedsOperator(NOT_SYNCED_REASON.to_owned()));
+            }
+            self.copy_secret(client, &SecretId::new(&key.namespace_id(), name))
+                .await?;
+        }
+        Ok(PinRequest::for_pins(pins, |_, number| {
+            PinnedVersion::Exact(number)
+        }))
+    }
+
+    /// Copies the secrets of a namespace to a read-only replica. Returns what the sync leaves out.
+    pub(super) async fn sync_secrets(
+        &self,
+        client: &mut Client,
+        namespace: &NamespaceId,
+    ) -> Result<Vec<String>> {
+        if !self.task.is_read_only {
+            let versions = self.services.configs.state.versions_with_secrets();
+            let stable = versions.iter().filter(|version| version.gray_name().is_empty());
+            let keys = stable
+                .map(|version| version.key())
+                .filter(|key| key.namespace() == namespace.as_str());
+            return Ok(keys
+                .map(|key| format!("config {}: {NOT_SYNCED_REASON}", config_path(key)))
+                .collect());
+        }
+        let counts = namespace_counts(client, namespace.as_public_str()).await?;
+        if counts.is_some_and(|counts| counts.get("secret").is_some_and(|count| *count > 0))
+            && let Err(error) = isolate_item_failure(self.copy_changed_secrets(client, namespace).await)?
+        {
+            return Ok(vec![format!("secrets in {namespace}: {error}")]);
+        }
+        Ok(Vec::new())
+    }
+
+    async fn copy_changed_secrets(&self, client: &mut Client, namespace: &NamespaceId) -> Result<()> {
+        for listed in client.list_secrets(namespace.as_public_str()).await?.secrets {
+            let id = SecretId::new(namespace, &listed.name);
+            if !self
+                .services
+                .configs
+                .secrets()
+                .get(&id)
+                .is_ok_and(|local| has_same_versions(&local, &listed))
+            {
+                self.copy_secret(client, &id).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn copy_secret(&self, client: &mut Client, id: &SecretId) -> Result<()> {
+        let row = client
+            .fetch_encrypted_secret((id.namespace.as_public_str(), &id.name))
+            .await?;
+        let secret = decode_secret(row.into())
+            .map_err(|error| SyncError::Transient(format!("secret {id}: {error}")))?;
+        let store = self.services.configs.secrets();
+        if !store.get(id).is_ok_and(|local| *local == secret) {
+            store.copy(id, secret).await?;
+        }
+        Ok(())
+    }
+}
+
+fn has_same_versions(local: &Secret, remote: &ListedSecret) -> bool {
+    let ours = local
+        .versions
+        .iter()
+        .map(|version| (version.number, version.created_ms));
+    local.released == remote.version
+        && ours.eq(remote
+            .versions
+            .iter()
+            .map(|version| (version.version, version.created_ms)))
+}

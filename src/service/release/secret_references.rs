@@ -1,0 +1,238 @@
+//! The stage of the release pipeline that turns references to secrets into pin requests, and checks them.
+
+use std::collections::BTreeSet;
+
+use memchr::memmem;
+
+use super::{References, Release, Releases, config_display_name};
+use crate::service::access::secrets::SecretAccess;
+use crate::service::base::caller::Caller;
+use crate::service::peer_queries::ListenerCheck;
+use crate::service::secret_resolver::check_resolved_size;
+use domain::config::batch::{BatchStepOperation, StoredConfigVersions};
+use domain::config::{Publish, SelectedVersion, VersionSelector};
+use domain::kinds::StoredKind;
+use domain::secret::{PinRequest, PinnedVersion, SECRETS_PER_CONFIG_MAX, SecretId, reference};
+use domain::state::Feature;
+use engine::error::{Error, Result};
+
+impl Releases {
+    /// Whether [`Releases::pin_secrets`] has anything to do. This is all that a publish without secrets costs.
+    pub(super) fn may_involve_secrets(&self, release: &Release) -> bool {
+        let has_secrets = self.state.has_secrets();
+        release.steps.iter().any(|step| match &step.change {
+            BatchStepOperation::Publish(publish) => {
+                reference::is_in(&publish.content)
+                    || (has_secrets && uses_secrets(&self.state.all_versions(&publish.key)))
+            }
+            BatchStepOperation::Remove(_) => false,
+        })
+    }
+
+    /// Sets and checks the pin requests of each publish.
+    pub(super) async fn pin_secrets(
+        &self,
+        caller: &Caller,
+        release: &mut Release,
+        warnings: &mut Vec<String>,
+    ) -> Result<()> {
+        // Otherwise a stale node could miss the first secret of a namespace, and leave a reference literal.
+        self.log.catch_up().await?;
+        for (position, step) in release.steps.iter_mut().enumerate() {
+            let BatchStepOperation::Publish(publish) = &mut step.change else {
+                continue;
+            };
+            let (stored, references) = (
+                self.state.all_versions(&publish.key),
+                release.references.get(&position),
+            );
+            if references != Some(&References::Planned) && !publish.is_encrypted_by_client() {
+                publish.secrets = self
+                    .detect_references(caller, publish, &stored, references.is_some())
+                    .await?;
+                self.check_no_value_in_content(caller, publish, &stored)?;
+            } else {
+                self.check_pin_requests(caller, publish, &publish.secrets, &stored)?;
+            }
+            if !caller.release_options.is_forced && reaches_new_listeners(publish, &stored) {
+                self.resolver
+                    .check_listeners(ListenerCheck::for_publish(publish), warnings)
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the pin requests for the references in the content; none if the content stays literal.
+    async fn detect_references(
+        &self,
+        caller: &Caller,
+        publish: &Publish,
+        stored: &StoredConfigVersions,
+        is_required: bool,
+    ) -> Result<Vec<PinRequest>> {
+        if !reference::is_in(&publish.content) {
+            return Ok(Vec::new());
+        }
+        // Whether the config had pins when it last had this content, as before a rollback or a change of attributes.
+        let current = stored.iter().find(|version| version.md5() == publish.md5);
+        let had_pins = match &current {
+            Some(version) => Some(!version.pins().is_empty()),
+            None => self
+                .syntax
+                .attributes_in_history(publish)
+                .await?
+                .map(|old| !old.secret_versions.is_empty()),
+        };
+        let was_literal = !is_required && had_pins == Some(false);
+        let namespace = publish.key.namespace_id();
+        let resolves = is_required
+            || had_pins == Some(true)
+            || uses_secrets(stored)
+            || self.state.secrets().in_namespace(&namespace).next().is_some();
+        let changes_only_attributes =
+            current.is_some_and(|now| publish.attributes(Some(now.attributes())) != *now.attributes());
+        if !resolves || (was_literal && changes_only_attributes) {
+            return Ok(Vec::new());
+        }
+        let requests =
+            reference::names(&publish.content).map_err(|invalid| Error::Invalid(invalid.to_string()));
+        let requests = requests.and_then(|names| {
+            let request = |name: &str| PinRequest {
+                name: name.to_owned(),
+                version: if stored.pins_secret(name) {
+                    PinnedVersion::Current
+                } else {
+                    PinnedVersion::CurrentOrReleased
+                },
+            };
+            let requests: Vec<_> = names.into_iter().map(request).collect();
+            self.check_pin_requests(caller, publish, &requests, stored)
+                .map(|()| requests)
+        });
+        match requests {
+            // Content that was literal can always be published again, because applications may resolve it themselves.
+            Err(_) if was_literal => Ok(Vec::new()),
+            Err(Error::Invalid(reason)) => Err(Error::Invalid(format!(
+                "{}: {reason}",
+                config_display_name(&publish.key)
+            ))),
+            requests => requests,
+        }
+    }
+
+    /// Checks the permissions and limits, and that the secrets exist. The state machine checks the latter again.
+    fn check_pin_requests(
+        &self,
+        caller: &Caller,
+        publish: &Publish,
+        requests: &[PinRequest],
+        stored: &StoredConfigVersions,
+    ) -> Result<()> {
+        if requests.is_empty() {
+            return Ok(());
+        }
+        self.log.require_feature(Feature::Secrets, "secrets")?;
+        if requests.len() > SECRETS_PER_CONFIG_MAX {
+            return Err(Error::Invalid(format!(
+                "a config can refer to at most {SECRETS_PER_CONFIG_MAX} secrets"
+            )));
+        }
+        if StoredKind::is_ai_group(publish.key.group()) {
+            return Err(Error::Invalid(
+                "MCP servers and agents cannot refer to secrets".to_owned(),
+            ));
+        }
+        let (secrets, namespace) = (self.state.secrets(), publish.key.namespace_id());
+        for request in requests
+            .iter()
+            .filter(|request| request.version != PinnedVersion::Current)
+        {
+            let id = SecretId::new(&namespace, &request.name);
+            SecretAccess(&self.access).check_write_permission(caller, &id)?;
+            if secrets.get(&id).is_none() {
+                return Err(Error::Invalid(format!(
+                    "secret {} does not exist in namespace {namespace}; create it with `rnacos secret set`",
+                    id.name
+                )));
+            }
+        }
+        check_resolved_size(&publish.content, |name| {
+            let exact = requests
+                .iter()
+                .find(|request| request.name == name)
+                .and_then(|request| request.version.exact());
+            let number = exact.or_else(|| stored.iter().find_map(|version| version.pins().get(name)));
+            let secret = secrets.get(&SecretId::new(&namespace, name));
+            let version = secret.and_then(|secret| secret.version(number.unwrap_or(secret.released)));
+            version.map_or(0, |version| version.value.plaintext_len())
+        })
+    }
+
+    /// Rejects content that adds the value of one of the config's secrets, as when a program publishes what it has
+    /// read. Only secrets that the caller may read are checked. Otherwise the rejection would confirm a guess.
+    fn check_no_value_in_content(
+        &self,
+        caller: &Caller,
+        publish: &Publish,
+        stored: &StoredConfigVersions,
+    ) -> Result<()> {
+        let (versions, secrets): (Vec<_>, _) = (stored.iter().collect(), self.state.secrets());
+        let pinned = versions.iter().flat_map(|version| version.pins().names());
+        let names: BTreeSet<_> = pinned
+            .chain(publish.secrets.iter().map(|request| request.name.as_str()))
+            .collect();
+        for name in names {
+            let id = SecretId::new(&publish.key.namespace_id(), name);
+            let may_read = SecretAccess(&self.access).may_read(&caller.identity, &id);
+            for version in secrets
+                .get(&id)
+                .filter(|_| may_read)
+                .iter()
+                .flat_map(|secret| &secret.versions)
+            {
+                let is_pinned = versions
+                    .iter()
+                    .any(|config| config.pins().get(name) == Some(version.number));
+                let value = match self.resolver.decrypt(&id, &version.value) {
+                    // The key of an old version may have been retired.
+                    Err(_) if !is_pinned => continue,
+                    value => value?,
+                };
+                // A weak value such as `postgres` can also be a harmless part of the stored content, or of a reference.
+                let count = |content: &[u8]| {
+                    memmem::find_iter(&reference::replace(content, |_| Some(b"\0")), &*value).count()
+                };
+                let allowed = versions.iter().filter(|config| config.pins().get(name).is_some());
+                if count(&publish.content) > allowed.map(|config| count(config.content())).max().unwrap_or(0)
+                {
+                    return Err(Error::Invalid(format!(
+                        "{}: the content contains the value of secret {name}; use ${{rnacos.secret.{name}}} instead",
+                        config_display_name(&publish.key)
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn uses_secrets(stored: &StoredConfigVersions) -> bool {
+    stored.iter().any(|version| !version.pins().is_empty())
+}
+
+/// Whether some listeners may need a permission for a secret that they do not need now.
+fn reaches_new_listeners(publish: &Publish, stored: &StoredConfigVersions) -> bool {
+    let covers_same_listeners = |version: &SelectedVersion| match (version, &publish.version) {
+        (SelectedVersion::Formal(_), _) => true,
+        (SelectedVersion::Gray(gray), VersionSelector::Gray { rule, .. }) => gray.rule == *rule,
+        (SelectedVersion::Gray(_), VersionSelector::Formal) => false,
+    };
+    let versions: Vec<_> = stored.iter().filter(covers_same_listeners).collect();
+    let is_new = |request: &PinRequest| {
+        versions
+            .iter()
+            .all(|version| version.pins().get(&request.name).is_none())
+    };
+    publish.secrets.iter().any(is_new)
+}

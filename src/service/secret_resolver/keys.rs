@@ -1,0 +1,135 @@
+//! Which keys the members have, and which keys the configs need.
+
+use std::collections::BTreeSet;
+
+use super::SecretResolver;
+use crate::service::peer_queries::PeerQuery;
+use domain::config::SelectedVersion;
+use domain::secret::{EncryptedValue, KeyFingerprint, SecretId, Secrets};
+use engine::error::{Error, Result};
+
+impl SecretResolver {
+    /// The keys of this node, in the order of its key file.
+    pub(in crate::service) fn fingerprints(&self) -> Vec<KeyFingerprint> {
+        self.keys.get().fingerprints()
+    }
+
+    /// Encrypts a value with the last key that every member has. A member that does not respond may not have the
+    /// newest key, so a key that configs already depend on is then preferred, and a warning is added.
+    ///
+    /// # Errors
+    /// The members have no key in common.
+    pub(in crate::service) async fn encrypt(
+        &self,
+        id: &SecretId,
+        value: &[u8],
+        warnings: &mut Vec<String>,
+    ) -> Result<EncryptedValue> {
+        let keys = self.keys.get();
+        let (mut common, mut has_silent_member) = (keys.fingerprints(), false);
+        if common.is_empty() {
+            return Err(Error::Invalid(format!(
+                "node {} has no key for secrets. Create one, copy it to all nodes, and restart each node with the setting:\n  \
+                 (umask 077; rnacos secret new-key > /etc/rnacos/secrets.key)\n  \
+                 export RNACOS_SECRETS_KEY_FILE=/etc/rnacos/secrets.key",
+                self.peers.own_id()
+            )));
+        }
+        for (member, response) in self
+            .peers
+            .query::<Vec<KeyFingerprint>>(&PeerQuery::SecretKeys {})
+            .await
+        {
+            let Some(theirs) = response else {
+                warnings.push(format!(
+                    "node {} did not respond, so it is unknown whether it has the key",
+                    member.id.0
+                ));
+                has_silent_member = true;
+                continue;
+            };
+            common.retain(|key| theirs.contains(key));
+            if common.is_empty() {
+                return Err(Error::Invalid(format!(
+                    "node {} has no key in common with the other nodes: use the same RNACOS_SECRETS_KEY_FILE on all nodes",
+                    member.id.0
+                )));
+            }
+        }
+        let in_use = if has_silent_member {
+            self.required_keys()
+        } else {
+            BTreeSet::new()
+        };
+        let key = common.iter().rfind(|key| in_use.contains(key)).or(common.last());
+        key.and_then(|key| keys.encrypt(*key, id, value))
+            .ok_or_else(|| Error::Internal(format!("failed to encrypt secret {id}")))
+    }
+
+    /// The keys of the secret versions that configs pin.
+    fn required_keys(&self) -> BTreeSet<KeyFingerprint> {
+        let (versions, secrets) = (self.state.versions_with_secrets(), self.state.secrets());
+        versions
+            .iter()
+            .flat_map(|version| keys_of(version, &secrets))
+            .collect()
+    }
+
+    /// The config versions that this node cannot serve, because a key or a secret is missing.
+    pub(in crate::service) fn unresolvable_versions(&self) -> Vec<SelectedVersion> {
+        let mut versions = self.state.versions_with_secrets();
+        versions.retain(|version| self.pinned_values(version).is_err());
+        versions
+    }
+
+    /// Problems that need an operator.
+    pub(in crate::service) fn problems(&self) -> Vec<String> {
+        let failure = self.keys.failure().map(|failure| {
+            format!("failed to reload RNACOS_SECRETS_KEY_FILE, so the previous keys stay in use: {failure}")
+        });
+        let versions = self.unresolvable_versions();
+        let first_error = versions
+            .first()
+            .and_then(|version| self.pinned_values(version).err());
+        let unresolvable = first_error.map(|error| {
+            format!(
+                "configs that use secrets are rejected with 503 (affected: {}); {error}",
+                versions.len()
+            )
+        });
+        failure.into_iter().chain(unresolvable).collect()
+    }
+
+    /// The gRPC connections that listen to a config which this node cannot resolve, but another member can.
+    pub async fn connections_to_redirect(&self) -> BTreeSet<String> {
+        let mut versions = self.unresolvable_versions();
+        if !versions.is_empty() {
+            let members = self
+                .peers
+                .query_connected::<Vec<KeyFingerprint>>(&PeerQuery::SecretKeys {})
+                .await;
+            let (secrets, own) = (self.state.secrets(), self.keys.get());
+            versions.retain(|version| {
+                let missing: Vec<_> = keys_of(version, &secrets)
+                    .filter(|key| !own.contains(*key))
+                    .collect();
+                !missing.is_empty()
+                    && members
+                        .iter()
+                        .any(|theirs| missing.iter().all(|key| theirs.contains(key)))
+            });
+        }
+        let listeners = versions
+            .iter()
+            .flat_map(|version| self.push.listening_clients(version.key()));
+        let applications = listeners.filter(|(watcher, _)| watcher.secret_reader().is_some());
+        applications.map(|(watcher, _)| watcher.id().to_owned()).collect()
+    }
+}
+
+fn keys_of(version: &SelectedVersion, secrets: &Secrets) -> impl Iterator<Item = KeyFingerprint> {
+    version.pins().iter().filter_map(|(name, number)| {
+        let secret = secrets.get(&SecretId::new(&version.key().namespace_id(), name))?;
+        Some(secret.version(number)?.value.key)
+    })
+}
