@@ -14,7 +14,6 @@ mod revocation;
 mod runner;
 mod scheduled_jobs;
 mod sdks;
-mod session;
 mod testbed;
 mod write_tracker;
 

@@ -13,10 +13,10 @@ use loadtest::run::CONFIGS_PATH;
 use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, NEW_CONTENT, OLD_CONTENT};
 use super::runner::{ConditionTest, NodeUnderTest};
-use super::session::Session;
 use super::testbed::Testbed;
 use super::write_tracker::{TrackedItem, to_write_outcome};
 use crate::api::GROUP;
+use crate::session::Session;
 
 /// The namespace from which configs are promoted.
 const SOURCE_NAMESPACE: &str = "source";

@@ -9,9 +9,9 @@ use tokio::time::timeout;
 
 use super::condition::ReplicaState;
 use super::runner::{ConditionTest, NodeUnderTest};
-use super::session::Session;
 use super::testbed::DNS_PORT;
 use super::write_tracker::{TrackedItem, to_write_outcome};
+use crate::session::Session;
 
 /// Names of two services, whose persistent instances are registered before and during the fault, respectively.
 const SERVICE_CREATED_BEFORE_FAULT: &str = "early";

@@ -5,10 +5,10 @@ use loadtest::run::CONFIGS_PATH;
 
 use super::condition::ReplicaState;
 use super::runner::{ConditionTest, NodeUnderTest};
-use super::session::{FORM_CONTENT_TYPE, Session};
 use super::testbed::Testbed;
 use super::write_tracker::TrackedItem;
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
+use crate::session::{FORM_CONTENT_TYPE, Session};
 
 /// A config that is changed from [`OLD_CONTENT`] to [`NEW_CONTENT`] during the fault.
 pub(super) const CHANGED_CONFIG: &str = "changed";

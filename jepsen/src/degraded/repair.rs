@@ -6,8 +6,8 @@ use std::path::Path;
 use anyhow::Context as _;
 use loadtest::content::SeededRng;
 
-use super::session::Session;
 use super::testbed::Testbed;
+use crate::session::Session;
 
 /// Prefix of a config's content, used to locate the config in a table file.
 const CONTENT_MARKER: &str = "DAMAGE-HERE";

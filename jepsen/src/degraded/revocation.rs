@@ -6,10 +6,10 @@ use loadtest::content::SeededRng;
 
 use super::http::NEW_CONTENT;
 use super::runner::ConditionTest;
-use super::session::{PASSWORD, Session};
 use super::testbed::Testbed;
 use super::write_tracker::TrackedItem;
 use crate::api::Outcome;
+use crate::session::{PASSWORD, Session};
 
 pub(super) const USER: &str = "bob";
 const ROLE: &str = "writer";

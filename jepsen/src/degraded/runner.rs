@@ -13,10 +13,10 @@ use super::condition::ReplicaState;
 use super::revocation::RevocationCheck;
 use super::scheduled_jobs::ScheduledJobs;
 use super::sdks::Applications;
-use super::session::{ADMIN, Session, retry};
 use super::testbed::{InitialData, Testbed};
 use super::write_tracker::WriteTracker;
 use super::{DegradedCondition, DegradedPlan, commands, dns, http, probes};
+use crate::session::{ADMIN, Session, retry};
 
 /// Time within which an operation must succeed on a node where it should be available.
 pub(super) const AVAILABILITY_TIMEOUT: Duration = Duration::from_secs(30);

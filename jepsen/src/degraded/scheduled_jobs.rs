@@ -10,9 +10,9 @@ use serde_json::json;
 
 use super::http::{NEW_CONTENT, OLD_CONTENT};
 use super::runner::AVAILABILITY_TIMEOUT;
-use super::session::{Session, retry};
 use super::testbed::{InitialData, Testbed};
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
+use crate::session::{Session, retry};
 
 /// Configs with a scheduled release: one is due during the fault, the other after the test.
 const DUE_RELEASE: (&str, Duration) = ("release-soon", Duration::from_secs(8));

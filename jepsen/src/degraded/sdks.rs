@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG, NEW_CONTENT, OLD_CONTENT};
 use super::runner::{AVAILABILITY_TIMEOUT, ConditionTest, NodeUnderTest};
-use super::session::{ADMIN, PASSWORD, Session, retry};
 use super::testbed::Testbed;
 use super::write_tracker::{TrackedItem, to_write_outcome};
 use super::{DegradedPlan, revocation};
 use crate::api::GROUP;
 use crate::sdk::{SDKS, SdkProcess};
+use crate::session::{ADMIN, PASSWORD, Session, retry};
 
 /// The service in which each single-node client registers an instance.
 const SERVICE: &str = "application";

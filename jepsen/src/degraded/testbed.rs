@@ -10,13 +10,13 @@ use anyhow::Context as _;
 use loadtest::content::SeededRng;
 use tokio::time::sleep;
 
-use super::session::{ADMIN, CliOutput, PASSWORD, Session, retry, run_rnacos_command};
 use super::{DegradedCondition, DegradedPlan, repair};
 use crate::chaos::network::{Network, PartitionMethod};
 use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::data_dir_image::copy_directory;
 use crate::disk::{Disk, SmallVolume, run_to_completion};
 use crate::node::{Node, NodeSpec};
+use crate::session::{ADMIN, CliOutput, PASSWORD, Session, retry, run_rnacos_command};
 
 pub(super) const DNS_PORT: u16 = 5353;
 const VOLUME_BYTES: u64 = 200 << 20;

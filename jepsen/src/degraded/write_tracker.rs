@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::session::Session;
 use crate::api::Outcome;
+use crate::session::Session;
 
 /// A config or service whose value the test tracks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

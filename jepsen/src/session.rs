@@ -13,9 +13,9 @@ use tokio::time::{Instant, sleep};
 use crate::api::{Client, GROUP, Outcome, Reply, classify_write_response};
 use crate::node::{NodeSpec, POLL_INTERVAL};
 
-pub(super) const ADMIN: &str = "nacos";
+pub(crate) const ADMIN: &str = "nacos";
 /// The password of all users.
-pub(super) const PASSWORD: &str = "correct-horse-9";
+pub(crate) const PASSWORD: &str = "correct-horse-9";
 
 /// Request timeout, longer than every timeout of the server.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -24,20 +24,20 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 
 /// A node and an access token for it. Each request uses its own connection, so requests may run concurrently.
 #[derive(Clone, Debug)]
-pub(super) struct Session {
-    pub(super) spec: NodeSpec,
-    pub(super) token: String,
+pub(crate) struct Session {
+    pub(crate) spec: NodeSpec,
+    pub(crate) token: String,
 }
 
 impl Session {
-    pub(super) fn anonymous(spec: &NodeSpec) -> Session {
+    pub(crate) fn anonymous(spec: &NodeSpec) -> Session {
         Session {
             spec: spec.clone(),
             token: String::new(),
         }
     }
 
-    pub(super) async fn login(spec: &NodeSpec, user: &str) -> anyhow::Result<Session> {
+    pub(crate) async fn login(spec: &NodeSpec, user: &str) -> anyhow::Result<Session> {
         let mut session = Session::anonymous(spec);
         let login = [("username", user), ("password", PASSWORD)];
         let response = session
@@ -51,7 +51,7 @@ impl Session {
     }
 
     /// Sends a request. Each header in `headers` must include its line terminator.
-    pub(super) async fn send(&self, method: &str, target: &str, headers: &str, body: &str) -> Outcome<Reply> {
+    pub(crate) async fn send(&self, method: &str, target: &str, headers: &str, body: &str) -> Outcome<Reply> {
         let request = format!(
             "{method} {target} HTTP/1.1\r\nHost: {}\r\naccessToken: {}\r\n{headers}Content-Length: {}\r\n\r\n{body}",
             self.spec.address(),
@@ -63,7 +63,7 @@ impl Session {
             .await
     }
 
-    pub(super) async fn call(&self, method: &str, path: &str, parameters: &[(&str, &str)]) -> Outcome<Reply> {
+    pub(crate) async fn call(&self, method: &str, path: &str, parameters: &[(&str, &str)]) -> Outcome<Reply> {
         match method {
             "POST" => {
                 self.send(method, path, FORM_CONTENT_TYPE, &encode_form(parameters))
@@ -77,7 +77,7 @@ impl Session {
     }
 
     /// Sends a request and returns the response body. Fails unless the status is 200.
-    pub(super) async fn request_ok(
+    pub(crate) async fn request_ok(
         &self,
         method: &str,
         path: &str,
@@ -89,7 +89,7 @@ impl Session {
         }
     }
 
-    pub(super) async fn request_json(
+    pub(crate) async fn request_json(
         &self,
         method: &str,
         path: &str,
@@ -101,7 +101,7 @@ impl Session {
     }
 
     /// Publishes a config, or deletes it if `content` is `None`.
-    pub(super) async fn write(&self, key: &str, content: Option<&str>) -> Outcome<()> {
+    pub(crate) async fn write(&self, key: &str, content: Option<&str>) -> Outcome<()> {
         let mut parameters = vec![("dataId", key), ("group", GROUP)];
         parameters.extend(content.map(|content| ("content", content)));
         classify_write_response(
@@ -115,7 +115,7 @@ impl Session {
     }
 
     /// Reads a config. Returns `None` if it does not exist.
-    pub(super) async fn read(&self, key: &str) -> anyhow::Result<Option<String>> {
+    pub(crate) async fn read(&self, key: &str) -> anyhow::Result<Option<String>> {
         match self
             .call("GET", CONFIGS_PATH, &[("dataId", key), ("group", GROUP)])
             .await
@@ -127,7 +127,7 @@ impl Session {
     }
 
     /// The history of a config.
-    pub(super) async fn config_history(&self, key: &str) -> anyhow::Result<Vec<Value>> {
+    pub(crate) async fn config_history(&self, key: &str) -> anyhow::Result<Vec<Value>> {
         let query = [("search", "accurate"), ("dataId", key), ("group", GROUP)];
         let page = self.request_json("GET", "/nacos/v1/cs/history", &query).await?;
         page["pageItems"]
@@ -136,7 +136,7 @@ impl Session {
             .context("the response contains no history")
     }
 
-    pub(super) async fn register(&self, service: &str, ip: &str, is_ephemeral: bool) -> anyhow::Result<()> {
+    pub(crate) async fn register(&self, service: &str, ip: &str, is_ephemeral: bool) -> anyhow::Result<()> {
         let ephemeral = is_ephemeral.to_string();
         let instance = [
             ("serviceName", service),
@@ -150,7 +150,7 @@ impl Session {
     }
 
     /// The addresses of the enabled instances of a service.
-    pub(super) async fn instances(&self, service: &str) -> anyhow::Result<Vec<String>> {
+    pub(crate) async fn instances(&self, service: &str) -> anyhow::Result<Vec<String>> {
         let list = self
             .request_json("GET", "/nacos/v1/ns/instance/list", &[("serviceName", service)])
             .await?;
@@ -164,7 +164,7 @@ impl Session {
     }
 
     /// Runs an `rnacos` command against this node.
-    pub(super) async fn run_cli(&self, arguments: &[&str]) -> anyhow::Result<CliOutput> {
+    pub(crate) async fn run_cli(&self, arguments: &[&str]) -> anyhow::Result<CliOutput> {
         let environment = vec![
             ("RNACOS_URL".to_owned(), format!("http://{}", self.spec.address())),
             ("RNACOS_TOKEN".to_owned(), self.token.clone()),
@@ -174,19 +174,19 @@ impl Session {
 }
 
 /// The `Content-Type` header for a form body.
-pub(super) const FORM_CONTENT_TYPE: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
+pub(crate) const FORM_CONTENT_TYPE: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
 /// The result of a command.
 #[derive(Debug)]
-pub(super) struct CliOutput {
-    pub(super) code: Option<i32>,
+pub(crate) struct CliOutput {
+    pub(crate) code: Option<i32>,
     /// Standard output and standard error.
-    pub(super) text: String,
+    pub(crate) text: String,
 }
 
 impl CliOutput {
     /// Returns the output if the exit code is 0.
-    pub(super) fn require_success(self) -> anyhow::Result<String> {
+    pub(crate) fn require_success(self) -> anyhow::Result<String> {
         anyhow::ensure!(
             self.code == Some(0),
             "exit code {:?}: {}",
@@ -198,7 +198,7 @@ impl CliOutput {
 }
 
 /// Runs an `rnacos` command. Its output is kept in the directory of the node.
-pub(super) async fn run_rnacos_command(
+pub(crate) async fn run_rnacos_command(
     spec: &NodeSpec,
     environment: Vec<(String, String)>,
     arguments: &[&str],
@@ -234,7 +234,7 @@ pub(super) async fn run_rnacos_command(
 }
 
 /// Retries an operation until it succeeds. Returns the last error after the timeout.
-pub(super) async fn retry<T, F: Future<Output = anyhow::Result<T>>>(
+pub(crate) async fn retry<T, F: Future<Output = anyhow::Result<T>>>(
     timeout: Duration,
     attempt: impl Fn() -> F,
 ) -> anyhow::Result<T> {
