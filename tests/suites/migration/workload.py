@@ -11,8 +11,10 @@ from registry import GROUP, Refused, Registry, wait
 
 IP = "127.0.0.1"
 SERVICE = "database"
-# Time between two writes of one item. Nacos lists a write up to a second late.
-REST_S = 3
+# Nacos lists a write of an instance up to this late.
+LIST_DELAY_S = 1
+# Time between two writes of one item.
+REST_S = 3 * LIST_DELAY_S
 PAUSE_S = 0.1
 CONFLICT_CHANCE = 0.2
 
@@ -123,8 +125,17 @@ class Workload(threading.Thread):
             self.failure = error
 
     def separate(self, is_separated: bool) -> None:
+        """Allows or stops deliberate conflicts. They keep `LIST_DELAY_S` away from the commands before and after.
+
+        Until then, Nacos lists an instance that a command has deleted, and accepts an edit of it without effect. And
+        a command does not see a conflicting edit yet, so it cannot report the conflict.
+        """
+        if is_separated:
+            time.sleep(LIST_DELAY_S)
         with self.lock:
-            self.is_separated = is_separated
+            was_separated, self.is_separated = self.is_separated, is_separated
+        if was_separated and not is_separated:
+            time.sleep(LIST_DELAY_S)
 
     def protect_recent_writes(self) -> None:
         self.protected = {item.name for item in list(self.items) if time.monotonic() < item.written + REST_S}
