@@ -34,6 +34,13 @@ tls:
   # Secret with `tls.crt` and `tls.key`, which is mounted at /tls. All ports then accept TLS as well as clear text.
   secretName: ""
 
+# The key file that encrypts secrets in configs (docs/guides/secrets.md). Nodes reload it when the Secret changes.
+secretsKey:
+  # Existing Kubernetes Secret that contains the file. Empty: secrets cannot be used.
+  secretName: ""
+  # Entry of that Secret. No other entry is mounted.
+  key: secrets.key
+
 backup:
   # PersistentVolumeClaim for scheduled backups. All pods mount it, so it needs the mode ReadWriteMany. Empty: no backups.
   existingClaim: ""

@@ -16,6 +16,7 @@ Those with `lookup` ask the Kubernetes cluster. `helm template` has none, so the
     "RNACOS_DATA_DIR" "the data must stay on the volume at /data" }}
   {{- range $value, $names := dict
     "tls.secretName" (ternary (list) (list "RNACOS_GRPC_TLS_CERT_FILE" "RNACOS_GRPC_TLS_KEY_FILE") (empty .Values.tls.secretName))
+    "secretsKey" (ternary (list) (list "RNACOS_SECRETS_KEY_FILE") (empty (.Values.secretsKey).secretName))
     "backup" (ternary (list) (list "RNACOS_BACKUP_DIR" "RNACOS_BACKUP_EVERY" "RNACOS_BACKUP_KEEP") (empty .Values.backup.existingClaim)) }}
     {{- range $names }}{{ $_ := set $reserved . (printf "it follows from `%s`" $value) }}{{ end }}
   {{- end }}

@@ -4,6 +4,7 @@
 {{- include "rnacos.checkMembers" . }}
 {{- $name := .Values.name }}
 {{- $env := .Values.env | default dict }}
+{{- $secretsKey := .Values.secretsKey | default dict }}
 {{- $members := list }}
 {{- range until (int .Values.replicas) }}{{ $members = append $members (printf "%s-%d.%s:9848" $name . $name) }}{{ end -}}
 # The nodes.
@@ -94,6 +95,9 @@ spec:
             - { name: RNACOS_GRPC_TLS_CERT_FILE, value: /tls/tls.crt }
             - { name: RNACOS_GRPC_TLS_KEY_FILE, value: /tls/tls.key }
             {{- end }}
+            {{- if $secretsKey.secretName }}
+            - { name: RNACOS_SECRETS_KEY_FILE, value: /secrets-key/secrets.key }
+            {{- end }}
             {{- if .Values.backup.existingClaim }}
             - { name: RNACOS_BACKUP_DIR, value: /backup }
             - { name: RNACOS_BACKUP_EVERY, value: {{ quote .Values.backup.every }} }
@@ -147,14 +151,24 @@ spec:
             {{- if .Values.tls.secretName }}
             - { name: tls, mountPath: /tls, readOnly: true }
             {{- end }}
+            {{- if $secretsKey.secretName }}
+            # A directory, because Kubernetes does not update a file that is mounted with subPath.
+            - { name: secrets-key, mountPath: /secrets-key, readOnly: true }
+            {{- end }}
             {{- if .Values.backup.existingClaim }}
             - { name: backup, mountPath: /backup }
             {{- end }}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
-      {{- if or .Values.tls.secretName .Values.backup.existingClaim .Values.extraVolumes }}
+      {{- if or .Values.tls.secretName $secretsKey.secretName .Values.backup.existingClaim .Values.extraVolumes }}
       volumes:
         {{- with .Values.tls.secretName }}
         - { name: tls, secret: { secretName: {{ quote . }} } }
+        {{- end }}
+        {{- with $secretsKey.secretName }}
+        - name: secrets-key
+          secret:
+            secretName: {{ quote . }}
+            items: [{ key: {{ quote $secretsKey.key }}, path: secrets.key }]
         {{- end }}
         {{- with .Values.backup.existingClaim }}
         - { name: backup, persistentVolumeClaim: { claimName: {{ quote . }} } }

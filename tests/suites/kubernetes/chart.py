@@ -19,6 +19,7 @@ EVERYTHING: dict[str, Any] = {
     "resources": {"limits": {"memory": "8Gi"}},
     "storage": {"size": "1.5Ti", "className": "fast"},
     "tls": {"secretName": "certificate"},
+    "secretsKey": {"secretName": "keys", "key": "shop.key"},
     "backup": {"existingClaim": "backups", "every": "6h", "keep": 28},
     "service": {"type": "LoadBalancer", "annotations": {"a": "b"}, "loadBalancerSourceRanges": ["10.0.0.0/8"]},
     "ingress": {"enabled": True, "host": "nacos.example.com", "className": "nginx", "tlsSecretName": "console"},
@@ -58,6 +59,8 @@ REFUSED: list[tuple[dict[str, Any], str]] = [
     ({"env": {"RNACOS_RAFT_AUTO_INIT": True}}, "follow from `replicas`"),
     ({"env": {"RNACOS_DATA_DIR": "/tmp"}}, "must stay on the volume"),
     ({"env": {"RNACOS_BACKUP_KEEP": 3}, "backup": {"existingClaim": "backups"}}, "follows from `backup`"),
+    ({"env": {"RNACOS_SECRETS_KEY_FILE": "/key"}, "secretsKey": {"secretName": "keys"}}, "follows from `secretsKey`"),
+    ({"secretsKey": {"secretName": "keys", "key": ""}}, "secretsKey"),
     ({"env": {"RNACOS_MEMORY": {"value": "1GiB"}}}, "RNACOS_MEMORY"),
 ]
 
@@ -103,6 +106,26 @@ def all_values_are_rendered() -> None:
     assert scraped["labels"][monitor["jobLabel"]] == "rnacos"
 
 
+def key_file_is_mounted_only_if_set() -> None:
+    def pod_spec(values: dict[str, Any]) -> Any:
+        return render(values)["StatefulSet/rnacos"]["spec"]["template"]["spec"]
+
+    pod = pod_spec({"secretsKey": EVERYTHING["secretsKey"]})
+    (volume,) = pod["volumes"]
+    (item,) = volume["secret"]["items"]
+    assert (volume["secret"]["secretName"], item["key"]) == ("keys", "shop.key")
+    container = pod["containers"][0]
+    (mount,) = (one for one in container["volumeMounts"] if one["name"] == volume["name"])
+    assert "subPath" not in mount, "updates of the Secret would not reach the pod"
+    assert {"name": "RNACOS_SECRETS_KEY_FILE", "value": f"{mount['mountPath']}/{item['path']}"} in container["env"]
+
+    # With `helm upgrade --reuse-values` from an older chart, the value is absent.
+    default = pod_spec({})
+    assert pod_spec({"secretsKey": None}) == default
+    assert "volumes" not in default
+    assert "RNACOS_SECRETS_KEY_FILE" not in {one["name"] for one in default["containers"][0]["env"]}
+
+
 def other_values_change_no_fixed_field() -> None:
     """Only `name` and `storage` affect immutable StatefulSet fields. An upgrade rejects changes to them."""
     released = yaml.safe_load_all((CHART.parents[1] / "tests/suites/install/kubernetes-0.3.yaml").read_text())
@@ -116,6 +139,7 @@ def other_values_change_no_fixed_field() -> None:
 def check() -> None:
     subprocess.run(["helm", "lint", "--strict", "--quiet", "--kube-version", VERSION, str(CHART)], check=True)
     all_values_are_rendered()
+    key_file_is_mounted_only_if_set()
     other_values_change_no_fixed_field()
     for values, said in REFUSED:
         result = helm(values)
