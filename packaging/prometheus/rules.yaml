@@ -383,6 +383,15 @@ groups:
           summary: "An API token expires soon or has expired"
           description: "Replace or revoke it"
           runbook: docs/operations/runbooks/security-alerts.md#apitokenends
+      - alert: RnacosSecretsUnresolvable
+        expr: "rnacos_secrets_unresolvable_configs > 0"
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The node cannot serve configs that use secrets"
+          description: "Restore the key file or set the secrets again"
+          runbook: docs/operations/runbooks/security-alerts.md#secretsunresolvable
       - alert: RnacosPeerInClearText
         expr: "rnacos_peer_clear_text == 1"
         for: 1h
