@@ -310,6 +310,27 @@ def certificate_refused(lab: Testbed) -> None:
     lab.expect_resolved()
 
 
+def secrets_key_missing(lab: Testbed) -> None:
+    """One node loses the key for secrets, and gets it back without a restart."""
+    node, key, copy = lab.nodes[2], lab.folder / "secrets.key", lab.folder / "copy.key"
+
+    def rnacos(*words: str, stdin: str = "") -> str:
+        command = [str(node.binary), *words]
+        environment = {"RNACOS_URL": f"http://{HOST}:{node.port}"}
+        return subprocess.check_output(command, input=stdin, env=environment, cwd=lab.folder, text=True)
+
+    key.write_text(rnacos("secret", "new-key"))
+    shutil.copy(key, copy)
+    node.settings["RNACOS_SECRETS_KEY_FILE"] = f"-{copy}"
+    lab.start(RNACOS_SECRETS_KEY_FILE=str(key))
+    rnacos("secret", "set", "db", stdin="a password")
+    rnacos("config", "put", "app.yaml", stdin="password: ${rnacos.secret.db}")
+    copy.unlink()
+    lab.expect(f"SecretsUnresolvable {node}")
+    shutil.copy(key, copy)
+    lab.expect_resolved()
+
+
 def backup_missing(lab: Testbed) -> None:
     """Backups fail because a parent of the backup directory is a file."""
     (lab.folder / "file").touch()
@@ -380,6 +401,7 @@ FAULTS: list[Callable[[Testbed], None]] = [
     majority_put_back,
     certificate_unchecked,
     certificate_refused,
+    secrets_key_missing,
     backup_missing,
     many_connections,
     files_run_out,

@@ -23,7 +23,7 @@ def unit_tests(programs: Path) -> bool:
     tests = sorted(HERE.glob("*.test.yaml"))
     passed = subprocess.run([programs / "promtool", "test", "rules", *tests]).returncode == 0
     alarms = re.findall(r"alert: Rnacos(\w+)", RULES.read_text())
-    tested = re.findall(r"- name: (\w+)", "".join(test.read_text() for test in tests))
+    tested = re.findall(r'alertname="Rnacos(\w+)"', "".join(test.read_text() for test in tests))
     for alarm in sorted(set(alarms) ^ set(tested)):
         print(f"FAILED {alarm}: it must be both in rules.yaml and in a unit test")
         passed = False

@@ -305,6 +305,69 @@ tests:
       - {eval_time: 1m50s, expr: *firing}
       - {eval_time: 2m, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosRegistryNotReady", instance="ill"}'}]}
 
+  - name: FollowBehind
+    interval: 10s
+    input_series:
+      - {series: 'rnacos_follow_lag_seconds{instance="failing"}', values: 120 121x8}
+      - {series: 'rnacos_follow_lag_seconds{instance="recovered"}', values: 120 121 120x7}
+    promql_expr_test:
+      - {eval_time: 60s, expr: *firing}
+      - {eval_time: 70s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosFollowBehind", instance="failing"}'}]}
+
+  - name: FollowDiffers
+    interval: 10s
+    input_series:
+      - {series: 'rnacos_follow_differences{instance="failing"}', values: 0 1x8}
+      - {series: 'rnacos_follow_differences{instance="recovered"}', values: 0 1 0x7}
+    promql_expr_test:
+      - {eval_time: 60s, expr: *firing}
+      - {eval_time: 70s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosFollowDiffers", instance="failing"}'}]}
+
+  - name: FollowStandsStill
+    interval: 10s
+    input_series:
+      - {series: 'rnacos_follow_standstill_seconds{instance="failing"}', values: 0 1x3}
+      - {series: 'rnacos_follow_standstill_seconds{instance="recovered"}', values: 0 1 0x2}
+    promql_expr_test:
+      - {eval_time: 10s, expr: *firing}
+      - {eval_time: 20s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosFollowStandsStill", instance="failing"}'}]}
+
+  - name: FollowHalted
+    interval: 10s
+    input_series:
+      - {series: 'rnacos_follow_halted{instance="failing"}', values: 0 1x8}
+      - {series: 'rnacos_follow_halted{instance="recovered"}', values: 0 1 0x7}
+    promql_expr_test:
+      - {eval_time: 60s, expr: *firing}
+      - {eval_time: 70s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosFollowHalted", instance="failing"}'}]}
+
+  - name: FollowStale
+    interval: 10s
+    input_series:
+      - {series: 'rnacos_follow_stale_copies{instance="failing"}', values: 0 1x8}
+      - {series: 'rnacos_follow_stale_copies{instance="recovered"}', values: 0 1 0x7}
+    promql_expr_test:
+      - {eval_time: 60s, expr: *firing}
+      - {eval_time: 70s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosFollowStale", instance="failing"}'}]}
+
+  - name: FollowRemovals
+    interval: 10s
+    input_series:
+      - {series: 'rnacos_follow_waiting_removals{instance="failing"}', values: 0 1x32}
+      - {series: 'rnacos_follow_waiting_removals{instance="recovered"}', values: 0 1 0x31}
+    promql_expr_test:
+      - {eval_time: 300s, expr: *firing}
+      - {eval_time: 310s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosFollowRemovals", instance="failing"}'}]}
+
+  - name: WebhookStopped
+    interval: 10s
+    input_series:
+      - {series: 'rnacos_webhooks_stopped{instance="failing"}', values: 0 1x62}
+      - {series: 'rnacos_webhooks_stopped{instance="recovered"}', values: 0 1 0x61}
+    promql_expr_test:
+      - {eval_time: 600s, expr: *firing}
+      - {eval_time: 610s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosWebhookStopped", instance="failing"}'}]}
+
   - name: CertificateEnds and CertificateEnded
     interval: 10s
     input_series:
@@ -334,6 +397,15 @@ tests:
     promql_expr_test:
       - {eval_time: 10s, expr: *firing}
       - {eval_time: 20s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosApiTokenEnds", instance="ill"}'}]}
+
+  - name: SecretsUnresolvable
+    interval: 10s
+    input_series:
+      - {series: 'rnacos_secrets_unresolvable_configs{instance="no key"}', values: 0 2x9}
+      - {series: 'rnacos_secrets_unresolvable_configs{instance="key reloaded"}', values: 0 2 2 0x7}
+    promql_expr_test:
+      - {eval_time: 1m, expr: *firing}
+      - {eval_time: 70s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosSecretsUnresolvable", instance="no key"}'}]}
 
   - name: PeerInClearText
     interval: 1m
