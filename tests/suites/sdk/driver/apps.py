@@ -16,9 +16,12 @@ class App(Sdk):
     tools = ("java", "javac", "mvn")
     domains = ("app",)
     stands = False
+    # Directory in `apps/`, if it is not the name, and additional arguments for Maven.
+    source = ""
+    maven_arguments: tuple[str, ...] = ()
 
     def build(self):
-        source = os.path.join(APPS, self.name)
+        source = os.path.join(APPS, self.source or self.name)
         pom, program = os.path.join(source, "pom.xml"), os.path.join(source, "Application.java")
         protocol = os.path.join(APPS, "LineProtocol.java")
         if self.current(pom, program, protocol):
@@ -32,6 +35,7 @@ class App(Sdk):
             "-q",
             "-f",
             pom,
+            *self.maven_arguments,
             "dependency:copy-dependencies",
             "-DincludeScope=runtime",
             f"-DoutputDirectory={library}",
@@ -82,6 +86,23 @@ class Spring(App):
             "--spring.cloud.loadbalancer.cache.enabled=false",
             "--spring.main.banner-mode=off",
             f"--spring.config.import=optional:nacos:{service}.properties?refreshEnabled=true",
+        ]
+
+
+class SpringJdbc(Spring):
+    """The same application with a connection pool. The role `database` returns the user of a database session."""
+
+    domains = ("database",)
+    source = "spring"
+    maven_arguments = ("-Pjdbc",)
+
+    def start_with_login(self, scratch: str, service: str, servers: list[str], login: dict[str, str]) -> list[str]:
+        return [
+            *self.start(scratch, "database", "database", service, servers),
+            f"--spring.cloud.nacos.username={login['username']}",
+            f"--spring.cloud.nacos.password={login['password']}",
+            # By default, Spring Cloud keeps the pool and its password when the config changes.
+            "--spring.cloud.refresh.extra-refreshable=com.zaxxer.hikari.HikariDataSource",
         ]
 
 
@@ -136,6 +157,7 @@ class Seata(Library):
 
 ALL = [
     Spring("spring", "2025.0.0.0"),
+    SpringJdbc("spring-jdbc", "2025.0.0.0"),
     Dubbo("dubbo", "3.3.5"),
     Gateway("gateway", "4.3.0"),
     Library("sentinel", "1.8.9"),

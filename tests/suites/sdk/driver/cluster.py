@@ -53,6 +53,9 @@ class Node:
         self.grpc = self.http + GRPC_OFFSET
         self.folder = os.path.join(cluster.scratch, f"node{number}")
         os.makedirs(self.folder)
+        for name, content in cluster.files.items():
+            with open(os.path.join(self.folder, name), "w", encoding="utf-8") as file:
+                file.write(content)
         self.process = None
 
     @property
@@ -133,9 +136,13 @@ TOKEN_SECONDS = 120
 
 
 class Cluster:
-    """With `login` there is an administrator, and with `required` every client needs a login."""
+    """With `login` there is an administrator, and with `required` every client needs a login.
 
-    def __init__(self, server, scratch, count, environment=None, login=False, required=True):
+    `files` has the contents of files in the working directory of each node, by name.
+    """
+
+    def __init__(self, server, scratch, count, environment=None, login=False, required=True, files=None):
+        self.files = files or {}
         self.server = server
         self.scratch = scratch
         self.environment = dict(environment or {})
@@ -149,10 +156,8 @@ class Cluster:
                 RNACOS_CLUSTER_TOKEN="sdk-tests-sdk-tests",
             )
         if login and required:
-            self.environment.update(
-                RNACOS_ENABLE_OPEN_API_AUTH="true",
-                RNACOS_API_LOGIN_TIMEOUT=str(TOKEN_SECONDS),
-            )
+            self.environment["RNACOS_ENABLE_OPEN_API_AUTH"] = "true"
+            self.environment.setdefault("RNACOS_API_LOGIN_TIMEOUT", str(TOKEN_SECONDS))
         self.nodes = []
         os.makedirs(scratch, exist_ok=True)
         try:
@@ -179,8 +184,9 @@ class Cluster:
             said = node.request("POST", "/v1/auth/login", accessToken=None, **self.login)
             # Without an administrator, a server that requires no login answers with this token, which grants nothing.
             if said[0] == 200 and "AUTH_DISABLED" not in said[1]:
-                token = json.loads(said[1])["accessToken"]
-                self._tokens[node.number] = token, time.monotonic() + TOKEN_SECONDS / 2
+                grant = json.loads(said[1])
+                token = grant["accessToken"]
+                self._tokens[node.number] = token, time.monotonic() + min(grant["tokenTtl"], TOKEN_SECONDS) / 2
         return token
 
     def forget_tokens(self):

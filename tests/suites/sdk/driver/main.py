@@ -21,6 +21,9 @@ import cases_maintainer
 import cases_naming
 import cases_naming_faults
 import cases_naming_growth
+import cases_secrets
+import cases_secrets_backup
+import cases_secrets_database
 import idle
 import refusals
 import sdks
@@ -30,8 +33,11 @@ from harness import CheckFailed, Run
 
 ROOT = os.path.normpath(os.path.join(sdks.HERE, "../../.."))
 PARTS = ("fast", "full", "long")
-DOMAINS = {
+DOMAINS: dict[str, list] = {
     "config": cases_config.CASES,
+    "secrets": cases_secrets.CASES,
+    "database": cases_secrets_database.CASES,
+    "backup": cases_secrets_backup.CASES,
     "naming": cases_naming.CASES + cases_naming_faults.CASES + cases_naming_growth.CASES,
     "ai": cases_ai.CASES,
     "app": cases_apps.CASES,
@@ -40,6 +46,8 @@ DOMAINS = {
     "maintainer": cases_maintainer.CASES,
 }
 CASES = [case for cases in DOMAINS.values() for case in cases]
+# These cases start their own servers.
+SELF_CONTAINED = cases_secrets.CASES + cases_secrets_database.CASES + cases_secrets_backup.CASES
 ALL = sdks.ALL + apps.ALL
 _printing = threading.Lock()
 
@@ -216,9 +224,10 @@ def run_sdk(sdk, count, cases, scratch, options, bug=None):
     """Runs all cases of an SDK on a separate cluster. Returns a cell of the report for each."""
     scratch = os.path.join(scratch, f"{sdk.name}-{count}")
     cells, cluster, process = {}, None, None
+    size = 0 if all(case in SELF_CONTAINED for case in cases) else count
     try:
         cluster = Cluster(
-            options.server, os.path.join(scratch, "servers"), count, {"SEEDED_BUG": bug} if bug else None, options.login
+            options.server, os.path.join(scratch, "servers"), size, {"SEEDED_BUG": bug} if bug else None, options.login
         )
         for name, case, _, nodes in applicable_cases(sdk, cases):
             if nodes not in (0, count):

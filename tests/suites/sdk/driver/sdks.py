@@ -30,7 +30,7 @@ class Sdk:
     http = False
     tools: tuple[str, ...] = ()
     # Kinds of cases that use the SDK, and whether its process is started before a case.
-    domains: tuple[str, ...] = ("config", "naming")
+    domains: tuple[str, ...] = ("config", "secrets", "naming")
     stands = True
     # Maximum time in seconds until a subscriber learns of a change of a service, by a push or the next poll.
     push_timeout = 5
@@ -168,7 +168,7 @@ class Java(Sdk):
 class JavaAhead(Java):
     """Version 3.3, of which registries may have only nacos-client itself. Its libraries are those of 3.2."""
 
-    domains = ("config", "naming", "ai")
+    domains = ("config", "secrets", "naming", "ai")
     libraries = "3.2.1-2026.03.30"
 
     def folders(self):
@@ -255,13 +255,23 @@ class Python(Sdk):
 
 
 class Python3(Python):
-    domains = ("config", "naming", "ai")
+    domains = ("config", "secrets", "naming", "ai")
 
 
 class Python0(Python):
     program = "classic.py"
     http = True
     tls = False
+
+
+class Decryptor(Python):
+    """Not an SDK: a program that decrypts the secrets of a backup."""
+
+    domains = ("backup",)
+    stands = False
+
+    def command(self, scratch: str) -> list[str]:
+        return [os.path.join(self.folder, "bin", "python"), os.path.join(HERE, "..", "secrets", "decrypt.py")]
 
 
 class Node(Sdk):
@@ -411,4 +421,5 @@ ALL = [
         },
     ),
     Maintainer("maintainer", "3.2.1-2026.03.30"),
+    Decryptor("cryptography", "50.0.2"),
 ]

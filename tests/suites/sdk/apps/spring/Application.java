@@ -1,5 +1,10 @@
 package app;
 
+import java.sql.Connection;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import javax.sql.DataSource;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.WebApplicationType;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
@@ -16,7 +21,7 @@ import org.springframework.web.client.RestTemplate;
 /**
  * A typical Spring Cloud Alibaba application: a provider that greets with a word from a config, or a consumer that
  * calls it by the name of its service. All other settings are on the command line (driver/apps.py). The consumer
- * supports {@code call} of the line protocol.
+ * supports {@code call} of the line protocol. In the role {@code database}, a call queries the data source instead.
  */
 @SpringBootApplication
 public class Application {
@@ -27,11 +32,23 @@ public class Application {
                 .web(provides ? WebApplicationType.SERVLET : WebApplicationType.NONE)
                 .run(arguments);
         protocol.serve("spring-cloud-alibaba 2025.0.0.0", command -> {
+            if (arguments[0].equals("database")) {
+                return currentUser(context.getBean(DataSource.class));
+            }
             String url = "http://" + command.get("service").asText() + "/greet";
             return context.getBean(RestTemplate.class).getForObject(url, String.class);
         });
         context.close(); // Deregisters, like an application that ends regularly.
         Runtime.getRuntime().halt(0);
+    }
+
+    private static String currentUser(DataSource database) throws SQLException {
+        try (Connection connection = database.getConnection();
+                Statement statement = connection.createStatement();
+                ResultSet rows = statement.executeQuery("SELECT current_user")) {
+            rows.next();
+            return rows.getString(1);
+        }
     }
 
     @Bean
