@@ -6,6 +6,12 @@ import type { Permission } from './lib/rights';
 
 export type Params = Record<string, string | number | boolean | undefined | null>;
 
+/** The version of each secret that a config uses, by name. */
+export type SecretVersions = Record<string, number>;
+
+/** The attributes of a config. */
+export type Attributes = Record<string, Params[string] | SecretVersions> & { type?: string | null };
+
 /** Server messages for a missing or expired session. */
 const ENDED = /user not found|token (expired|invalid)|unknown user|log in again/i;
 
@@ -131,9 +137,9 @@ const SAVED_MS = 60_000;
 
 /**
  * Saves a response as a file, under `name` or the server's file name. A plain link cannot send the header that the session
- * requires.
+ * requires. Returns the file.
  */
-export async function download(path: string, params: Params, name = '', method: 'GET' | 'POST' = 'GET'): Promise<void> {
+export async function download(path: string, params: Params, name = '', method: 'GET' | 'POST' = 'GET'): Promise<Blob> {
   const response = await send(method, path, params);
   const given = /filename=([^;]+)/.exec(response.headers.get('Content-Disposition') ?? '')?.[1];
   const blob = await response.blob();
@@ -143,6 +149,7 @@ export async function download(path: string, params: Params, name = '', method: 
   link.click();
   // The browser begins to save it a moment later.
   setTimeout(() => URL.revokeObjectURL(link.href), SAVED_MS);
+  return blob;
 }
 
 export interface Page<T> {
@@ -216,6 +223,7 @@ export interface Config extends ConfigName {
   desc: string | null;
   configTags: string | null;
   encryptedDataKey: string | null;
+  secretVersions?: SecretVersions;
   createUser: string | null;
   createTime: number;
   modifyTime: number;
@@ -245,6 +253,7 @@ export interface GrayVersion extends ConfigName {
   type: string | null;
   configTags: string | null;
   encryptedDataKey: string | null;
+  secretVersions?: SecretVersions;
   modifyTime: number;
   grayName: string;
   grayRule: string;
@@ -272,7 +281,7 @@ export interface HistoryRow extends ConfigName {
   /** Lists have none of the following. */
   content?: string;
   /** Attributes of the version. */
-  attributes?: Params;
+  attributes?: Attributes;
 }
 
 export interface ServiceHit {

@@ -10,6 +10,7 @@ const PAGES: Record<string, Part> = {
   'configs': part(() => import('./pages/configs'), 'Configs'),
   'configs/deleted': part(() => import('./pages/deleted'), 'Deleted'),
   'configs/stages': part(() => import('./pages/stages'), 'Stages'),
+  'secrets': part(() => import('./pages/secrets'), 'Secrets'),
   'activity': part(() => import('./pages/activity'), 'Activity'),
   'config/:namespaceId/:groupName/:dataId/:tab?': part(() => import('./pages/config'), 'ConfigPage'),
   'services': part(() => import('./pages/services'), 'Services'),

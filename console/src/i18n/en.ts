@@ -14,6 +14,8 @@ export const en: Record<string, string> = Object.fromEntries(
     'The cluster tolerates {{count}} more node failures.': 'The cluster tolerates 1 more node failure.',
     '{{count}} problems need attention': '1 problem needs attention',
     '{{count}} configs': '1 config',
+    '{{count}} configs that you cannot read': '1 config that you cannot read',
+    '{{key}} in lines {{lines}}': '{{key}} in line {{lines}}',
     '{{count}} changes': '1 change',
     'Deletion of {{count}} configs and instances needs confirmation. Check the remote registry first.': 'Deletion of 1 config or instance needs confirmation. Check the remote registry first.',
     'Delete {{count}} configs and instances?': 'Delete 1 config or instance?',

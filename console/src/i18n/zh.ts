@@ -8,6 +8,7 @@ import { configs } from './zh/configs.ts';
 import { migration } from './zh/migration.ts';
 import { namespaces } from './zh/namespaces.ts';
 import { pages } from './zh/pages.ts';
+import { secrets } from './zh/secrets.ts';
 import { services } from './zh/services.ts';
 import { shared } from './zh/shared.ts';
 
@@ -23,6 +24,7 @@ export const zh: Record<string, string> = {
   ...migration,
   ...namespaces,
   ...pages,
+  ...secrets,
   ...services,
   ...shared,
 };

@@ -70,6 +70,12 @@ test('proposals lead to their page, whatever they change', () => {
   expect(of('prod:mcp-server:config/0f3a-1.0.0-mcp-server.json proposal 5 and 2 more')).toMatchObject({ name: 'MCP server', path: '/proposals/5' });
 });
 
+test('a secret links to the secrets of its namespace', () => {
+  expect(targetOf({ action: 'secret.delete', target: 'prod:*:secret/db' })).toMatchObject({ name: 'db', namespaceId: 'prod', path: '/secrets?namespaceId=prod' });
+  expect(targetOf({ action: 'secret.set', target: 'prod:*:secret/db version 2' })).toMatchObject({ name: 'db', notes: [['Version {{version}}', { version: '2' }]] });
+  expect(targetOf({ action: 'secret.export', target: 'prod:*:secret/db in shop/app.yaml' })).toMatchObject({ name: 'db', notes: [['shop/app.yaml']] });
+});
+
 test('every server action has a label', () => {
   const source = readFileSync('../crates/domain/src/kinds/audit_action.rs', 'utf8');
   const actions = [...source.matchAll(/"([a-z]+\.[a-z]+)"/g)].map(found => found[1]!);

@@ -3,7 +3,7 @@
 import type { AuditRow, ConfigName } from '../api';
 import { AI_GROUPS, aiListPath, aiPath, aiVersionsPath, isAiKind } from './ai';
 import { namespacePath } from './namespaces';
-import { pathOf } from './paths';
+import { pathOf, secretsPath } from './paths';
 import { inList } from './punctuation';
 
 /** Marks a translation key, so that the translation test finds it. */
@@ -13,6 +13,9 @@ const say = (text: string): string => text;
 export const ACTION_LABELS: Record<string, string> = {
   'config.publish': say('Config published'),
   'config.remove': say('Config deleted'),
+  'secret.set': say('Secret set'),
+  'secret.delete': say('Secret deleted'),
+  'secret.export': say('Secret exported'),
   'namespace.create': say('Namespace created'),
   'namespace.update': say('Namespace changed'),
   'namespace.delete': say('Namespace deleted'),
@@ -202,6 +205,12 @@ const OTHERS: Record<string, (target: string, action: string) => Omit<Target, 'm
     return { name: name ?? target, ...(role && { notes: [[role]] }), path: '/access/tokens' };
   },
   namespace: (name, action) => ({ name, isNamespace: true, ...(action !== 'namespace.delete' && { path: namespacePath(name) }) }),
+  secret: target => {
+    const [, namespace, name, version, config] = /^([^:]*):\*:secret\/(\S+)(?: version (\d+))?(?: in (.+))?$/s.exec(target) ?? [];
+    const namespaceId = namespace || 'public';
+    const notes: Note[] = config ? [[config]] : version ? [[say('Version {{version}}'), { version }]] : [];
+    return name ? { name, namespaceId, path: secretsPath(namespaceId), notes } : undefined;
+  },
   approvals: name => ofNamespace(name),
   switch: target => {
     const [name, value] = nameAndValue(target);

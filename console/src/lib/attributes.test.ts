@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Config, HistoryRow } from '../api';
 import { attributesOf, historicalAttributes } from './attributes';
+import { changeOf, changedAttributes, stepOf } from './release';
 
 const config: Config = {
   id: '7',
@@ -30,6 +31,14 @@ test('a copy keeps all attributes, including unknown ones', () => {
     copy: true,
   });
   expect(attributesOf(null)).toEqual({});
+});
+
+test('a rollback sends the secrets of the earlier version, but does not list their versions as a change', () => {
+  const current = { ...config, secretVersions: { db: 2 } };
+  const rollBack = (attributes: HistoryRow['attributes']) => changeOf(config, current, 'earlier', historicalAttributes({ attributes } as HistoryRow, current));
+  expect(stepOf(rollBack({ secretVersions: { mail: 1 } }))['secretVersions']).toEqual({ mail: 1 });
+  expect(changedAttributes(rollBack({ secretVersions: { db: 1 } }))).toEqual([]);
+  expect(stepOf(rollBack({}))).not.toHaveProperty('secretVersions');
 });
 
 test('attributes missing from an old history entry are unchanged', () => {

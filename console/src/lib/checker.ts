@@ -2,6 +2,7 @@
 
 import i18next from 'i18next';
 import type { Job } from './check.worker';
+import { REFERENCE } from './references';
 
 export const TYPES = ['text', 'json', 'xml', 'yaml', 'html', 'properties', 'toml'] as const;
 
@@ -73,7 +74,8 @@ export async function check(type: string, text: string): Promise<SyntaxIssue | n
   // Workers have no parser for XML; the one of the page is quick.
   if (type === 'xml') return ofXml(text);
   if (!canCheck(type) || text.trim() === '') return null;
-  return (await run({ work: 'check', type, text })) as SyntaxIssue | null;
+  // As on the server, a word that is valid with and without quotes replaces each reference to a secret.
+  return (await run({ work: 'check', type, text: text.replace(REFERENCE, reference => 'true'.padEnd(reference.length)) })) as SyntaxIssue | null;
 }
 
 export const format = async (type: string, text: string): Promise<string | null> => (await run({ work: 'format', type, text })) as string | null;

@@ -26,7 +26,7 @@ function mostFrequent(ends: readonly string[]): string {
   return [...counts].sort((one, other) => other[1] - one[1])[0]?.[0] ?? '\n';
 }
 
-/** The original line ending of each unchanged line in `after`. */
+/** The original line ending of each unchanged or edited line in `after`. */
 function keptEnds(before: string[], ends: readonly string[], after: string[]): (string | undefined)[] {
   const kept: (string | undefined)[] = [];
   let [from, to] = [0, 0];
@@ -34,6 +34,7 @@ function keptEnds(before: string[], ends: readonly string[], after: string[]): (
     common?.forEach((_, at) => (kept[to + at] = ends[from + at]));
     from += (common ?? buffer1).length;
     to += (common ?? buffer2).length;
+    for (let back = 1; !common && back <= Math.min(buffer1.length, buffer2.length); back += 1) kept[to - back] = ends[from - back];
   }
   return kept;
 }

@@ -28,7 +28,7 @@ export type ActivityEvent = { atMs: number } & (
 
 /** Filter categories, each with its audit row kinds. */
 export const KINDS = {
-  configs: ['config'],
+  configs: ['config', 'secret'],
   services: ['service', 'override'],
   proposals: ['proposal'],
   ai: AI_KINDS,

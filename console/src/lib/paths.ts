@@ -9,6 +9,8 @@ export const configPath = ({ namespaceId, groupName, dataId }: ConfigName): stri
 
 export const servicePath = (namespaceId: string, groupName: string, name: string): string => pathOf('service', namespaceId, groupName, name);
 
+export const secretsPath = (namespaceId: string): string => `/secrets?namespaceId=${encodeURIComponent(namespaceId)}`;
+
 /** Location state of a page that was opened from a search: the editor gets the focus. */
 export const FOUND = 'found';
 

@@ -1,14 +1,14 @@
 // Releases: all config changes that the console makes, and their undo (docs/reference/releases-api.md).
 
 import i18next from 'i18next';
-import { type Config, type ConfigName, type Params, ApiError, type GrayVersion, post, postJson, remove } from '../api';
+import { type Attributes, type Config, type ConfigName, type Params, ApiError, type GrayVersion, post, postJson, remove } from '../api';
 import { attributesOf } from './attributes';
 import { type GrayKey, nameOf, newest, ruleOf } from './published';
 
 const RELEASES = 'v3/console/rnacos/releases';
 
 /** Release options. With only a reason, the release is published immediately. */
-export type ReleaseOptions = { reason: string; dryRun?: boolean; propose?: boolean; atMs?: number; emergencyReason?: string };
+export type ReleaseOptions = { reason: string; dryRun?: boolean; propose?: boolean; atMs?: number; emergencyReason?: string; force?: boolean };
 
 /** The server's response to a release. Below feature level 4, a release has no ID. */
 export interface Released {
@@ -23,7 +23,7 @@ export const releasedIn = (answer: unknown): Released => (typeof answer === 'obj
 /** Content with its attributes. Those of a gray version include its rule. */
 export interface Version {
   content: string;
-  attributes: Params;
+  attributes: Attributes;
 }
 
 export interface Change extends ConfigName {
@@ -39,17 +39,23 @@ export interface Change extends ConfigName {
 /** Attributes that a publish accepts. The server rejects other fields. */
 export const ATTRIBUTES = ['type', 'appName', 'configTags', 'desc', 'use', 'effect', 'schema', 'encryptedDataKey', 'grayType', 'grayRuleExp', 'grayPriority'];
 
-function versionOf(content: string, given: Params, gray: GrayKey | undefined): Version {
+/**
+ * With `secretVersions`, the server rejects content whose secrets are missing in the namespace. It selects the versions itself, so
+ * this attribute is sent, but not compared.
+ */
+const SENT_ATTRIBUTES = [...ATTRIBUTES, 'secretVersions'];
+
+function versionOf(content: string, given: Attributes, gray: GrayKey | undefined): Version {
   const rule = gray && ruleOf(gray);
-  const all: Params = { ...given, ...(rule && { grayType: rule.type, grayRuleExp: rule.expr, grayPriority: Number(rule.priority) }) };
-  return { content, attributes: Object.fromEntries(ATTRIBUTES.filter(name => all[name] !== undefined && all[name] !== null).map(name => [name, all[name]])) };
+  const all: Attributes = { ...given, ...(rule && { grayType: rule.type, grayRuleExp: rule.expr, grayPriority: Number(rule.priority) }) };
+  return { content, attributes: Object.fromEntries(SENT_ATTRIBUTES.filter(name => all[name] !== undefined && all[name] !== null).map(name => [name, all[name]])) };
 }
 
 /**
  * Replaces the version that is published `now`, or deletes it. Omitted attributes are kept. A gray version stays gray; `gray` starts
  * one, or changes its rule.
  */
-export function changeOf(name: ConfigName, now: Config | GrayVersion | null | undefined, content: string | null, attributes: Params = {}, gray?: GrayKey): Change {
+export function changeOf(name: ConfigName, now: Config | GrayVersion | null | undefined, content: string | null, attributes: Attributes = {}, gray?: GrayKey): Change {
   const was = now && 'grayName' in now ? now : undefined;
   const kept = attributesOf(now);
   return {
@@ -86,13 +92,18 @@ export interface AttributeChange {
 
 export function changedAttributes({ before, after }: Pick<Change, 'before' | 'after'>): AttributeChange[] {
   if (!after) return [];
-  const valueOf = (version: Version | null, name: string): string => String(version?.attributes[name] ?? '');
+  const valueOf = (version: Version | null, name: string): string => String((version?.attributes[name] as Params[string]) ?? '');
   return ATTRIBUTES.map(name => ({ name, live: valueOf(before, name), proposed: valueOf(after, name) })).filter(one => one.live !== one.proposed);
 }
 
 export const isApprovalText = (said: string): boolean => said.includes('others must approve this change first');
 
 export const needsApproval = (error: unknown): boolean => error instanceof ApiError && isApprovalText(error.said);
+
+export const isDeniedListenersText = (said: string): boolean => said.includes('would be denied access');
+
+/** Whether the server rejected a reference to a secret that current listeners may not read. The option `force` skips this check. */
+export const deniesListeners = (error: unknown): boolean => error instanceof ApiError && isDeniedListenersText(error.said);
 
 /** Code of Nacos for content that has changed since it was read. */
 const CHANGED_MEANWHILE = 20005;
@@ -101,7 +112,7 @@ export const isConflict = (error: unknown): boolean =>
   error instanceof ApiError && (error.code === CHANGED_MEANWHILE || error.said.includes('somebody has changed it meanwhile'));
 
 /** A change in the API's format. */
-export type Step = Params & ConfigName;
+export type Step = Attributes & ConfigName & { content?: string };
 
 export const stepOf = (change: Change): Step => ({ ...change.after?.attributes, ...nameOf(change), grayName: change.grayName, content: change.after?.content, md5: change.md5 });
 
@@ -142,7 +153,7 @@ export async function sendSteps(steps: readonly Step[], route: ReleaseOptions): 
 
 /** While a node of version 0.2 is in the cluster, there are only the routes of Nacos, and no rules. */
 async function sendOneByOne(steps: readonly Step[], { dryRun, reason }: ReleaseOptions): Promise<Released> {
-  for (const { md5, ...step } of dryRun ? [] : steps) {
+  for (const { md5, ...step } of dryRun ? [] : (steps as (Step & Params)[])) {
     const path = step['grayName'] ? 'v3/console/cs/config/gray' : 'v3/console/cs/config';
     // No content has the MD5 `none`, so only what does not exist is created.
     await (step['content'] === undefined ? remove(path, step) : post(path, { ...step, copy: true, casMd5: md5 === '' ? 'none' : md5, changeMessage: reason }));

@@ -24,6 +24,16 @@ test('write access to one group allows creating configs, but not importing a fil
   expect([rights.one('w', 'config', 'prod', 'pay', 'a'), rights.one('w', 'config', 'prod', 'orders', 'a')]).toEqual([true, false]);
 });
 
+test('only a pattern with the type secret applies to secrets', () => {
+  for (const resource of ['*', '*:*:*', 'prod:*:*/db', 'prod:*:sec*']) {
+    const rights = new Rights({ permissions: [{ resource, action: 'rw' }] });
+    expect([rights.listsSecrets(), rights.one('w', 'secret', 'prod', 'DEFAULT_GROUP', 'db')], resource).toEqual([false, false]);
+  }
+  const rights = new Rights({ permissions: [{ resource: 'prod:*:secret/shop-*', action: 'w' }] });
+  expect([rights.listsSecrets('prod'), rights.listsSecrets('test'), rights.any('w', 'config')]).toEqual([true, false, false]);
+  expect(['shop-db', 'db'].map(name => rights.one('w', 'secret', 'prod', 'DEFAULT_GROUP', name))).toEqual([true, false]);
+});
+
 test('a user exempt from permission checks has full access', () => {
   const rights = new Rights({});
   expect([rights.any('w', 'config'), rights.all('w', 'naming', 'prod'), rights.one('w', 'config', 'prod', 'g', 'a')]).toEqual([true, true, true]);

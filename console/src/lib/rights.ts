@@ -9,7 +9,7 @@ export interface Permission {
 }
 
 export type Action = 'r' | 'w';
-export type Kind = 'config' | 'naming' | 'ai';
+export type Kind = 'config' | 'naming' | 'ai' | 'secret';
 
 /** Whether `pattern` matches the whole text. `*` represents any number of characters. */
 export function matches(pattern: string, text: string): boolean {
@@ -26,6 +26,9 @@ function mayMatch(pattern: string, kind: Kind, namespaceId?: string): boolean {
   return (namespaceId === undefined || matches(namespace, namespaceId)) && matches(ofKind, kind);
 }
 
+/** A `*` in place of the type does not match secrets. */
+const appliesTo = (pattern: string, kind: Kind): boolean => kind !== 'secret' || /^[^:]*:[^:]*:secret\//.test(pattern);
+
 export class Rights {
   /** Without permissions in the session, the user may do everything. */
   constructor(private readonly session: Pick<Session, 'permissions'>) {}
@@ -37,7 +40,7 @@ export class Rights {
 
   /** For one config or service. */
   one(action: Action, kind: Kind, namespaceId: string, groupName: string, name: string): boolean {
-    return this.some(action, resource => matches(resource, `${namespaceId}:${groupName}:${kind}/${name}`));
+    return this.some(action, resource => appliesTo(resource, kind) && matches(resource, `${namespaceId}:${groupName}:${kind}/${name}`));
   }
 
   /** For one MCP server, agent, prompt or skill. */
@@ -47,7 +50,12 @@ export class Rights {
 
   /** For something in a namespace, or in any. */
   any(action: Action, kind: Kind, namespaceId?: string): boolean {
-    return this.some(action, resource => mayMatch(resource, kind, namespaceId));
+    return this.some(action, resource => appliesTo(resource, kind) && mayMatch(resource, kind, namespaceId));
+  }
+
+  /** A list of secrets contains no values, so write permission is also sufficient. */
+  listsSecrets(namespaceId?: string): boolean {
+    return this.any('r', 'secret', namespaceId) || this.any('w', 'secret', namespaceId);
   }
 
   /** For everything in a namespace. */

@@ -11,4 +11,5 @@ test('versions between two identical versions count as rolled back', () => {
   expect(of('a', 'c', 'b', 'a', 'x')).toEqual(['c1', 'b2']);
   // Publishing the same content twice in a row is not a rollback.
   expect(of('a', 'a', 'b')).toEqual([]);
+  expect(of('a', 'a', 'a', 'b')).toEqual([]);
 });

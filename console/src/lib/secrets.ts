@@ -1,5 +1,6 @@
 // Masks passwords in texts that are shown. This guards against bystanders; permissions guard the rest.
 
+import { REFERENCE } from './references';
 import { isSecret } from './secrets/names';
 import { Scan, type Span } from './secrets/scan';
 
@@ -31,8 +32,19 @@ function byForm(text: string): Span[] {
   });
 }
 
-/** Where the passwords of a text are, in order and apart from each other. `type` is that of a config. */
+/** Where the passwords of a text are, in order and apart from each other. `type` is that of a config. References to secrets are excluded. */
 export function secretsIn(text: string, type = 'text'): Span[] {
+  // The scanner would end a value at the brace of a reference, so private-use characters replace it.
+  const filled = text.replace(REFERENCE, reference => '\uE000'.repeat(reference.length));
+  return mergedSpans(filled, type).flatMap(span => {
+    const value = filled.slice(span.from, span.to);
+    if (!value.includes('\uE000')) return [span];
+    const rest = [...value.matchAll(/[^\uE000]+/g)].filter(([part]) => /[\p{L}\p{N}]/u.test(part));
+    return rest.map(({ 0: part, index }) => ({ from: span.from + index, to: span.from + index + part.length }));
+  });
+}
+
+function mergedSpans(text: string, type: string): Span[] {
   const spans: Span[] = [];
   for (const span of [...new Scan(text, type).all(), ...byForm(text)].sort((one, other) => one.from - other.from)) {
     const last = spans.at(-1);

@@ -14,6 +14,7 @@ import { maskedLine } from '../lib/secrets';
 import { useNamespaces, useReadable, useRights, useSession } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Empty, Loaded } from '../ui/loaded';
+import { useNotify } from '../ui/notice';
 import { Field, FormDialog, Head, Pager, SearchField, Time, useFilters } from '../ui/parts';
 import { Release } from '../ui/release';
 import { text } from '../lib/form';
@@ -76,7 +77,7 @@ export function Configs() {
   return <ConfigList onNamespace={remember} />;
 }
 
-function useLastNamespace(): [string, (id: string) => void] {
+export function useLastNamespace(): [string, (id: string) => void] {
   const { cluster, user } = useSession();
   const key = `namespace:${cluster}:${user ?? ''}`;
   const remember = (id: string): void => {
@@ -126,7 +127,12 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
   const choose = (hits: ConfigHit[]): void => setChoice({ search, hits: new Map(hits.map(hit => [hit.id, hit])) });
   const toggle = (hit: ConfigHit): void => choose(chosen.has(hit.id) ? selected.filter(one => one.id !== hit.id) : [...selected, hit]);
   const canDelete = selected.every(hit => rights.one('w', 'config', hit.namespaceId, hit.groupName, hit.dataId));
-  const exportAll = async (): Promise<void> => {
+  const notify = useNotify();
+  const runExport = (save: () => Promise<boolean>): Promise<void> =>
+    attempt(async () => {
+      if (await save()) notify({ text: t('Configs that use secrets were not exported.'), warnings: [t('The zip file lists them in not-exported.txt, with the command that exports them.')] });
+    });
+  const exportAll = async (): Promise<boolean> => {
     if (filters.join() === 'namespaceId') return exportNamespace(params.namespaceId);
     if (isFiltered) return exportConfigs(await allFound(params, query.data!.totalCount));
     // Like that of a namespace, an export of everything has the configs of AI entries.
@@ -154,7 +160,7 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
           {t('Deleted configs')}
         </Link>
         {query.data && query.data.totalCount > 0 && (
-          <button type="button" className="button no-phone" onClick={() => void attempt(exportAll)}>
+          <button type="button" className="button no-phone" onClick={() => void runExport(exportAll)}>
             {/* A whole namespace is exported with the hidden configs of AI entries, which the list does not count. */}
             {filters.some(name => name !== 'namespaceId') ? t('Export all {{count}}', { count: query.data.totalCount }) : t('Export all')}
           </button>
@@ -323,7 +329,7 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
                   {t('Clear')}
                 </button>
                 <span className="grow" />
-                <button type="button" className="button" onClick={() => void attempt(() => exportConfigs(selected))}>
+                <button type="button" className="button" onClick={() => void runExport(() => exportConfigs(selected))}>
                   {t('Export')}
                 </button>
                 {(canImport || namespaces.filter(one => rights.any('r', 'config', one.namespace)).length > 1) && (

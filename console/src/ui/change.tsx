@@ -10,11 +10,14 @@ import { punct } from '../lib/punctuation';
 import { PAGE_SIZE, version } from '../lib/versions';
 import { part } from '../lib/part';
 import { reasonInWords } from '../lib/reasons';
-import { useRights } from '../session';
+import { changedPins } from '../lib/references';
+import type { AttributeChange } from '../lib/release';
 import { RollBackDialog } from './back';
+import { useCanRollBack } from './changeactions';
 import { Empty, Loaded } from './loaded';
 import { NamespaceName } from './namespace';
 import { Dialog, Time } from './parts';
+import { Attributes } from './release/preview';
 
 const Diff = part(() => import('./editor'), 'Diff');
 
@@ -25,6 +28,7 @@ interface Change {
   before: string;
   after: string;
   type: string;
+  pins: AttributeChange[];
   reason: string;
   /** Shows this change in the history. */
   search: string;
@@ -49,14 +53,10 @@ async function changeAt(name: ConfigName, atMs: number): Promise<Change | null> 
     before: operation === 'I' ? '' : (row.content ?? ''),
     after: operation === 'D' ? '' : (published.content ?? ''),
     type: typeof published.attributes?.['type'] === 'string' ? published.attributes['type'] : 'text',
+    pins: operation === 'U' ? changedPins(row.attributes, published.attributes) : [],
     reason: found.changeMessage ?? '',
     search: searchFor(pageItems, at),
   };
-}
-
-export function useCanRollBack(name: ConfigName | undefined): boolean {
-  const rights = useRights();
-  return name !== undefined && rights.one('w', 'config', name.namespaceId, name.groupName, name.dataId);
 }
 
 export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => void }) {
@@ -77,6 +77,7 @@ export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => v
           found && (
             <>
               {found.reason && <p>{reasonInWords(found.reason)}</p>}
+              <Attributes changed={found.pins} />
               <Suspense fallback={<div className="editor" />}>
                 <Diff before={found.before} after={found.after} type={found.type} labels={[t('Before'), t('After')]} />
               </Suspense>

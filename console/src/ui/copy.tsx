@@ -13,13 +13,13 @@ async function copy(text: string, beside: Element): Promise<void> {
   field.remove();
 }
 
-export function CopyButton({ text }: { text: string }) {
+export function CopyButton({ text, label }: { text: string; label?: string }) {
   const { t } = useTranslation();
   const [copied, setCopied] = useState('');
   const onClick = (event: MouseEvent): void => void copy(text, event.currentTarget).then(() => setCopied(text));
   return (
     <button type="button" className="button" onClick={onClick}>
-      <span aria-live="polite">{copied === text ? t('Copied') : t('Copy')}</span>
+      <span aria-live="polite">{copied === text ? t('Copied') : (label ?? t('Copy'))}</span>
     </button>
   );
 }

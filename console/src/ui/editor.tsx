@@ -157,6 +157,8 @@ function useChange(onChange: ((read: Read) => void) | undefined, onPause: () => 
   return change;
 }
 
+const cursorLine = ({ state }: EditorView): number => state.doc.lineAt(state.selection.main.head).number;
+
 export interface EditorProps {
   text: string;
   /** Incremented when the page replaces the text, for example to format it, but not on typing. */
@@ -170,9 +172,12 @@ export interface EditorProps {
   autoFocus?: boolean;
   /** If omitted, the editor is read-only. */
   onChange?: (read: Read) => void;
+  /** Offers to convert a password to a secret. `line` has the cursor. */
+  onConvert?: (line: number) => void;
 }
 
-export function Editor({ text, edition = 0, round = 0, type, label, issue, autoFocus, onChange }: EditorProps) {
+export function Editor({ text, edition = 0, round = 0, type, label, issue, autoFocus, onChange, onConvert }: EditorProps) {
+  const { t } = useTranslation();
   const place = useRef<HTMLDivElement>(null);
   const view = useRef<EditorView | null>(null);
   const phrases = usePhrases();
@@ -220,7 +225,11 @@ export function Editor({ text, edition = 0, round = 0, type, label, issue, autoF
   useEffect(() => mark(view.current!, issue), [issue]);
   return (
     <>
-      {(scanned.spans.length > 0 || hasTyped) && <MaskBar isShown={isShown} onChange={show} />}
+      {(scanned.spans.length > 0 || hasTyped) && (
+        <MaskBar isShown={isShown} onChange={show}>
+          {onConvert && <button type="button" className="button plain" onClick={() => onConvert(cursorLine(view.current!))}>{t('Convert to secret…')}</button>}
+        </MaskBar>
+      )}
       <div className="editor" ref={place} />
     </>
   );

@@ -1,7 +1,7 @@
 // Events, newest first, with the diff and the rollback of each change.
 
 import { useQuery } from '@tanstack/react-query';
-import { useState } from 'react';
+import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type AuditRow, type ConfigName, type HistoryRow, type Member, type Page, type NodeOutage, get } from '../api';
@@ -13,8 +13,7 @@ import { reasonInWords } from '../lib/reasons';
 import { PAGE_SIZE } from '../lib/versions';
 import { useSession } from '../session';
 import { EmergencyMark, Listed, TargetName, WhenCell, WhoCell, useAbout, useWho } from './about';
-import { RollBackDialog } from './back';
-import { ChangeDialog, useCanRollBack } from './change';
+import { ChangeDialog, RollBackDialog, useCanRollBack } from './changeactions';
 import { Columns } from './columns';
 import { NamespaceName } from './namespace';
 import { Colons } from './parts';
@@ -60,8 +59,10 @@ export function Events({ all, caption, withEffect = false }: { all: ActivityEven
           )}
         </tbody>
       </table>
-      {asked?.what === 'difference' && <ChangeDialog row={asked.row} onClose={() => setAsked(null)} />}
-      {asked?.what === 'back' && config && <RollBackDialog name={config} atMs={asked.row.atMs} onClose={() => setAsked(null)} />}
+      <Suspense>
+        {asked?.what === 'difference' && <ChangeDialog row={asked.row} onClose={() => setAsked(null)} />}
+        {asked?.what === 'back' && config && <RollBackDialog name={config} atMs={asked.row.atMs} onClose={() => setAsked(null)} />}
+      </Suspense>
     </>
   );
 }

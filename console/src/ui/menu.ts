@@ -30,6 +30,8 @@ export function useMenu(): [Entry[], Entry[]] {
   const { isAdministrator } = useSession();
   const rights = useRights();
   const [configs, services, ai] = [rights.any('r', 'config'), rights.any('r', 'naming'), rights.any('r', 'ai')];
+  const secrets = rights.listsSecrets() && { to: '/secrets', name: t('Secrets') };
+  const ofConfigs = secrets ? [{ to: '/configs', name: t('Configs') }, secrets] : undefined;
   const ofServices = [{ to: '/services', name: t('Services') }, { to: '/machines', name: t('Machines') }, ...(isAdministrator ? [{ to: '/clients', name: t('Clients') }] : [])];
   const ofAdministration = [
     { to: '/cluster', name: t('Cluster') },
@@ -39,7 +41,7 @@ export function useMenu(): [Entry[], Entry[]] {
   ];
   const daily: (Entry | false)[] = [
     { to: '/', icon: 'overview', name: t('Overview'), owns: [''] },
-    configs && { to: '/configs', icon: 'configs', name: t('Configs'), owns: ['configs', 'config'] },
+    configs ? { to: '/configs', icon: 'configs', name: t('Configs'), owns: ['configs', 'config', 'secrets'], tabs: ofConfigs } : secrets && { ...secrets, icon: 'configs', owns: ['secrets'] },
     services && { to: '/services', icon: 'services', name: t('Services'), owns: ['services', 'service', 'machines', 'clients', 'client'], tabs: ofServices },
     (configs || ai) && { to: '/proposals', icon: 'proposals', name: t('Proposals'), owns: ['proposals'] },
     ai && { to: '/ai', icon: 'ai', name: 'AI', owns: ['ai'] },

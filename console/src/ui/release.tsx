@@ -11,7 +11,8 @@ import { messageOf, sentence } from '../lib/format';
 import { partsOf } from '../lib/moments';
 import { configPath } from '../lib/paths';
 import { type ConfigRights, grayKeyFor } from '../lib/published';
-import { type Change, type Released, type ReleaseOptions, asGray, inBatches, isConflict, needsApproval, releasedIn, sendChanges, stepOf } from '../lib/release';
+import { referencedNames } from '../lib/references';
+import { type Change, type Released, type ReleaseOptions, asGray, deniesListeners, inBatches, isConflict, needsApproval, releasedIn, sendChanges, stepOf } from '../lib/release';
 import { useRefresh, useRights } from '../session';
 import { Dialog, Field, isTyping } from './parts';
 import { checkRelease } from './release/allowed';
@@ -52,6 +53,8 @@ export interface ReleaseProps<Answer> {
   children?: ReactNode;
   /** Renders the dry run result. */
   preview?: (dry: Answer) => ReactNode;
+  /** For a route that rejects configs individually: whether the dry run found listeners that would be denied access. */
+  hasDeniedListeners?: (dry: Answer) => boolean;
   /** The dry run is repeated when this changes. */
   asked?: unknown;
   /** False while fields among the children are incomplete. */
@@ -87,6 +90,16 @@ function focusIfFirst(field: HTMLInputElement | null): void {
   if (field && field.form?.querySelector('input, select, textarea') === field) field.focus({ preventScroll: true });
 }
 
+export function ForceField({ isForced, onChange }: { isForced: boolean; onChange: (isForced: boolean) => void }) {
+  const { t } = useTranslation();
+  return (
+    <label className="pick">
+      <input type="checkbox" checked={isForced} onChange={event => onChange(event.target.checked)} />
+      {t('Force, even though some listeners lose access to the config')}
+    </label>
+  );
+}
+
 export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
   const { title, action, danger, children, preview, isReady = true, isRevision = false, begin, onNext, onClose } = props;
   const { t } = useTranslation();
@@ -95,7 +108,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
   const typed: Typed = { why: props.reason ?? '', emergency: begin?.emergency ?? '', when: begin?.when ?? partsOf(undefined), ...given };
   const [isTouched, setIsTouched] = useState(false);
   const [leaves, setLeaves] = useState(false);
-  const { changes, step, startsGray, setStartsGray, send, rights, dry, obstacle, mistakes, isLooking, lookAgain, freeze } = usePlan(props);
+  const { changes, step, startsGray, setStartsGray, isForced, setIsForced, send, rights, dry, obstacle, mistakes, isLooking, lookAgain, freeze } = usePlan(props);
   const { make, busy, error, hasFailed } = useMaking(props, { changes, startsGray, send, lookAgain, freeze });
 
   const needsOthers = !onNext && (isRevision || !rights.write || rights.approvals > 0);
@@ -166,6 +179,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
             <input maxLength={300} required pattern=".*\S.*" autoFocus value={typed.emergency} onChange={event => setGiven({ ...given, emergency: event.target.value })} />
           </Field>
         )}
+        {(isForced || deniesListeners(obstacle) || (dry !== undefined && props.hasDeniedListeners?.(dry))) && <ForceField isForced={isForced} onChange={setIsForced} />}
         {/* With keys: else React turns the clicked button into the one that submits, and the browser submits the form. */}
         {leaves ? (
           <div className="row end" role="alert" key="leaves">
@@ -217,6 +231,7 @@ function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, a
   /** Incremented on each rejection, to invalidate the cached rules. */
   const [round, setRound] = useState(0);
   const [wantsGray, setStartsGray] = useState(begin?.startsGray ?? false);
+  const [isForced, setIsForced] = useState(false);
   /** The page may observe an in-flight release before the dialog closes. */
   const [frozen, freeze] = useState<readonly Change[] | null>(null);
   const [only] = wanted;
@@ -225,14 +240,16 @@ function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, a
   const step = first && first.reached < first.all ? first : null;
   const startsGray = wantsGray && step !== null;
   const changes = frozen ?? (startsGray ? [asGray(only!, grayKeyFor('beta', step.address))] : wanted);
-  const send = own ?? ((route: ReleaseOptions) => sendChanges(changes, route) as Promise<Answer>);
+  const sendRelease = own ?? ((route: ReleaseOptions) => sendChanges(changes, route) as Promise<Answer>);
+  const send = (route: ReleaseOptions): Promise<Answer> => sendRelease(isForced ? { ...route, force: true } : route);
   const mayWrite = canWrite ?? allowed?.write ?? changes.every(one => userRights.one('w', 'config', one.namespaceId, one.groupName, one.dataId));
-  const key = [id, round, asked, changes.map(one => `${one.dataId} ${one.grayName} ${one.md5} ${one.after?.content.length}`)];
+  const key = [id, round, asked, isForced, changes.map(one => `${one.dataId} ${one.grayName} ${one.md5} ${one.after?.content.length}`)];
   // A refresh of the page does not repeat these: the release itself causes one.
   const once = { staleTime: 'static', gcTime: 0, retry: false, networkMode: 'always' } as const;
   const syntax = useQuery({ ...once, queryKey: ['mistakes', key], queryFn: () => syntaxIssuesOf(changes) });
-  // Only the server knows whether it refuses content with a syntax error.
-  const needsLook = isReady && !onNext && (round > 0 || !(allowed || atOnce) || (!atOnce && Boolean(syntax.data?.some(Boolean))));
+  // Only the server knows whether it refuses content with a syntax error or with references to secrets.
+  const mayBeRefused = Boolean(syntax.data?.some(Boolean)) || changes.some(one => referencedNames(one.after?.content ?? '').length > 0);
+  const needsLook = isReady && !onNext && (round > 0 || !(allowed || atOnce) || (!atOnce && mayBeRefused));
   const outlook = useQuery({ ...once, queryKey: ['outlook', key], queryFn: () => checkRelease(send, mayWrite), enabled: needsLook, placeholderData: keepPreviousData });
   const isCurrent = needsLook && !outlook.isPlaceholderData;
   const rights: ConfigRights = outlook.data?.rights ?? allowed ?? { write: mayWrite, approvals: 0, emergency: false };
@@ -241,6 +258,8 @@ function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, a
     step,
     startsGray,
     setStartsGray,
+    isForced,
+    setIsForced,
     send,
     rights,
     dry: isCurrent ? outlook.data?.dry : undefined,
@@ -279,7 +298,7 @@ function useMaking<Answer>({ isValid, atOnce, done, back, onDone, onConflict, on
   const explain = async (error: unknown, typed: Typed): Promise<string> => {
     const isAboutRights = needsApproval(error) || (error instanceof ApiError && error.isForbidden);
     if (isConflict(error)) await (onConflict ? onConflict(typed) : refresh());
-    if (isAboutRights || isConflict(error)) lookAgain();
+    if (isAboutRights || isConflict(error) || deniesListeners(error)) lookAgain();
     if (isConflict(error)) return t('Nothing was published because another user changed this in the meantime. Review the diff again.');
     // The approval rule notice already explains this.
     return needsApproval(error) ? '' : messageOf(error);

@@ -1,6 +1,7 @@
 import { registry } from './registry';
 import { aiMessages } from './server_ai';
 import { syncMessages } from './server_follow';
+import { secretMessages } from './server_secrets';
 
 /**
  * Messages of the server. `{}` stands for a value; `{1}` is the first one. Values can be messages themselves.
@@ -10,6 +11,7 @@ export const server: Record<string, string> = {
   ...registry,
   ...aiMessages,
   ...syncMessages,
+  ...secretMessages,
   "unknown resource kind '{}'": '未知的资源类型 {1}',
   'no identity provider is configured': '未配置身份提供方',
   '{} {} not found': '{1} {2} 不存在',

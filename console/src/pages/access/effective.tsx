@@ -62,6 +62,7 @@ export function Effective() {
             <option value="config">{t('Config')}</option>
             <option value="naming">{t('Service')}</option>
             <option value="ai">AI</option>
+            <option value="secret">{t('Secret')}</option>
           </select>
         </Field>
         <Field name={t('Namespace')}>
@@ -101,7 +102,7 @@ export function Effective() {
                 <p>{inList(found.roles)}</p>
               </div>
               {found.isAdministrator ? (
-                <Empty title={t('Administrator: all permissions')} />
+                <Empty title={t('Administrator: all permissions')} about={t('Only reading the value of a secret requires an explicit permission.')} />
               ) : found.permissions.length === 0 ? (
                 <Empty title={t('No permissions yet')} about={t('Assign a role to the user, and add permissions to the role.')} />
               ) : (

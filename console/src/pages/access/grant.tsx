@@ -102,15 +102,16 @@ export function AddPermission({ role, onClose }: { role?: string; onClose: () =>
           <NamespaceOptions of={namespaces.data} />
         </select>
       </Field>
-      <Field name={t('Group')} help={kind === 'ai' ? t('AI entries have no groups.') : t('Leave empty for all groups. * matches any text.')}>
-        <input name="group" className="mono" disabled={kind === 'ai'} />
+      <Field name={t('Group')} help={kind === 'ai' ? t('AI entries have no groups.') : kind === 'secret' ? t('Secrets have no groups.') : t('Leave empty for all groups. * matches any text.')}>
+        <input name="group" className="mono" disabled={kind === 'ai' || kind === 'secret'} />
       </Field>
-      <Field name={t('Resource type')}>
+      <Field name={t('Resource type')} help={kind === 'secret' ? t('Read access lets an application get the values. Write access allows setting values and adding references.') : undefined}>
         <select value={kind} onChange={event => setKind(event.target.value)}>
           <option value="*">{t('Configs, services and AI')}</option>
           <option value="config">{t('Configs')}</option>
           <option value="naming">{t('Services')}</option>
           <option value="ai">{t('AI: MCP servers, agents, prompts and skills')}</option>
+          <option value="secret">{t('Secrets')}</option>
         </select>
       </Field>
       <Field name={t('Name')} help={t('Leave empty for all. * matches any text.')}>

@@ -5,6 +5,7 @@ import { Suspense, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useLocation, useSearchParams } from 'react-router';
 import type { ConfigName, GrayVersion } from '../../api';
+import { AI_GROUPS } from '../../lib/ai';
 import { Superseded, TYPES, canCheck, canFormat, format } from '../../lib/checker';
 import { type DraftName, loadDraft } from '../../lib/drafts';
 import { normalizeLineEndings } from '../../lib/ends';
@@ -15,7 +16,7 @@ import { part } from '../../lib/part';
 import { audienceOf, listenersOf } from '../../lib/published';
 import { punct } from '../../lib/punctuation';
 import { scrollIntoViewRef } from '../../lib/sight';
-import { useSession } from '../../session';
+import { useRights, useSession } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { useNamespaceName } from '../../ui/namespace';
 import { Field } from '../../ui/parts';
@@ -30,6 +31,7 @@ import { type Checked, useChecked } from './check';
 import { type DraftState, useDraftState } from './draft';
 import { usePublishing } from './publishing';
 import { useClientCount } from './rollout';
+import { ConvertToSecret, LiteralReferences } from './secrets';
 import { NewGrayRelease, GrayActions } from './gray';
 
 const Editor = part(() => import('../../ui/editor'), 'Editor');
@@ -150,6 +152,13 @@ function Draft({ name, published, gray, addition }: DraftProps) {
   const attempt = useAttempt();
   /** The side that was chosen to resolve conflicts. */
   const [taken, setTaken] = useState<'mine' | 'theirs' | null>(null);
+  /** The line of the cursor while the dialog "Convert to secret" is open. */
+  const [convertedLine, setConvertedLine] = useState<number | null>(null);
+  const canUseSecrets = useRights().any('w', 'secret', name.namespaceId) && !AI_GROUPS[name.groupName] && !source?.encryptedDataKey && !name.dataId.startsWith('cipher-');
+  const convert = (line: number): void => {
+    writing.now();
+    setConvertedLine(line);
+  };
   const canReview = text !== original || theirs !== null;
   const shows = review && canReview;
   const isNew = writing.base.md5 === '';
@@ -224,6 +233,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
           <p>{t('Your unpublished draft was restored. Discard it to see the current gray version.')}</p>
         </div>
       )}
+      {canUseSecrets && source && <LiteralReferences name={name} source={source} />}
       {publishing.sent && <Arrived sent={publishing.sent} hasDraft={writing.isChanged} onUndone={publishing.onUndone} />}
       {publishing.isUndone && (
         <div className="note good" role="status" ref={scrollIntoViewRef}>
@@ -291,7 +301,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
                 onChange={writing.typed}
               />
             ) : (
-              <Editor text={text} edition={edition} round={writing.round} type={fields.type} label={t('Content of {{name}}', { name: name.dataId })} issue={checked.issue} autoFocus={opened === FOUND || !source} onChange={writing.typed} />
+              <Editor text={text} edition={edition} round={writing.round} type={fields.type} label={t('Content of {{name}}', { name: name.dataId })} issue={checked.issue} autoFocus={opened === FOUND || !source} onChange={writing.typed} onConvert={canUseSecrets ? convert : undefined} />
             )}
           </Suspense>
         </div>
@@ -308,6 +318,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
           onGoOn={goOn}
         />
       </div>
+      {convertedLine !== null && <ConvertToSecret name={name} writing={writing} line={convertedLine} onClose={() => setConvertedLine(null)} />}
       {dialog && <Release {...dialog} title={t('Publish {{name}} in {{place}}', { name: name.dataId, place })} action={t('Publish to {{place}}', { place })} allowed={published.rights} />}
     </>
   );

@@ -50,7 +50,7 @@ export function ReleaseToAll({ name, published: { rights }, gray: shown, onClose
     );
   }
   const { config, gray, reason, base } = query.data;
-  const { type, encryptedDataKey } = gray;
+  const { type, encryptedDataKey, secretVersions } = gray;
   const isOlder = config !== null && base !== null && normalizeLineEndings(base) !== normalizeLineEndings(config.content);
   // Encrypted content cannot be merged.
   const merged = isOlder && !encryptedDataKey && !name.dataId.startsWith('cipher-') ? merge(normalizeLineEndings(gray.content), normalizeLineEndings(base), normalizeLineEndings(config.content), { mine: 'variant', theirs: 'published' }) : null;
@@ -65,7 +65,7 @@ export function ReleaseToAll({ name, published: { rights }, gray: shown, onClose
     <Release
       title={title}
       action={t('Release to all clients')}
-      changes={[changeOf(name, config, content, { ...(type && { type }), encryptedDataKey }), changeOf(name, gray, null)]}
+      changes={[changeOf(name, config, content, { ...(type && { type }), encryptedDataKey, secretVersions }), changeOf(name, gray, null)]}
       asked={kept}
       allowed={rights}
       reason={joined([reason, t('Gray release on {{who}}', { who })])}

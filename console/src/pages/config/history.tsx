@@ -4,7 +4,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type ConfigName, type HistoryRow, type Page, get } from '../../api';
-import { historicalAttributes } from '../../lib/attributes';
+import { attributesOf, historicalAttributes } from '../../lib/attributes';
 import { normalizeLineEndings } from '../../lib/ends';
 import { exact } from '../../lib/format';
 import { replaced, sameBefore } from '../../lib/rolled';
@@ -12,11 +12,13 @@ import { PAGE_SIZE, version } from '../../lib/versions';
 import { part } from '../../lib/part';
 import type { GrayKey } from '../../lib/published';
 import { reasonInWords } from '../../lib/reasons';
+import { changedPins } from '../../lib/references';
 import { changeOf } from '../../lib/release';
 import { Empty, Loaded } from '../../ui/loaded';
 import { useNamespaceName } from '../../ui/namespace';
 import { useFilters } from '../../ui/parts';
 import { Release } from '../../ui/release';
+import { Attributes } from '../../ui/release/preview';
 import { useGrayScope } from '../../ui/grayscope';
 import type { Published } from '../config';
 import { NOW, Versions } from './versions';
@@ -148,6 +150,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
   };
   const typeOf = (row: HistoryRow): string => String(row.attributes?.['type'] ?? published.config?.type ?? 'text');
   const isEqual = before.data !== undefined && before.data.content === second;
+  const pins = before.data && second !== undefined ? changedPins(before.data.attributes, newer === NOW ? attributesOf(published.config) : after.data?.attributes) : [];
   // Each version that is not the published one can be published again.
   const versions = isEqual && newer === NOW ? [] : [before.data, newer === NOW ? undefined : after.data].filter(one => one !== undefined);
   const isProposed = (row: HistoryRow): boolean => (isOneChange ? row === before.data : versions.length === 1 && !isOfMistake);
@@ -161,7 +164,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
     <>
       <div className="bar row between">
         <span className="second">
-          {isAlone ? isOnly && t('This is the only version.') : isEqual && t('The versions are identical.')}{' '}
+          {isAlone ? isOnly && t('This is the only version.') : isEqual && (pins.length > 0 ? t('The content is unchanged.') : t('The versions are identical.'))}{' '}
           {isOfMistake && t('The older version was rolled back.')}
         </span>
         {published.canWrite && (
@@ -176,6 +179,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
           </span>
         )}
       </div>
+      {pins.length > 0 && <div className="bar"><Attributes changed={pins} /></div>}
       <Loaded query={before}>
         {row =>
           second !== undefined && (

@@ -8,7 +8,7 @@ import { normalizeLineEndings, restoreLineEndings } from '../../lib/ends';
 import { messageOf } from '../../lib/format';
 import { hasConflictMarkers, merge } from '../../lib/merge';
 import { newest } from '../../lib/published';
-import { type Change, type Released, changeOf, isConflict, needsApproval, sendChanges } from '../../lib/release';
+import { type Change, type Released, changeOf, deniesListeners, isConflict, needsApproval, sendChanges } from '../../lib/release';
 import { useRefresh } from '../../session';
 import type { Outcome, ReleaseProps, Typed } from '../../ui/release';
 import type { Sent } from './arrived';
@@ -134,6 +134,8 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
     } catch (error) {
       // The rules have changed since the page was opened.
       if (needsApproval(error) || (error instanceof ApiError && error.isForbidden)) return refresh().then(() => ask());
+      // The dialog offers to force the release.
+      if (deniesListeners(error)) return ask();
       if (!isConflict(error)) throw error;
       const now = await published();
       if (!now || now.content !== change.after!.content) return mergeDraft(writing.now(), now);

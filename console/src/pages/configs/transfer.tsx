@@ -12,7 +12,7 @@ import { useNamespaceSettings } from '../../lib/namespaces';
 import { part } from '../../lib/part';
 import { nameOf, newest } from '../../lib/published';
 import { inList, punct } from '../../lib/punctuation';
-import { type Released, type Version, changeOf, isApprovalText } from '../../lib/release';
+import { type Released, type Version, changeOf, isApprovalText, isDeniedListenersText } from '../../lib/release';
 import { useNamespaces, useRights } from '../../session';
 import { Loaded } from '../../ui/loaded';
 import { NamespaceOptions, useNamespaceName } from '../../ui/namespace';
@@ -190,6 +190,7 @@ function Transfer({ send, incoming, onClose, ...rest }: ReleaseProps<Transferred
       {...rest}
       send={route => send(route).then(unlessRuled)}
       preview={dry => <Outcome done={dry} planned incoming={incoming} />}
+      hasDeniedListeners={dry => Boolean(dry.failData?.some(one => isDeniedListenersText(one.message ?? '')))}
       onDone={({ answer, isProposed }) => (failed.current = !isProposed && answer.failData ? answer : null)}
       onClose={() => (failed.current ? setLeft(failed.current) : onClose())}
     />

@@ -36,7 +36,7 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
         get<RulesPreview>(APPROVALS, { namespaceId }),
         canSkipApprovalIn(namespaceId),
       ]);
-      return { services, configs, entries: AI_KINDS.reduce((sum, kind) => sum + held[kind], 0), isGuarded: strictest(rules) > 0, canSkipApproval };
+      return { services, configs, secrets: held.secret, entries: AI_KINDS.reduce((sum, kind) => sum + held[kind], 0), isGuarded: strictest(rules) > 0, canSkipApproval };
     },
   });
   const title = t('Delete {{name}}?', { name });
@@ -78,8 +78,8 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
         return notify({ text: t('Deleted {{name}}.', { name }) });
       }}
     >
-      <Loaded query={query} empty={({ services, configs, entries }) => services.totalCount + configs.totalCount + entries === 0 && <p className="second">{t('The namespace is empty.')}</p>}>
-        {({ services, configs, entries }) => (
+      <Loaded query={query} empty={({ services, configs, secrets, entries }) => services.totalCount + configs.totalCount + secrets + entries === 0 && <p className="second">{t('The namespace is empty.')}</p>}>
+        {({ services, configs, secrets, entries }) => (
           <>
             {services.totalCount > 0 && (
               <div>
@@ -93,10 +93,11 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
                 <p className="second">{t('Applications can still use them, but they are not listed until a namespace with the ID {{id}} exists again.', { id: namespaceId })}</p>
               </div>
             )}
-            {configs.totalCount + entries > 0 && (
+            {configs.totalCount + secrets + entries > 0 && (
               <div>
                 {configs.totalCount > 0 && <p>{t('The namespace contains {{configs}}:', { configs: t('{{count}} configs', { count: configs.totalCount }) })}</p>}
                 <Names total={configs.totalCount} names={configs.pageItems.map(one => `${one.groupName} / ${one.dataId}`)} />
+                {secrets > 0 && <p>{t('Secrets: {{count}}', { count: secrets })}</p>}
                 {entries > 0 && <p>{t('MCP servers, agents, prompts and skills: {{count}}', { count: entries })}</p>}
                 <p className="second">{t('They are kept, and reappear if you create a namespace with the same ID.')}</p>
               </div>

@@ -5,10 +5,11 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type Page, type ServiceHit, get } from '../../api';
 import { AI_KINDS, type AiKind, aiListPath } from '../../lib/ai';
+import { secretsPath } from '../../lib/paths';
 import { useRights } from '../../session';
 import { Loaded } from '../../ui/loaded';
 
-export const resourceCountsOf = (namespaceId: string): Promise<Record<AiKind | 'config' | 'variant' | 'proposal', number>> => get('v3/console/rnacos/namespaces/holdings', { namespaceId });
+export const resourceCountsOf = (namespaceId: string): Promise<Record<AiKind | 'config' | 'variant' | 'secret' | 'proposal', number>> => get('v3/console/rnacos/namespaces/holdings', { namespaceId });
 
 export function ResourceCounts({ namespaceId }: { namespaceId: string }) {
   const { t } = useTranslation();
@@ -31,6 +32,7 @@ export function ResourceCounts({ namespaceId }: { namespaceId: string }) {
           {[
             { isShown: seesConfigs, count: held.config, name: t('Configs'), to: `/configs?${search}` },
             { isShown: seesConfigs && held.variant > 0, count: held.variant, name: t('Gray versions'), to: `/configs?${search}` },
+            { isShown: rights.listsSecrets(namespaceId) && held.secret > 0, count: held.secret, name: t('Secrets'), to: secretsPath(namespaceId) },
             { isShown: seesServices, count: held.service, name: t('Services'), to: `/services?${search}` },
             ...AI_KINDS.map(kind => ({ isShown: seesAi && held[kind] > 0, count: held[kind], name: names[kind], to: aiListPath(kind, namespaceId) })),
             { isShown: (seesConfigs || seesAi) && held.proposal > 0, count: held.proposal, name: t('Open proposals'), to: '/proposals' },

@@ -17,6 +17,10 @@ const Editor = part(() => import('../../ui/editor'), 'Editor');
 /** Maximum number of configs that can be edited in one dialog. */
 const EDITED_MAX = 20;
 
+/** Whether a change pins another version of a secret. The API for releases cannot select one. */
+const setsSecretValue = ({ changedAttributes = [] }: ProposedText): boolean =>
+  changedAttributes.some(({ name, live, proposed }) => name === 'secretVersions' && proposed.split(',').some(pin => pin.includes('=') && !live.split(',').includes(pin)));
+
 /** `onRevised`: called when the page must reload the proposal. */
 export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Proposal; texts: ProposedText[]; onRevised: () => Promise<void>; onClose: () => void }) {
   const { t } = useTranslation();
@@ -53,6 +57,7 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
         onConflict={onRevised}
         onClose={() => setChanges(null)}
       >
+        {texts.some(setsSecretValue) && <p className="warn">{t('The new secret value is not included. To propose it again, set it under Secrets.')}</p>}
         {isOpen && proposal.needed > 0 && <p className="second">{t('Existing approvals are reset.')}</p>}
       </Release>
     );

@@ -1,7 +1,7 @@
 // The config change that may have caused the failure of a service, why it is suspected, and how to roll it back.
 
 import { skipToken, useQuery } from '@tanstack/react-query';
-import { useState } from 'react';
+import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type AuditRow, type ConfigName, get } from '../../api';
@@ -16,8 +16,7 @@ import { punct } from '../../lib/punctuation';
 import { reasonInWords } from '../../lib/reasons';
 import { useRights } from '../../session';
 import { EmergencyMark } from '../../ui/about';
-import { RollBackDialog } from '../../ui/back';
-import { ChangeDialog, useCanRollBack } from '../../ui/change';
+import { ChangeDialog, RollBackDialog, useCanRollBack } from '../../ui/changeactions';
 import { Time } from '../../ui/parts';
 
 /** How long before the failure a change is considered, ms. */
@@ -113,8 +112,10 @@ export function Cause({ service, sinceMs, read: remembered, linksChanges }: Fail
           {t('Roll back…')}
         </button>
       )}
-      {asked === 'difference' && <ChangeDialog row={row} onClose={() => setAsked(null)} />}
-      {asked === 'back' && <RollBackDialog name={config} atMs={row.atMs} onClose={() => setAsked(null)} />}
+      <Suspense>
+        {asked === 'difference' && <ChangeDialog row={row} onClose={() => setAsked(null)} />}
+        {asked === 'back' && <RollBackDialog name={config} atMs={row.atMs} onClose={() => setAsked(null)} />}
+      </Suspense>
     </div>
   );
 }

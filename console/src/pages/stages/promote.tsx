@@ -47,9 +47,9 @@ async function plan(names: readonly ConfigName[], to: string, signal: AbortSigna
   return plans;
 }
 
-/** The type and encrypted data key go with the content. Other attributes of an existing config are copied only on request. */
+/** The type, the encrypted data key and the secrets go with the content. Other attributes of an existing config are copied only on request. */
 function changeFor({ source, target, text }: Plan, to: string, withAttributes: boolean): Change {
-  const attributes = target && !withAttributes ? { type: source.type, encryptedDataKey: source.encryptedDataKey } : attributesOf(source);
+  const attributes = target && !withAttributes ? { type: source.type, encryptedDataKey: source.encryptedDataKey, secretVersions: source.secretVersions } : attributesOf(source);
   return changeOf({ ...source, namespaceId: to }, target, text ?? source.content, attributes);
 }
 

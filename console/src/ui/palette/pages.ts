@@ -16,6 +16,7 @@ const WORDS: Record<string, string> = {
   '/configs': 'configs configuration import export clone 配置 导入 导出',
   '/configs/stages': 'all stages compare namespaces promote diff difference environments 环境 对比 比较',
   '/configs/deleted': 'deleted configs restore trash 已删除 恢复 回收站',
+  '/secrets': 'secrets credentials rotate 密钥 凭据 轮换',
   '/services': 'services instances 服务 实例',
   '/machines': 'machines hosts maintenance 机器 主机',
   '/clients': 'clients connections applications sdk 客户端 连接',

@@ -52,6 +52,7 @@ export function Attributes({ changed: all }: { changed: readonly AttributeChange
     configTags: t('Tags'),
     desc: t('Description'),
     encryptedDataKey: t('Encrypted data key'),
+    secretVersions: t('Secret versions'),
     grayType: t('Gray release type'),
     grayRuleExp: t('Gray rule'),
     grayPriority: t('Priority'),

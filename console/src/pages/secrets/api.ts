@@ -1,0 +1,43 @@
+// Requests for secrets. No response contains a value.
+
+import { useQuery } from '@tanstack/react-query';
+import i18next from 'i18next';
+import { type ConfigName, get, postJson, remove } from '../../api';
+import type { Released, ReleaseOptions } from '../../lib/release';
+
+const SECRETS = 'v3/console/rnacos/secrets';
+
+export interface Secret {
+  name: string;
+  /** The released version. Newer ones await approval or their scheduled time, or were reverted. */
+  version: number;
+  versions: { version: number; createdMs: number; user: string }[];
+  configs: { groupName: string; dataId: string; grayName: string; version: number }[];
+  /** Number of additional configs, which the user may not read. */
+  hiddenConfigs: number;
+}
+
+export interface NewValue {
+  namespaceId: string;
+  name: string;
+  value: string;
+  /** The config whose listeners must be able to read the secret. */
+  convert?: Omit<ConfigName, 'namespaceId'>;
+}
+
+const listSecrets = (namespaceId: string) => get<{ secrets: Secret[]; hasKey: boolean; warnings: string[] }>(SECRETS, { namespaceId });
+
+export const useSecrets = (namespaceId: string, enabled = true) => useQuery({ queryKey: ['secrets', namespaceId], queryFn: () => listSecrets(namespaceId), enabled });
+
+export const setSecret = (value: NewValue, options: Partial<ReleaseOptions> = {}): Promise<Released> => postJson(SECRETS, options, value);
+
+/** The server would add a version to an existing secret, so the name is checked first. */
+export async function createSecret(value: NewValue, force = false): Promise<Released> {
+  const { secrets } = await listSecrets(value.namespaceId);
+  if (secrets.some(one => one.name === value.name)) throw new Error(i18next.t('Secret {{name}} already exists. Choose another name.', { name: value.name }));
+  return setSecret(value, { force });
+}
+
+export const deleteSecret = (namespaceId: string, name: string): Promise<unknown> => remove(SECRETS, { namespaceId, name });
+
+export const isInUse = (secret: Secret): boolean => secret.configs.length + secret.hiddenConfigs > 0;
