@@ -10,6 +10,7 @@ use super::access::tokens::constant_time_eq;
 use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
+use super::secret_resolver::SecretResolver;
 use domain::state::{Feature, Reader};
 pub use engine::backup::BackupScope;
 use engine::backup::Manifest;
@@ -30,8 +31,7 @@ pub struct Backups {
     schedule: Option<settings::Backups>,
     /// Token with which a backup can be downloaded.
     token: Option<settings::Secret>,
-    /// Whether unattended backups contain secrets.
-    with_secrets: bool,
+    resolver: Arc<SecretResolver>,
     results: Mutex<BackupResults>,
 }
 
@@ -53,21 +53,20 @@ pub struct BackupResults {
 
 impl Backups {
     /// Creates the backup service.
-    pub fn new(shared: &SharedDependencies, settings: &settings::Storage) -> Backups {
+    pub fn new(
+        shared: &SharedDependencies,
+        settings: &settings::Storage,
+        resolver: Arc<SecretResolver>,
+    ) -> Backups {
         Backups {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             node: Arc::clone(&shared.node),
             schedule: settings.backups.clone(),
             token: settings.backup_token.clone(),
-            with_secrets: true,
+            resolver,
             results: Mutex::default(),
         }
-    }
-
-    /// Returns whether automatic and scripted backups contain password hashes and token secrets.
-    pub fn includes_secrets(&self) -> bool {
-        self.with_secrets
     }
 
     /// ID of the node that creates the backups.
@@ -159,24 +158,33 @@ impl Backups {
     /// # Errors
     /// Writing to `out` fails, or reading from storage fails.
     pub fn write(&self, is_current: bool, scope: BackupScope, out: impl io::Write) -> io::Result<()> {
-        self.state.write_backup(out, scope, |point, feature_level| {
-            let manifest = Manifest {
-                made_ms: clock::wall_ms(),
-                node: self.node.id(),
-                cluster: self.node.cluster_id().to_owned(),
-                version: env!("CARGO_PKG_VERSION").to_owned(),
-                feature_level,
-                index: point.id.index.0,
-                term: point.id.term.0,
-                is_current,
-                with_users: scope.users,
-                with_secrets: match scope.has_secrets() {
-                    true if !Feature::SecretRotation.is_enabled_at_level(feature_level) => None,
-                    with_secrets => Some(with_secrets),
-                },
-            };
-            // Serialization cannot fail: the manifest contains only strings and numbers.
-            serde_json::to_vec(&manifest).unwrap_or_default()
-        })
+        // With a token key, the reader of a backup could log in as an application and request the values of secrets. A
+        // restored cluster does not need the stored keys if its settings provide one.
+        let omits_token_keys =
+            self.resolver.is_enabled() && !self.state.access_directory().secrets().configured.is_empty();
+        self.state
+            .write_backup(out, scope, omits_token_keys, |point, feature_level| {
+                let manifest = Manifest {
+                    made_ms: clock::wall_ms(),
+                    node: self.node.id(),
+                    cluster: self.node.cluster_id().to_owned(),
+                    version: env!("CARGO_PKG_VERSION").to_owned(),
+                    feature_level,
+                    index: point.id.index.0,
+                    term: point.id.term.0,
+                    is_current,
+                    with_users: scope.users,
+                    with_secrets: match scope.has_secrets() {
+                        true if omits_token_keys
+                            || !Feature::SecretRotation.is_enabled_at_level(feature_level) =>
+                        {
+                            None
+                        }
+                        with_secrets => Some(with_secrets),
+                    },
+                };
+                // Serialization cannot fail: the manifest contains only strings and numbers.
+                serde_json::to_vec(&manifest).unwrap_or_default()
+            })
     }
 }

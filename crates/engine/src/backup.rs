@@ -47,8 +47,8 @@ pub struct Manifest {
     pub is_current: bool,
     /// Whether the backup contains users, permissions and the audit log.
     pub with_users: bool,
-    /// Whether the backup contains password hashes and the secrets that sign login tokens. `None` if the cluster
-    /// was below feature level 3: the backup then contains only the password hashes.
+    /// Whether the backup contains password hashes and the secrets that sign login tokens. `None` if it has
+    /// only the hashes: the cluster was below feature level 3, or had both a key file and `RNACOS_TOKEN_SECRET_KEY`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_secrets: Option<bool>,
 }

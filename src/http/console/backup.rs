@@ -117,7 +117,7 @@ fn download_with_token(call: Call<'_>) -> Result<HandlerOutput> {
     }
     let scope = BackupScope {
         users: true,
-        secrets: call.services.operation.backups.includes_secrets(),
+        secrets: true,
     };
     Ok(download(&call, scope))
 }

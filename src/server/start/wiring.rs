@@ -107,7 +107,7 @@ pub(crate) fn build_services(
             subscribers: build_subscriber_service(from, &shared, &registry),
             registry,
         },
-        operation: build_operational_services(from, &shared),
+        operation: build_operational_services(from, &shared, &configs.releases.resolver),
         proposals,
         configs,
         clients,
@@ -146,6 +146,7 @@ fn build_configs(
 fn build_operational_services(
     from: &ServiceBuildContext<'_>,
     shared: &SharedDependencies,
+    resolver: &Arc<SecretResolver>,
 ) -> OperationalServices {
     let settings = &from.settings.operation;
     let egress = webhooks::EgressSettings {
@@ -153,7 +154,7 @@ fn build_operational_services(
         proxy: settings.proxy(),
     };
     OperationalServices {
-        backups: Arc::new(Backups::new(shared, &from.settings.storage)),
+        backups: Arc::new(Backups::new(shared, &from.settings.storage, Arc::clone(resolver))),
         metrics: Arc::clone(&shared.metrics),
         webhooks: Arc::new(Webhooks::new(shared, Arc::clone(&from.observers.hooks), egress)),
     }

@@ -174,7 +174,7 @@ fn create_backup(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i6
     let mut unfinished = PartialBackup::create(path.clone()).map_err(|error| error.to_string())?;
     let scope = BackupScope {
         users: true,
-        secrets: backups.includes_secrets(),
+        secrets: true,
     };
     let written = backups.write(is_current, scope, &mut unfinished);
     written.map_err(at(&path))?;

@@ -5,6 +5,9 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use domain::kinds::StoredKind;
+use storage::backup::BackupFile;
+use tempfile::TempDir;
 
 use super::md5;
 use super::site::{SDK_ROUTE, STORED, Site, VALUE, resolved};
@@ -151,4 +154,38 @@ async fn correct_guess_gets_same_response_as_wrong_guess() {
         "/v3/admin/cs/metrics/ip?ip=10.1.2.3&namespaceId=prod&groupName=DEFAULT_GROUP&dataId=app.yaml",
     );
     assert!(caches.body.contains("namespace with secrets"), "{}", caches.body);
+}
+
+#[test]
+fn backup_has_no_token_key_if_one_is_configured() {
+    let token_key = STANDARD.encode("a token key of more than thirty-two bytes");
+    let setting = format!("RNACOS_TOKEN_SECRET_KEY={token_key}\n");
+    assert!(
+        Site::start("")
+            .admin("secret ls -n prod", "")
+            .contains("RNACOS_TOKEN_SECRET_KEY")
+    );
+    let site = Site::start(&setting);
+    let app = site.create_application();
+    assert!(
+        !site
+            .admin("secret ls -n prod", "")
+            .contains("RNACOS_TOKEN_SECRET_KEY")
+    );
+    site.admin("backup backup", "");
+    for row in BackupFile::open(&site.path("backup")).unwrap().rows().unwrap() {
+        let (table, key, _) = row.unwrap();
+        assert_ne!(StoredKind::for_row(table, &key), Some(StoredKind::SigningSecret));
+    }
+
+    let dir = TempDir::new().unwrap();
+    site.admin(
+        &format!("--data-dir {} restore backup", dir.path().join("db").display()),
+        "",
+    );
+    assert_eq!(
+        Site::start_empty(dir, &setting).read(&app),
+        Ok(resolved(VALUE)),
+        "the token stays valid"
+    );
 }

@@ -81,7 +81,8 @@ impl Reader {
     }
 
     /// Writes the current state to `out`. `manifest` is called with the log position that the backup
-    /// represents, and with the feature level at that position.
+    /// represents, and with the feature level at that position. `omits_token_keys` leaves out the secrets that sign
+    /// login tokens, whatever the scope.
     ///
     /// # Errors
     /// Writing to `out` or reading the tables failed.
@@ -89,6 +90,7 @@ impl Reader {
         &self,
         out: impl io::Write,
         scope: BackupScope,
+        omits_token_keys: bool,
         manifest: impl FnOnce(LogPosition, u32) -> Vec<u8>,
     ) -> io::Result<()> {
         let view = self.tables_snapshot().map_err(io::Error::other)?;
@@ -104,12 +106,15 @@ impl Reader {
             .map_err(io::Error::other)?;
         let level = level.map_or(Ok(FEATURE_LEVEL_MIN), row_codec::read_feature_level);
         let level = level.map_err(io::Error::other)?;
+        let omits_token_keys = omits_token_keys || !Feature::SecretRotation.is_enabled_at_level(level);
         storage::backup::write(
             out,
             &manifest(view.applied_position(), level),
             &view,
             &configuration,
-            |table, key, value| row_for_backup(scope, level, table, key, value).map_err(io::Error::other),
+            |table, key, value| {
+                row_for_backup(scope, omits_token_keys, table, key, value).map_err(io::Error::other)
+            },
         )
     }
 }
@@ -117,7 +122,7 @@ impl Reader {
 /// Returns the row as it appears in a backup; `None` if it is omitted.
 fn row_for_backup(
     scope: BackupScope,
-    level: u32,
+    omits_token_keys: bool,
     table: Table,
     key: &[u8],
     row: Bytes,
@@ -128,9 +133,7 @@ fn row_for_backup(
         BackupInclusion::WithUsers => scope.users,
         BackupInclusion::None => false,
     };
-    if !is_included
-        || (kind == StoredKind::SigningSecret && !Feature::SecretRotation.is_enabled_at_level(level))
-    {
+    if !is_included || (kind == StoredKind::SigningSecret && omits_token_keys) {
         return Ok(None);
     }
     match scope.has_secrets() {
