@@ -210,7 +210,10 @@ impl Secrets {
         let select = |request: &PinRequest| {
             let secret = self.get(&SecretId::new(&key.namespace_id(), &request.name));
             let version = match (request.version, current(&request.name)) {
-                (PinnedVersion::Exact(number), _) => secret?.version(number)?.number,
+                (PinnedVersion::AtLeast(number), Some(current)) if current > number => current,
+                (PinnedVersion::Exact(number) | PinnedVersion::AtLeast(number), _) => {
+                    secret?.version(number)?.number
+                }
                 (PinnedVersion::Current | PinnedVersion::CurrentOrReleased, Some(number)) => number,
                 (PinnedVersion::CurrentOrReleased, None) => secret?.released,
                 (PinnedVersion::Current, None) => return None,
@@ -252,13 +255,15 @@ pub enum PinnedVersion {
     CurrentOrReleased,
     /// This version, which becomes the released version.
     Exact(u64),
+    /// This version, unless a newer one is in use. Of two concurrent rotations, the newer version therefore wins.
+    AtLeast(u64),
 }
 
 impl PinnedVersion {
     /// The version number, if the request specifies one.
-    pub fn exact(self) -> Option<u64> {
+    pub fn number(self) -> Option<u64> {
         match self {
-            PinnedVersion::Exact(number) => Some(number),
+            PinnedVersion::Exact(number) | PinnedVersion::AtLeast(number) => Some(number),
             PinnedVersion::Current | PinnedVersion::CurrentOrReleased => None,
         }
     }
@@ -301,4 +306,42 @@ pub enum SecretError {
 pub trait SecretReader: fmt::Debug + Send + Sync {
     /// Whether the client may currently read the config with the values of these secrets.
     fn may_read(&self, key: &ConfigKey, pins: &SecretPins) -> bool;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn delayed_rotation_keeps_a_newer_version() {
+        let key = ConfigKey::new(&NamespaceId::new(""), "group", "app.yaml");
+        let (mut secret, mut secrets) = (Secret::default(), Secrets::default());
+        let version = SecretVersion {
+            number: 0,
+            value: EncryptedValue {
+                key: KeyFingerprint([0; 8]),
+                nonce: [0; 12],
+                ciphertext: Bytes::new(),
+            },
+            created_ms: 0,
+            user: String::new(),
+        };
+        for _ in 0..3 {
+            secret.add_version(version.clone(), &BTreeSet::new());
+        }
+        secrets.set(SecretId::new(&key.namespace_id(), "db"), Some(secret));
+        let select = |version, current| {
+            let request = PinRequest {
+                name: "db".to_owned(),
+                version,
+            };
+            secrets
+                .select_pins(&key, &[request], |_| Some(current))
+                .unwrap()
+                .get("db")
+        };
+        assert_eq!(select(PinnedVersion::AtLeast(2), 1), Some(2));
+        assert_eq!(select(PinnedVersion::AtLeast(2), 3), Some(3));
+        assert_eq!(select(PinnedVersion::Exact(2), 3), Some(2));
+    }
 }

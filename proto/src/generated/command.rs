@@ -1262,6 +1262,9 @@ pub struct PinRequest {
     /// If `version` is 0 and the config does not pin the secret: pin its released version instead of rejecting the command.
     #[prost(bool, tag = "3")]
     pub may_add: bool,
+    /// If the config already pins a version above `version`: keep that one.
+    #[prost(bool, tag = "4")]
+    pub keeps_newer: bool,
 }
 /// An operation on a secret.
 #[derive(Clone, PartialEq, ::prost::Message)]

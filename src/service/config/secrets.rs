@@ -230,7 +230,7 @@ impl SecretStore<'_> {
             .await
             .map_err(|error| Error::Internal(error.to_string()))?;
         let literal = literal.into_iter().map(|name| {
-            format!("{name} contains the reference as literal text, because it is older than the secret; publish it again to resolve the reference")
+            format!("{name} contains the reference as literal text, because it is older than the secret; publish it again with `rnacos config put` to resolve the reference")
         });
         let not_proposed = caller.release_options.proposal.map(|_| {
             format!(
@@ -243,6 +243,11 @@ impl SecretStore<'_> {
 
     /// Pins a version in all configs that pin an older one, including those that start to use the secret meanwhile.
     async fn release_version(self, caller: &Caller, id: &SecretId, number: u64) -> Result<ReleaseResult> {
+        // A proposal publishes the version that was reviewed, even after a later rotation.
+        let version = match caller.release_options.proposal {
+            Some(_) => PinnedVersion::Exact(number),
+            None => PinnedVersion::AtLeast(number),
+        };
         let mut released = ReleaseResult::default();
         for _ in 0..ROTATION_ATTEMPTS_MAX {
             let mut users = self.0.state.versions_using_secret(id);
@@ -250,7 +255,7 @@ impl SecretStore<'_> {
             if users.is_empty() || released.proposal.is_some() {
                 return Ok(released);
             }
-            match self.pin(caller, id, &users, PinnedVersion::Exact(number)).await {
+            match self.pin(caller, id, &users, version).await {
                 Ok(part) => released.merge(part),
                 Err(Error::Conflict(_)) if caller.release_options.proposal.is_none() => {}
                 Err(error) => return Err(error),

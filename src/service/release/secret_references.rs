@@ -23,7 +23,7 @@ impl Releases {
         release.steps.iter().any(|step| match &step.change {
             BatchStepOperation::Publish(publish) => {
                 reference::is_in(&publish.content)
-                    || (has_secrets && uses_secrets(&self.state.all_versions(&publish.key)))
+                    || (has_secrets && self.state.all_versions(&publish.key).uses_secrets())
             }
             BatchStepOperation::Remove(_) => false,
         })
@@ -88,7 +88,7 @@ impl Releases {
         let namespace = publish.key.namespace_id();
         let resolves = is_required
             || had_pins == Some(true)
-            || uses_secrets(stored)
+            || stored.uses_secrets()
             || self.state.secrets().in_namespace(&namespace).next().is_some();
         let changes_only_attributes =
             current.is_some_and(|now| publish.attributes(Some(now.attributes())) != *now.attributes());
@@ -161,7 +161,7 @@ impl Releases {
             let exact = requests
                 .iter()
                 .find(|request| request.name == name)
-                .and_then(|request| request.version.exact());
+                .and_then(|request| request.version.number());
             let number = exact.or_else(|| stored.iter().find_map(|version| version.pins().get(name)));
             let secret = secrets.get(&SecretId::new(&namespace, name));
             let version = secret.and_then(|secret| secret.version(number.unwrap_or(secret.released)));
@@ -215,10 +215,6 @@ impl Releases {
         }
         Ok(())
     }
-}
-
-fn uses_secrets(stored: &StoredConfigVersions) -> bool {
-    stored.iter().any(|version| !version.pins().is_empty())
 }
 
 /// Whether some listeners may need a permission for a secret that they do not need now.

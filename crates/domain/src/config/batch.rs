@@ -76,6 +76,11 @@ impl StoredConfigVersions {
             .chain(grays)
     }
 
+    /// Whether any version pins a secret.
+    pub fn uses_secrets(&self) -> bool {
+        self.iter().any(|version| !version.pins().is_empty())
+    }
+
     /// Whether any version of the config pins this secret.
     pub fn pins_secret(&self, name: &str) -> bool {
         self.iter().any(|version| version.pins().get(name).is_some())

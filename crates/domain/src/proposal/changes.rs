@@ -92,7 +92,7 @@ impl ProposedChange {
     pub fn from_batch_step(step: &BatchStep) -> ProposedChange {
         let key = step.key();
         let requested_pin =
-            |request: &PinRequest| (request.name.clone(), request.version.exact().unwrap_or(0));
+            |request: &PinRequest| (request.name.clone(), request.version.number().unwrap_or(0));
         ProposedChange {
             namespace_id: key.public_namespace().to_owned(),
             group_name: key.group().to_owned(),

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use super::{ApplyError, PendingChanges};
 use crate::model::ConfigKey;
-use crate::secret::{PinRequest, SECRETS_MAX, Secret, SecretEdit, SecretError, SecretId, VERSIONS_MAX};
+use crate::secret::{
+    PinRequest, PinnedVersion, SECRETS_MAX, Secret, SecretEdit, SecretError, SecretId, VERSIONS_MAX,
+};
 use crate::state::outcome::Outcome;
 use crate::state::{State, encode_secret, row_codec};
 
@@ -56,8 +58,9 @@ impl State {
     ) -> Result<(), ApplyError> {
         for request in requests {
             let id = SecretId::new(&key.namespace_id(), &request.name);
-            if let Some((secret, released)) = self.secrets.get(&id).zip(request.version.exact())
+            if let Some((secret, released)) = self.secrets.get(&id).zip(request.version.number())
                 && secret.released != released
+                && !(matches!(request.version, PinnedVersion::AtLeast(_)) && secret.released > released)
             {
                 let versions = secret.versions.clone();
                 self.store_secret(pending, id, Some(Secret { versions, released }))?;

@@ -112,8 +112,9 @@ fn version_from_wire(version: wire::SecretVersion) -> Result<SecretVersion, Comm
 pub(super) fn pin_request_to_wire(request: &PinRequest) -> wire::PinRequest {
     wire::PinRequest {
         name: request.name.clone(),
-        version: request.version.exact().unwrap_or(0),
+        version: request.version.number().unwrap_or(0),
         may_add: request.version == PinnedVersion::CurrentOrReleased,
+        keeps_newer: matches!(request.version, PinnedVersion::AtLeast(_)),
     }
 }
 
@@ -129,6 +130,7 @@ pub(super) fn pin_requests_from_wire(
         version: match (request.version, request.may_add) {
             (0, false) => PinnedVersion::Current,
             (0, true) => PinnedVersion::CurrentOrReleased,
+            (number, _) if request.keeps_newer => PinnedVersion::AtLeast(number),
             (number, _) => PinnedVersion::Exact(number),
         },
     };

@@ -126,6 +126,7 @@ fn secret_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
         ("a", PinnedVersion::Current),
         ("b", PinnedVersion::CurrentOrReleased),
         ("c", PinnedVersion::Exact(3)),
+        ("d", PinnedVersion::AtLeast(4)),
     ];
     let publish = Publish {
         secrets: pins
