@@ -3,7 +3,7 @@
 use std::any::{Any, TypeId};
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::message_queue::MessageQueue;
@@ -39,6 +39,9 @@ pub struct Client {
     pub(super) has_withheld_pushes: AtomicBool,
     /// True once this node has asked the client to reconnect elsewhere because the node is lagging.
     pub(super) is_evacuated: AtomicBool,
+    /// Until when the client is expected to leave because this node is missing a key for secrets, as Unix time in
+    /// seconds.
+    pub(super) missing_key_until_s: AtomicU32,
     /// True if the client is queued for a permission recheck in [`Connections::to_review`].
     needs_review: AtomicBool,
     extensions: Mutex<Option<Extensions>>,
@@ -103,6 +106,7 @@ impl Client {
             credentials: ConnectionCredentials::default(),
             has_withheld_pushes: AtomicBool::new(false),
             is_evacuated: AtomicBool::new(false),
+            missing_key_until_s: AtomicU32::new(0),
             needs_review: AtomicBool::new(false),
             extensions: Mutex::new(Some(Extensions::new())),
         }

@@ -93,12 +93,16 @@ impl Call {
         self.admitted.as_ref().map(drop).map_err(Clone::clone)
     }
 
-    /// Fails if this node is lagging and the client is still connected although it was asked to reconnect to another
-    /// node. The Go SDK obeys a `ConnectResetRequest` only if its next health check fails, and the Python SDK cannot
+    /// Fails if the client is still connected although it was asked to leave this node, which is lagging or is missing
+    /// a key. The Go SDK obeys a `ConnectResetRequest` only if its next health check fails, and the Python SDK cannot
     /// parse one.
-    pub(super) fn reject_if_redirected_and_lagging(&self) -> Result<(), Failure> {
+    pub(super) fn reject_if_redirected(&self) -> Result<(), Failure> {
         if self.client.is_evacuated.load(Relaxed) {
             self.gateway.readiness.check_not_lagging()?;
+        }
+        if self.client.is_redirected_for_key() {
+            let reason = "this node cannot decrypt the secrets of a config; use another node";
+            return Err(engine::error::Error::Unavailable(reason.to_owned()).into());
         }
         Ok(())
     }

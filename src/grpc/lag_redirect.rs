@@ -23,6 +23,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// request.
 const BACKOFF_MIN: Duration = Duration::from_secs(5);
 const BACKOFF_MAX: Duration = Duration::from_secs(300);
+/// Lifetime of a redirect for a missing key, in seconds. Each check renews it.
+const MISSING_KEY_MARK_S: i64 = 3;
 
 /// Remote address, reported address and application name.
 type ApplicationKey = (IpAddr, Box<str>, Box<str>);
@@ -84,11 +86,31 @@ pub(super) async fn redirect_clients_without_secret_key(gateway: Arc<Gateway>) {
         let now = clock::now();
         if !ids.is_empty() {
             let mut clients = gateway.connections.clients();
-            clients
-                .retain(|client| ids.contains(&*client.id) && backoffs.is_due(application_key(client), now));
+            clients.retain(|client| ids.contains(&*client.id));
+            clients.retain(|client| {
+                let is_due = backoffs.is_due(application_key(client), now);
+                if is_due || client.is_redirected_for_key() {
+                    client.mark_redirected_for_key();
+                }
+                is_due
+            });
             redirect_in_batches(&clients, None, &gateway.metrics, || true).await;
         }
         backoffs.remove_disconnected(now);
+    }
+}
+
+impl Client {
+    /// Whether the client was asked to reconnect because of a missing key, and the reason still applies.
+    pub(super) fn is_redirected_for_key(&self) -> bool {
+        let until_s = self.missing_key_until_s.load(Relaxed);
+        until_s != 0 && i64::from(until_s) > clock::wall_ms() / 1_000
+    }
+
+    /// Makes health checks and listen requests fail for the next seconds. Some SDKs reconnect only then.
+    pub(super) fn mark_redirected_for_key(&self) {
+        let until_s = u32::try_from(clock::wall_ms() / 1_000 + MISSING_KEY_MARK_S);
+        self.missing_key_until_s.store(until_s.unwrap_or(0), Relaxed);
     }
 }
 

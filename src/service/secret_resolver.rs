@@ -89,6 +89,7 @@ impl SecretResolver {
     /// `Denied` without the permissions. `Unavailable` if this node cannot decrypt a value; never "not found", because
     /// SDKs would delete their copy of the config.
     pub async fn resolve(&self, who: &Identity, version: &SelectedVersion) -> Result<(Bytes, Md5)> {
+        let values = self.pinned_values(version)?;
         let may_read =
             || SecretAccess(&self.access).may_read_config(who, version.key(), version.pins().names());
         let denied = AccessDenied::NoSecretReadPermission;
@@ -102,7 +103,6 @@ impl SecretResolver {
         if !is_allowed {
             return Err(denied.into());
         }
-        let values = self.pinned_values(version)?;
         let content = self.insert_values(version, &values)?;
         let md5 = self.cached_md5(version, &values, || Ok(Md5::of(&content)))?;
         Ok((Bytes::from_owner(content), md5))

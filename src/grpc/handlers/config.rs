@@ -120,13 +120,33 @@ async fn read_config(
     let reports_late = listen::record_read(call, &key);
     let mut reading = services.configs.read(&key, tag, &gray_match_properties(call));
     if let Some(stored) = reading.take_if(|stored| stored.uses_secrets()) {
-        let who = call.identity.get().unwrap_or(&Identity::Anonymous);
-        reading = Some(Box::pin(services.configs.resolve_secrets(who, stored)).await?);
+        reading = Some(Box::pin(resolve_secrets(call, &key, stored)).await?);
     }
     if reports_late && let Some(reading) = &reading {
         listen::record_received_version(call, &key, reading);
     }
     Ok(reading)
+}
+
+/// Resolves the secrets of a config. If only another node can, asks the client to retry there.
+async fn resolve_secrets(
+    call: &Call,
+    key: &ConfigKey,
+    stored: ServedVersion,
+) -> Result<ServedVersion, Error> {
+    let (configs, who) = (
+        &call.services().configs,
+        call.identity.get().unwrap_or(&Identity::Anonymous),
+    );
+    let resolved = configs.resolve_secrets(who, stored).await;
+    if matches!(resolved, Err(Error::Unavailable(_)))
+        && !call.client.is_redirected_for_key()
+        && configs.releases.resolver.is_resolvable_only_elsewhere(key).await
+    {
+        call.client.mark_redirected_for_key();
+        call.client.request_reconnect(None);
+    }
+    resolved
 }
 
 /// The client properties that gray rules match against.

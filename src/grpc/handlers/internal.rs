@@ -18,7 +18,7 @@ async fn health_check<'a>(
 ) -> Result<HealthCheckResponse<'a>, Failure> {
     // Naming clients may stay on a lagging node: it serves their instances, and the Python SDK is slow to re-register
     // them.
-    if let Err(lagging) = call.reject_if_redirected_and_lagging()
+    if let Err(lagging) = call.reject_if_redirected()
         && call
             .client
             .find_extension::<naming::NamingClientState>()

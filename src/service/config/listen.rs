@@ -131,7 +131,8 @@ impl Configs {
     /// a change. Empty if there is no change or if the server is stopping.
     ///
     /// # Errors
-    /// `Unavailable`: a config differs, and there is no leader to confirm that this node has the newer version.
+    /// `Unavailable`: a config differs, and there is no leader to confirm that this node has the newer version;
+    /// or nothing has changed, and this node cannot decrypt the secrets of a config.
     /// `Overloaded`: there are too many watches; this error is delayed so that the client does not retry immediately.
     /// `AccessDenied`: the client may no longer read any of the configs.
     ///
@@ -147,7 +148,24 @@ impl Configs {
             None => compare_once(self, listen, clock::now() + self.log.write_timeout(), may_read).await,
             Some(hold) => {
                 let deadline = clock::now() + hold;
-                wait_for_changes(self, &self.push, &self.stopping, listen, deadline, may_read).await
+                let keys = listen.entries.iter().map(|entry| &entry.key);
+                let checked: Vec<_> = match self.state.has_secrets() {
+                    true => keys
+                        .filter(|key| self.state.all_versions(key).uses_secrets())
+                        .cloned()
+                        .collect(),
+                    false => Vec::new(),
+                };
+                let changed =
+                    wait_for_changes(self, &self.push, &self.stopping, listen, deadline, may_read).await?;
+                // The error makes the SDK try another node. It comes last, so that the changes of other configs still
+                // reach a client that knows only this node.
+                if changed.is_empty() {
+                    checked
+                        .iter()
+                        .try_for_each(|key| self.releases.resolver.check_resolvable(key))?;
+                }
+                Ok(changed)
             }
         }
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::SecretResolver;
 use crate::service::peer_queries::PeerQuery;
 use domain::config::SelectedVersion;
+use domain::model::ConfigKey;
 use domain::secret::{EncryptedValue, KeyFingerprint, SecretId, Secrets};
 use engine::error::{Error, Result};
 
@@ -29,9 +30,10 @@ impl SecretResolver {
         let (mut common, mut has_silent_member) = (keys.fingerprints(), false);
         if common.is_empty() {
             return Err(Error::Invalid(format!(
-                "node {} has no key for secrets. Create one, copy it to all nodes, and restart each node with the setting:\n  \
-                 (umask 077; rnacos secret new-key > /etc/rnacos/secrets.key)\n  \
-                 export RNACOS_SECRETS_KEY_FILE=/etc/rnacos/secrets.key",
+                "node {} has no key for secrets. Create one as the user that runs the server, copy it to all nodes, and \
+                 restart each node with the setting:\n  \
+                 (umask 077; rnacos secret new-key >> secrets.key)\n  \
+                 export RNACOS_SECRETS_KEY_FILE=$PWD/secrets.key",
                 self.peers.own_id()
             )));
         }
@@ -100,9 +102,31 @@ impl SecretResolver {
         failure.into_iter().chain(unresolvable).collect()
     }
 
+    /// Checks that this node has the keys for all versions of a config.
+    pub(in crate::service) fn check_resolvable(&self, key: &ConfigKey) -> Result<()> {
+        self.state
+            .all_versions(key)
+            .iter()
+            .try_for_each(|version| self.pinned_values(&version).map(drop))
+    }
+
+    /// Whether this node is missing a key for a config, and another member has it.
+    pub async fn is_resolvable_only_elsewhere(&self, key: &ConfigKey) -> bool {
+        let versions = self.state.all_versions(key).iter().collect();
+        !self.resolvable_only_elsewhere(versions).await.is_empty()
+    }
+
     /// The gRPC connections that listen to a config which this node cannot resolve, but another member can.
     pub async fn connections_to_redirect(&self) -> BTreeSet<String> {
-        let mut versions = self.unresolvable_versions();
+        let versions = self.resolvable_only_elsewhere(self.unresolvable_versions()).await;
+        let listeners = versions
+            .iter()
+            .flat_map(|version| self.push.listening_clients(version.key()));
+        let applications = listeners.filter(|(watcher, _)| watcher.secret_reader().is_some());
+        applications.map(|(watcher, _)| watcher.id().to_owned()).collect()
+    }
+
+    async fn resolvable_only_elsewhere(&self, mut versions: Vec<SelectedVersion>) -> Vec<SelectedVersion> {
         if !versions.is_empty() {
             let members = self
                 .peers
@@ -119,11 +143,7 @@ impl SecretResolver {
                         .any(|theirs| missing.iter().all(|key| theirs.contains(key)))
             });
         }
-        let listeners = versions
-            .iter()
-            .flat_map(|version| self.push.listening_clients(version.key()));
-        let applications = listeners.filter(|(watcher, _)| watcher.secret_reader().is_some());
-        applications.map(|(watcher, _)| watcher.id().to_owned()).collect()
+        versions
     }
 }
 

@@ -74,7 +74,7 @@ async fn find_changed_configs(
     }
     // Check for a pending redirect here too: the Python SDK repeats its listen request every 5 s instead of sending
     // health checks.
-    call.reject_if_redirected_and_lagging()?;
+    call.reject_if_redirected()?;
     let permissions = call.client_permissions();
     if !permissions.is_authenticated() {
         admitted.clone()?;
