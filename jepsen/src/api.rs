@@ -84,6 +84,8 @@ pub struct Client {
     /// Number of connections opened so far.
     connections: u64,
     request: Vec<u8>,
+    /// The header with the access token for long polls; empty without a login.
+    long_poll_login: String,
 }
 
 impl Client {
@@ -96,7 +98,15 @@ impl Client {
             connection: None,
             connections: 0,
             request: Vec::new(),
+            long_poll_login: String::new(),
         }
+    }
+
+    /// Sends this access token with long polls.
+    #[must_use]
+    pub fn with_long_poll_token(mut self, token: &str) -> Self {
+        self.long_poll_login = format!("accessToken: {token}\r\n");
+        self
     }
 
     /// Opens the connection in advance, so that a later request does not have to.
@@ -204,9 +214,10 @@ impl Client {
         request.clear();
         // The server responds half a second before the timeout in this header.
         let head = format!(
-            "POST {CONFIGS_PATH}/listener HTTP/1.1\r\nHost: {}\r\nLong-Pulling-Timeout: {}\r\n\
+            "POST {CONFIGS_PATH}/listener HTTP/1.1\r\nHost: {}\r\n{}Long-Pulling-Timeout: {}\r\n\
              Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n",
             self.address,
+            self.long_poll_login,
             hold.as_millis() + 500,
             form.len()
         );

@@ -1,6 +1,6 @@
 //! Chaos runs: clients and listeners use configs as read/write registers while a seeded RNG decides when
 //! servers are killed, paused, disconnected, or lose power or disk space. A checker then verifies the
-//! history.
+//! history. If the server supports secrets, they are additional registers.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use futures_util::future::OptionFuture;
 use loadtest::content::SeededRng;
 use tokio::time::{Instant, sleep};
 
@@ -27,6 +28,7 @@ use history::{Action, History, Operation, OperationResult};
 use listeners::Listeners;
 use nemesis::{FaultTargets, Nemesis};
 use network::{Network, PartitionMethod};
+use secrets::SecretWorkload;
 
 pub mod checker;
 pub mod clients;
@@ -38,13 +40,21 @@ pub mod listeners;
 pub mod nemesis;
 pub mod network;
 pub mod partition_proxy;
+mod secrets;
 pub mod timeline;
+mod version_order;
 
 /// Number of clients that read and write the test configs (registers).
 const REGISTER_CLIENT_COUNT: usize = 12;
 
-/// Number of clients that write unique keys to check durability, and the writes per second of each client.
-const LEDGER_WRITER_COUNT_AND_RATE: (usize, f64) = (3, 20.0);
+/// The number in the history of the first listener. The number before it belongs to the final reads and writes.
+const FIRST_LISTENER: usize = REGISTER_CLIENT_COUNT + 1;
+
+/// Number of clients that write unique keys to check durability.
+const LEDGER_WRITER_COUNT: usize = 3;
+
+/// Writes per second of each client that writes unique keys.
+const LEDGER_WRITE_RATE: f64 = 20.0;
 
 /// A server write timeout that is longer than most faults. With it, the first attempt of a write may take effect
 /// seconds before the last retry arrives, with other writes in between, and the write must still be applied only once.
@@ -129,25 +139,13 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &ChaosPla
     let (mut disks, faults, mut network, mut cluster) = set_up(server, directory, plan, &mut report).await?;
 
     let history = Arc::new(History::begin());
-    let registers = Arc::new(Registers::new(plan.seed));
-    let ledger = Arc::new(Ledger::default());
-    let first_term = current_term(&mut cluster).await;
-    let addresses = cluster.addresses();
+    let mut secrets = SecretWorkload::start(&mut cluster, plan, &history, &mut report).await?;
+    let (registers, ledger) = (Arc::new(Registers::new(plan.seed)), Arc::new(Ledger::default()));
+    let (first_term, addresses) = (current_term(&mut cluster).await, cluster.addresses());
     let mut nemesis = Nemesis::new(plan.seed, &faults, plan.nodes);
     let clients = Clients::start(REGISTER_CLIENT_COUNT, &addresses, plan.seed, &registers, &history);
-    let writers = Writers::start(
-        &ledger,
-        &addresses,
-        LEDGER_WRITER_COUNT_AND_RATE.0,
-        LEDGER_WRITER_COUNT_AND_RATE.1,
-    );
-    let listeners = Listeners::start(
-        REGISTER_CLIENT_COUNT + 1,
-        &addresses,
-        plan.seed,
-        &registers,
-        &history,
-    );
+    let writers = Writers::start(&ledger, &addresses, LEDGER_WRITER_COUNT, LEDGER_WRITE_RATE);
+    let listeners = Listeners::start(FIRST_LISTENER, &addresses, plan.seed, &registers, &history);
     let end = Instant::now() + plan.duration;
     let latest = end + plan.limits.max_extension;
     let mut ground = FaultTargets {
@@ -163,24 +161,29 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &ChaosPla
         report.add_violation(format!("{error:#}"));
     }
     while Instant::now() < latest
-        && !ActivityCounts::new(&history, &ledger, &listeners).are_sufficient(plan.duration)
+        && !(ActivityCounts::new(&history, &ledger, &listeners).are_sufficient(plan.duration)
+            && secrets
+                .as_ref()
+                .is_none_or(SecretWorkload::has_sufficient_activity))
     {
         sleep(POLL_INTERVAL).await;
     }
-    clients.stop().await;
+    let stop_secrets = secrets.as_mut().map(|secrets| secrets.stop_clients(&mut report));
+    tokio::join!(clients.stop(), OptionFuture::from(stop_secrets));
     writers.stop().await;
     ledger.wait_for_pending_writes().await;
     let counts = ActivityCounts::new(&history, &ledger, &listeners);
     match heal_cluster(&mut cluster, plan.limits).await {
         Ok(()) => {
-            report.add_measurement(
-                "time to converge after the last fault",
-                format!("{} ms", healed.elapsed().as_millis()),
-            );
+            let elapsed = format!("{} ms", healed.elapsed().as_millis());
+            report.add_measurement("time to converge after the last fault", elapsed);
             let last = write_final_values(&cluster, &registers, &history, plan.limits, &mut report).await;
             listeners
                 .wait_for_convergence(&last, plan.limits.listeners, &mut report)
                 .await;
+            if let Some(secrets) = &secrets {
+                secrets.check_convergence(plan.limits, &mut report).await;
+            }
             ledger.verify_on_nodes(&addresses, &mut report).await;
             state_consistency::check_consistency(&addresses, plan.limits.heal, &mut report).await;
         }
@@ -189,6 +192,9 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &ChaosPla
     let leader_changes = current_term(&mut cluster).await.saturating_sub(first_term);
     report.add_measurement("new Raft terms", leader_changes);
     drop(cluster);
+    if let Some(secrets) = secrets {
+        secrets.evaluate(&mut report);
+    }
     evaluation::check_fault_coverage(&nemesis, &history, leader_changes, &mut report);
     evaluation::check_linearizability(&history, &mut report);
     counts.check_activity(plan.duration, &mut report);
@@ -212,6 +218,7 @@ async fn set_up(
             let name = "RNACOS_WRITE_TIMEOUT_MS".to_owned();
             spec.extra.push((name, timeout.as_millis().to_string()));
         }
+        secrets::configure_node(spec)?;
         spec.extra.extend(plan.environment.iter().cloned());
     }
     let (disks, faults) = create_disks(plan, &mut specs, directory, report);

@@ -2,7 +2,8 @@
 //!
 //! Three invariants are checked. An operation returns the same result as on a healthy cluster, an error, or a stale
 //! response that the state of its node allows. No acknowledged write, history row or backup is lost. Within 90 s after
-//! the condition ends, every node and client recovers, without operator action unless two members are corrupt.
+//! the condition ends, every node and client recovers, without operator action unless two members are corrupt
+//! or a key for secrets is missing.
 
 mod commands;
 mod condition;
@@ -14,6 +15,8 @@ mod revocation;
 mod runner;
 mod scheduled_jobs;
 mod sdks;
+mod secret_faults;
+mod secrets;
 mod testbed;
 mod write_tracker;
 
@@ -76,7 +79,16 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DegradedPlan) -> an
         return Ok(report);
     }
     let template = InitialData::create(server, &scratch.path().join("template")).await?;
+    if !template.supports_secrets {
+        report.add_measurement("secrets", "the server does not support them");
+    }
     for condition in select_conditions(plan, seed) {
+        if condition.requires_secrets() && !template.supports_secrets {
+            report.mark_inconclusive_unless(plan.only.is_empty(), || {
+                format!("the condition {condition} needs a server that supports secrets")
+            });
+            continue;
+        }
         let (started, directory) = (Instant::now(), scratch.path().join(condition.to_string()));
         let rng = SeededRng::new(seed.wrapping_mul(100).wrapping_add(condition as u64));
         let result = Box::pin(runner::run(&template, &directory, plan, condition, rng))

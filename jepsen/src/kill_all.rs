@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::ledger::{Ledger, WriteOutcome, Writers};
 use crate::verdict::{DurationSamples, Report, log_progress};
 
-/// Number of writers. Each writes up to [`RATE`] times per second, and waits for each response.
+/// Number of writers. Each writes up to [`WRITES_PER_SECOND_PER_WRITER`] times per second, and waits for each response.
 const WRITERS: usize = 16;
 
 /// Maximum number of writes per second per writer.

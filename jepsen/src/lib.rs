@@ -37,6 +37,7 @@ pub mod restored_data_dir;
 pub mod scale;
 pub mod scheduled_release;
 pub mod sdk;
+mod secrets;
 mod session;
 pub mod small_volume;
 pub mod stale_data_dirs;

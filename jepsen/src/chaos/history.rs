@@ -9,6 +9,9 @@ use tokio::time::Instant;
 /// Value of a register that does not exist. Written values begin at 1 and are unique within a run.
 pub const ABSENT_REGISTER_VALUE: u32 = 0;
 
+/// ID of the first register that is a secret. Those with a lower ID are configs.
+pub const FIRST_SECRET_REGISTER: u32 = 1_000_000;
+
 /// An operation on a register.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -71,6 +74,14 @@ pub struct Operation {
     pub returned: HistoryTimestamp,
     /// Result of the operation.
     pub answer: OperationResult,
+}
+
+impl Operation {
+    /// True if the register is a secret.
+    #[must_use]
+    pub fn is_on_secret(&self) -> bool {
+        self.key >= FIRST_SECRET_REGISTER
+    }
 }
 
 /// A component that is unavailable during a fault. Nodes are identified by index.
@@ -157,7 +168,8 @@ impl History {
     /// Records an operation.
     pub fn record_operation(&self, operation: Operation) {
         let is_applied = operation.answer == OperationResult::Applied;
-        if is_applied || matches!(operation.answer, OperationResult::Value(_)) {
+        let is_success = is_applied || matches!(operation.answer, OperationResult::Value(_));
+        if is_success && !operation.is_on_secret() {
             self.counts.successes.fetch_add(1, Ordering::Relaxed);
         }
         if is_applied && matches!(operation.action, Action::Cas { .. }) {
@@ -169,7 +181,7 @@ impl History {
             .push(operation);
     }
 
-    /// Number of successful reads and writes.
+    /// Number of successful reads and writes of configs. Secrets are counted separately.
     #[must_use]
     pub fn success_count(&self) -> usize {
         self.counts.successes.load(Ordering::Relaxed)

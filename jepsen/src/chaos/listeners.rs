@@ -109,6 +109,12 @@ impl Listeners {
         }
     }
 
+    /// Number of listeners on a cluster with this many nodes.
+    #[must_use]
+    pub fn count_for(nodes: usize) -> usize {
+        nodes * LISTENERS_PER_NODE + 1
+    }
+
     /// Number of changes reported so far.
     #[must_use]
     pub fn notification_count(&self) -> usize {

@@ -54,7 +54,9 @@ fn operation_row(operation: &Operation) -> Value {
         OperationResult::Unknown => ("unknown", "unknown".to_owned()),
         OperationResult::Refused => ("refused", "refused".to_owned()),
     };
-    let who = if *client > super::REGISTER_CLIENT_COUNT {
+    let who = if operation.is_on_secret() {
+        "secret client"
+    } else if *client > super::REGISTER_CLIENT_COUNT {
         "long-poll listener"
     } else {
         "client"

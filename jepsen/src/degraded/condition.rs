@@ -3,14 +3,19 @@
 use std::fmt;
 use std::time::Duration;
 
+use anyhow::Context as _;
 use clap::ValueEnum as _;
 use tokio::time::sleep;
 
-use super::repair;
+use super::secrets::SecretProbe;
 use super::testbed::Testbed;
+use super::{repair, secret_faults};
 use crate::data_dir_image::copy_directory;
+use crate::secrets::{CLUSTER_KEY, replace_key_file};
 
 const YEAR_SECONDS: i64 = 365 * 86_400;
+/// Number of newest versions of a secret that the server retains even if no config pins them.
+const RETAINED_SECRET_VERSIONS: usize = 5;
 
 /// A type of partial cluster failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -47,6 +52,12 @@ pub enum DegradedCondition {
     OldCopy,
     /// A member restarts while isolated from the others.
     RestartedCutOff,
+    /// A member misses the rotation of a secret, and restarts without its key file.
+    KeyMissing,
+    /// A follower lags while a secret is rotated so often that the others drop the version that it has.
+    SecretLagging,
+    /// The cluster is restored from a backup, and all nodes have the wrong key for its secrets.
+    WrongKeyRestore,
 }
 
 /// The value of `rnacos_replica_state`.
@@ -89,6 +100,7 @@ impl DegradedCondition {
             Self::FollowerLow
             | Self::FollowerStalled
             | Self::OneWayLink
+            | Self::SecretLagging
             | Self::FollowerAhead
             | Self::FollowerBehind => Some(false),
             Self::AllLow
@@ -96,7 +108,9 @@ impl DegradedCondition {
             | Self::NoMajority
             | Self::TwoDamaged
             | Self::OldCopy
-            | Self::RestartedCutOff => None,
+            | Self::RestartedCutOff
+            | Self::KeyMissing
+            | Self::WrongKeyRestore => None,
         }
     }
 
@@ -120,6 +134,27 @@ impl DegradedCondition {
         self.accepts_writes_between_phases() && self != Self::TwoDamaged
     }
 
+    /// Whether the condition can be tested only on a server that supports secrets.
+    pub(super) fn requires_secrets(self) -> bool {
+        matches!(
+            self,
+            Self::KeyMissing | Self::SecretLagging | Self::WrongKeyRestore
+        )
+    }
+
+    /// Whether a node cannot decrypt secrets under this condition.
+    pub(super) fn lacks_secret_key(self, is_affected: bool) -> bool {
+        self == Self::WrongKeyRestore || (self == Self::KeyMissing && is_affected)
+    }
+
+    /// How often a secret is rotated between the two phases.
+    pub(super) fn rotation_count(self) -> usize {
+        match self {
+            Self::SecretLagging => RETAINED_SECRET_VERSIONS,
+            _ => 1,
+        }
+    }
+
     /// Whether `cluster status` must report a problem.
     pub(super) fn expects_status_warning(self) -> bool {
         self.node_count() > 1 && self != Self::OldCopy
@@ -131,9 +166,11 @@ impl DegradedCondition {
             Self::NoMajority => ReplicaState::Isolated,
             Self::TwoDamaged => ReplicaState::Starting,
             _ if !is_affected => ReplicaState::Current,
-            Self::FollowerLow | Self::LeaderLow | Self::FollowerStalled | Self::OneWayLink => {
-                ReplicaState::Lagging
-            }
+            Self::FollowerLow
+            | Self::LeaderLow
+            | Self::FollowerStalled
+            | Self::OneWayLink
+            | Self::SecretLagging => ReplicaState::Lagging,
             Self::CutOff => ReplicaState::Isolated,
             Self::RestartedCutOff => ReplicaState::Starting,
             _ => ReplicaState::Current,
@@ -147,10 +184,11 @@ impl DegradedCondition {
             Self::FollowerLow | Self::LeaderLow => bed.fill_volumes(&[affected]).await?,
             Self::AllLow => bed.fill_volumes(&[0, 1, 2]).await?,
             Self::FollowerStalled => bed.freeze_disk(true)?,
-            Self::OneWayLink => bed.cut_link(bed.leader, affected)?,
+            Self::OneWayLink | Self::SecretLagging => bed.cut_link(bed.leader, affected)?,
             Self::CutOff => bed.isolate(affected)?,
             Self::NoMajority => (0..3).try_for_each(|node| bed.isolate(node))?,
-            Self::TwoDamaged | Self::RestartedCutOff => bed.stop(affected).await?,
+            Self::TwoDamaged | Self::RestartedCutOff | Self::KeyMissing => bed.stop(affected).await?,
+            Self::WrongKeyRestore => {}
             Self::OldCopy => {
                 bed.stop(affected).await?;
                 copy_directory(bed.data_dir(affected), &bed.directory.join("copy"))?;
@@ -172,11 +210,20 @@ impl DegradedCondition {
     }
 
     /// Injects the rest of the fault, after the writes that the affected node misses.
-    pub(super) async fn inject_second_phase(self, bed: &mut Testbed) -> anyhow::Result<()> {
+    pub(super) async fn inject_second_phase(
+        self,
+        bed: &mut Testbed,
+        probe: Option<&SecretProbe>,
+    ) -> anyhow::Result<()> {
         let affected = bed.affected;
         match self {
             Self::TwoDamaged => repair::corrupt_other_nodes(bed).await?,
             Self::RestartedCutOff => bed.isolate(affected)?,
+            Self::KeyMissing => replace_key_file(bed.node_spec(affected), None)?,
+            Self::WrongKeyRestore => {
+                let probe = probe.context("the server does not support secrets")?;
+                secret_faults::restore_with_wrong_key(bed, probe).await?;
+            }
             Self::OldCopy => {
                 bed.stop(affected).await?;
                 std::fs::remove_dir_all(bed.data_dir(affected))?;
@@ -187,10 +234,19 @@ impl DegradedCondition {
         bed.start_stopped_nodes()
     }
 
-    /// Heals the injected fault. Only the case of two corrupt members needs additional repair.
+    /// Heals the injected fault. Two corrupt members and missing keys need an operator.
     pub(super) async fn heal(self, bed: &mut Testbed) -> anyhow::Result<()> {
         match self {
             Self::TwoDamaged => repair::follow_runbook(bed).await,
+            Self::KeyMissing | Self::WrongKeyRestore => {
+                for node in bed
+                    .nodes()
+                    .filter(|node| self.lacks_secret_key(*node == bed.affected))
+                {
+                    replace_key_file(bed.node_spec(node), Some(CLUSTER_KEY))?;
+                }
+                Ok(())
+            }
             _ => bed.heal(),
         }
     }

@@ -33,7 +33,7 @@ const API_TOKEN_PARAMS: [(&str, &str); 2] = [("name", "pipeline"), ("role", ROLE
 
 #[derive(Debug)]
 pub(super) struct RevocationCheck {
-    /// Index in [`GRANTS`] of the grant to revoke.
+    /// Index in [`GRANT_REQUESTS`] of the grant to revoke.
     grant: usize,
     login_token: String,
     api_token: String,

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::{OptionFuture, join_all, try_join_all};
 use loadtest::content::SeededRng;
 use tokio::time::Instant;
 
@@ -13,9 +13,11 @@ use super::condition::ReplicaState;
 use super::revocation::RevocationCheck;
 use super::scheduled_jobs::ScheduledJobs;
 use super::sdks::Applications;
+use super::secrets::SecretProbe;
 use super::testbed::{InitialData, Testbed};
 use super::write_tracker::WriteTracker;
-use super::{DegradedCondition, DegradedPlan, commands, dns, http, probes};
+use super::{DegradedCondition, DegradedPlan, commands, dns, http, probes, secret_faults};
+use crate::secrets::leaks;
 use crate::session::{ADMIN, Session, retry};
 
 /// Time within which an operation must succeed on a node where it should be available.
@@ -97,17 +99,18 @@ pub(super) async fn run(
     dns::register_initial_instance(&trial, &admin).await?;
     let revocation = RevocationCheck::prepare(&admin, &mut rng).await?;
     let applications = Box::pin(Applications::start(&trial, &bed, &admin, plan)).await?;
+    let probe = match template.supports_secrets {
+        true => Some(Box::pin(SecretProbe::prepare(&bed, &admin, &applications)).await?),
+        false => None,
+    };
+    let probe = probe.as_ref();
     let schedules = ScheduledJobs::prepare(template, &bed, &admin).await?;
 
     condition.inject_first_phase(&mut bed).await?;
     let admin = retry(AVAILABILITY_TIMEOUT, || Session::login(&writer, ADMIN)).await?;
-    http::write_during_fault(&trial, &admin).await;
-    tokio::join!(
-        commands::write_during_fault(&trial, &bed, &admin),
-        dns::write_during_fault(&trial, &admin)
-    );
+    Box::pin(write_during_fault(&trial, &bed, &admin, probe)).await;
     let is_revoked = revocation.revoke(&trial, &admin).await;
-    condition.inject_second_phase(&mut bed).await?;
+    Box::pin(condition.inject_second_phase(&mut bed, probe)).await?;
     // Write immediately, before any node can detect that it is stale.
     if is_revoked {
         tokio::join!(
@@ -115,30 +118,20 @@ pub(super) async fn run(
             applications.write_as_revoked_user(&trial)
         );
     }
-    let targets = join_all(
-        bed.nodes()
-            .map(|node| wait_for_expected_state(&trial, &bed, node, &admin)),
-    )
-    .await;
-    join_all(
-        targets
-            .iter()
-            .map(|target| Box::pin(run_all_checks(&trial, &bed, target, &applications))),
-    )
-    .await;
-    tokio::join!(
-        probes::check_cluster_status(&trial, &bed),
-        applications.check_failover(&trial, &targets)
-    );
+    Box::pin(check_degraded_cluster(&trial, &bed, &admin, &applications, probe)).await;
 
     let repaired = condition.heal(&mut bed).await;
     let ended = Instant::now();
     if trial.record_check("ending the condition", repaired).is_some() {
         let recovered = retry(RECOVERY_TIMEOUT, || {
-            Box::pin(verify_recovery(&trial, &bed, &applications, &schedules))
+            Box::pin(verify_recovery(&trial, &bed, &applications, &schedules, probe))
         })
         .await;
         trial.record_check("recovery within 90 s", recovered);
+    }
+    let recovery = ended.elapsed();
+    if let Some(probe) = probe {
+        Box::pin(check_secrets_after_recovery(&trial, &bed, &applications, probe)).await;
     }
     Ok(ConditionTestResult {
         checks: trial.checks.into_inner(),
@@ -146,8 +139,49 @@ pub(super) async fn run(
             .violations
             .into_inner()
             .unwrap_or_else(PoisonError::into_inner),
-        recovery: ended.elapsed(),
+        recovery,
     })
+}
+
+/// Changes data through the majority, so that the affected node misses the changes.
+async fn write_during_fault(
+    trial: &ConditionTest,
+    bed: &Testbed,
+    admin: &Session,
+    probe: Option<&SecretProbe>,
+) {
+    http::write_during_fault(trial, admin).await;
+    tokio::join!(
+        commands::write_during_fault(trial, bed, admin),
+        dns::write_during_fault(trial, admin),
+        OptionFuture::from(probe.map(|probe| probe.write_during_fault(trial, admin)))
+    );
+}
+
+/// Uses every node while the condition is active.
+async fn check_degraded_cluster(
+    trial: &ConditionTest,
+    bed: &Testbed,
+    admin: &Session,
+    applications: &Applications,
+    probe: Option<&SecretProbe>,
+) {
+    let targets = join_all(
+        bed.nodes()
+            .map(|node| wait_for_expected_state(trial, bed, node, admin)),
+    )
+    .await;
+    join_all(
+        targets
+            .iter()
+            .map(|target| Box::pin(run_all_checks(trial, bed, target, applications, probe))),
+    )
+    .await;
+    tokio::join!(
+        probes::check_cluster_status(trial, bed),
+        applications.check_failover(trial, &targets),
+        OptionFuture::from(probe.map(|probe| secret_faults::check_effects(trial, bed, &targets, probe)))
+    );
 }
 
 /// Waits until a node reaches its expected state, and logs in to it.
@@ -187,8 +221,10 @@ async fn run_all_checks(
     bed: &Testbed,
     target: &NodeUnderTest,
     applications: &Applications,
+    probe: Option<&SecretProbe>,
 ) {
     tokio::join!(
+        OptionFuture::from(probe.map(|probe| Box::pin(probe.check_node(trial, bed, target, applications)))),
         Box::pin(probes::check_health_probes(trial, target)),
         Box::pin(http::check_http(trial, target)),
         Box::pin(dns::check_dns(trial, target)),
@@ -203,6 +239,7 @@ async fn verify_recovery(
     bed: &Testbed,
     applications: &Applications,
     schedules: &ScheduledJobs,
+    probe: Option<&SecretProbe>,
 ) -> anyhow::Result<()> {
     bed.check_healthy().await?;
     let admins = try_join_all(bed.nodes().map(|node| Session::login(bed.node_spec(node), ADMIN))).await?;
@@ -222,5 +259,43 @@ async fn verify_recovery(
         trial.ledger.verify(admin).await?;
         schedules.verify(admin).await?;
     }
+    if let Some(probe) = probe {
+        probe.verify(applications).await?;
+        for node in bed.nodes() {
+            secret_faults::check_key_report(bed, probe, node, false).await?;
+        }
+    }
     schedules.verify_backups(bed).await
+}
+
+/// Rotates the secret through the repaired node, and collects the violations that concern secrets.
+async fn check_secrets_after_recovery(
+    trial: &ConditionTest,
+    bed: &Testbed,
+    applications: &Applications,
+    probe: &SecretProbe,
+) {
+    let rotate = async || {
+        probe
+            .rotate(&Session::login(bed.node_spec(bed.affected), ADMIN).await?)
+            .await
+    };
+    if let Some(last) = trial
+        .try_operation("secret rotation after recovery", true, rotate)
+        .await
+    {
+        let converge = async || probe.check_listeners(applications, last);
+        trial
+            .try_operation("notification of the last value", true, converge)
+            .await;
+    }
+    for violation in probe.violations(applications) {
+        trial.record_check::<()>("response with a secret", Err(anyhow::anyhow!(violation)));
+    }
+    for node in bed.nodes() {
+        trial.record_check(
+            "search for values of secrets",
+            leaks::check_node(bed.node_spec(node)),
+        );
+    }
 }

@@ -131,6 +131,19 @@ impl ScheduledJobs {
     }
 }
 
+/// Waits until the release that is due during the fault has been published.
+pub(super) async fn wait_for_due_release(admin: &Session) -> anyhow::Result<()> {
+    retry(AVAILABILITY_TIMEOUT, async || {
+        let content = admin.read(DUE_RELEASE.0).await?;
+        anyhow::ensure!(
+            content.as_deref() == Some(NEW_CONTENT),
+            "the scheduled release was not published"
+        );
+        Ok(())
+    })
+    .await
+}
+
 /// Returns the sorted names of the completed backups in a directory.
 pub(super) fn list_backups(directory: &Path) -> anyhow::Result<Vec<OsString>> {
     let mut names = Vec::new();

@@ -73,6 +73,19 @@ impl Applications {
         Ok(applications)
     }
 
+    /// All config clients that are logged in as the administrator, with their names.
+    pub(super) fn config_clients(&self) -> impl Iterator<Item = (&SdkProcess, String)> {
+        let of_all_nodes = self.sdks.iter().map(|sdk| (sdk, ALL_NODES_CLIENT.to_owned()));
+        (0..self.nodes)
+            .flat_map(|node| self.config_clients_of_node(node))
+            .chain(of_all_nodes)
+    }
+
+    /// The config clients that know only this node.
+    pub(super) fn config_clients_of_node(&self, node: usize) -> impl Iterator<Item = (&SdkProcess, String)> {
+        self.sdks.iter().map(move |sdk| (sdk, config_client(node)))
+    }
+
     pub(super) async fn write_as_revoked_user(&self, trial: &ConditionTest) {
         let attempt = async |sdk: &SdkProcess| {
             let key = format!("revoked-{}", sdk.name);

@@ -16,6 +16,7 @@ use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::data_dir_image::copy_directory;
 use crate::disk::{Disk, SmallVolume, run_to_completion};
 use crate::node::{Node, NodeSpec};
+use crate::secrets;
 use crate::session::{ADMIN, CliOutput, PASSWORD, Session, retry, run_rnacos_command};
 
 pub(super) const DNS_PORT: u16 = 5353;
@@ -33,6 +34,7 @@ pub(super) struct InitialData {
     backup: PathBuf,
     /// Scheduled backups of another cluster that had the same node ID.
     pub(super) foreign_backups: PathBuf,
+    pub(super) supports_secrets: bool,
 }
 
 impl InitialData {
@@ -56,11 +58,13 @@ impl InitialData {
             Ok(())
         })
         .await?;
+        let supports_secrets = secrets::are_supported(&node.spec).await?;
         node.terminate(START_TIMEOUT).await?;
         Ok(InitialData {
             server: server.to_owned(),
             backup,
             foreign_backups,
+            supports_secrets,
         })
     }
 }
@@ -107,6 +111,7 @@ impl Testbed {
             spec.data = volume.path().join("db");
             volumes.push(volume);
             configure_node(spec, &directory.join("backups"));
+            secrets::configure_key_file(spec)?;
             spec.extra
                 .extend(plan.bug.clone().map(|bug| ("SEEDED_BUG".to_owned(), bug)));
             // A single node keeps the default retention interval, which is its only protection against a wrong clock.
@@ -138,11 +143,7 @@ impl Testbed {
             disk,
             is_frozen: false,
         };
-        bed.run_admin_command(0, &["restore", &template.backup.to_string_lossy()])
-            .await?
-            .require_success()?;
-        // Delete the `naming` file, which would make the restored node wait 15 s for the old cluster's clients.
-        fs::remove_file(bed.data_dir(0).join("naming"))?;
+        bed.restore_first_node(&template.backup).await?;
         bed.start_stopped_nodes()?;
         bed.wait_until_healthy().await?;
         if count > 1 {
@@ -178,23 +179,35 @@ impl Testbed {
         run_rnacos_command(self.node_spec(node), environment, arguments).await
     }
 
+    /// Restores a backup into the empty data directory of the node that the others join.
+    pub(super) async fn restore_first_node(&self, backup: &Path) -> anyhow::Result<()> {
+        self.run_admin_command(0, &["restore", &backup.to_string_lossy()])
+            .await?
+            .require_success()?;
+        // Delete the `naming` file, which would make the restored node wait 15 s for the old cluster's clients.
+        Ok(fs::remove_file(self.data_dir(0).join("naming"))?)
+    }
+
     /// Waits until all nodes are healthy voters.
     pub(super) async fn wait_until_healthy(&self) -> anyhow::Result<()> {
         retry(START_TIMEOUT, async || self.check_healthy().await).await
     }
 
     pub(super) async fn check_healthy(&self) -> anyhow::Result<()> {
+        self.status_of_voters().await?.require_success().map(drop)
+    }
+
+    /// Checks that all nodes are voters and pass their health check. Returns the output of `cluster status`, which may
+    /// still report a problem.
+    pub(super) async fn status_of_voters(&self) -> anyhow::Result<CliOutput> {
         for node in self.nodes() {
             Session::anonymous(self.node_spec(node))
                 .request_ok("GET", "/health", &[])
                 .await?;
         }
-        let status = self
-            .run_admin_command(0, &["cluster", "status"])
-            .await?
-            .require_success()?;
-        anyhow::ensure!(!status.contains("learner"), "{status}");
-        Ok(())
+        let status = self.run_admin_command(0, &["cluster", "status"]).await?;
+        anyhow::ensure!(!status.text.contains("learner"), "{}", status.text);
+        Ok(status)
     }
 
     pub(super) async fn stop(&mut self, node: usize) -> anyhow::Result<()> {
