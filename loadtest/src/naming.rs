@@ -167,7 +167,7 @@ impl Registration<'_> {
         write_request(out, "PUT", authority, &target);
     }
 
-    /// Creates a gRPC request. `kind` is [`REGISTER`] or [`DEREGISTER`].
+    /// Creates a gRPC request. `kind` is [`REGISTER_REQUEST_TYPE`] or [`DEREGISTER_REQUEST_TYPE`].
     #[must_use]
     pub fn grpc_request<'m>(
         &'m self,

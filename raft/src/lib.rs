@@ -63,13 +63,13 @@
 //!
 //! - Entries in `apply` are committed and durable on this node (min(commit, durable)), contiguous, each
 //!   exactly once per run, within [`Config::unapplied_bytes_max`] of unconfirmed bytes.
-//! - A [`Refusal`] is definitive: the proposal is in no log and never will be. The converse does not apply: an appended
-//!   proposal may be truncated, and a forwarded one may be lost in transit; the proposer learns the result only from
-//!   the state machine. Forwarded proposals that were appended are not reported; their rejections are returned as
-//!   outcomes.
+//! - A [`RejectionReason`] is definitive: the proposal is in no log and never will be. The converse does not apply: an
+//!   appended proposal may be truncated, and a forwarded one may be lost in transit; the proposer learns the result
+//!   only from the state machine. Forwarded proposals that were appended are not reported; their rejections are
+//!   returned as outcomes.
 //! - Every read gets exactly one [`ReadOutcome`]. The index is at least the cluster's commit index at the time of the
-//!   request. After two election timeouts without a reply, the outcome is [`Refusal::NoLeader`]; a leader that steps
-//!   down forwards its pending local reads to its successor.
+//!   request. After two election timeouts without a reply, the outcome is [`RejectionReason::NoLeader`]; a leader that
+//!   steps down forwards its pending local reads to its successor.
 //! - No message causes a panic: malformed ones are dropped. Violated internal invariants, and drivers that break the
 //!   rules above, do cause a panic, in release builds too.
 //!
@@ -84,12 +84,13 @@
 //! # Disk space
 //!
 //! A leader that is low on disk space, or has no quorum with free space, rejects all but essential proposals
-//! ([`Proposal::essential`]) with [`Refusal::LowOnSpace`]; at [`DiskSpaceLevel::Critical`] it rejects those too. The
-//! first time its own disk runs low, it transfers leadership to a member with free space, if there is one. A follower
-//! cannot know which entries are essential. When low on space, it accepts appends of no-ops, memberships, or at most 64
-//! KiB (deletes and trims are small; other small entries are bounded by the reserve), and the leader limits its appends
-//! to that size; at `Critical` it accepts none ([`AppendReply::NoSpace`]). Term and vote are always written. A member
-//! that is low on space is neither promoted nor chosen as a transfer target, and at `Critical` it does not campaign.
+//! ([`Proposal::essential`]) with [`RejectionReason::LowOnSpace`]; at [`DiskSpaceLevel::Critical`] it rejects those
+//! too. The first time its own disk runs low, it transfers leadership to a member with free space, if there is one. A
+//! follower cannot know which entries are essential. When low on space, it accepts appends of no-ops, memberships, or
+//! at most 64 KiB (deletes and trims are small; other small entries are bounded by the reserve), and the leader limits
+//! its appends to that size; at `Critical` it accepts none ([`AppendReply::NoSpace`]). Term and vote are always
+//! written. A member that is low on space is neither promoted nor chosen as a transfer target, and at `Critical` it
+//! does not campaign.
 //!
 //! # Suspected data loss
 //!

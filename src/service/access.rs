@@ -197,7 +197,7 @@ impl Access {
     fn application_auth_mode(&self) -> Guarded {
         match self.settings.applications {
             Some(guarded) => guarded,
-            None if self.state.access_directory().requires_logins() => Guarded::Always,
+            None if self.state.access_directory().requires_authentication() => Guarded::Always,
             None => Guarded::FromFirstAdministrator,
         }
     }

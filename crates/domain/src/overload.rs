@@ -88,7 +88,7 @@ pub enum AdmissionDecision {
     Admit,
     /// The request starts immediately, but exceeds the observe-only limit with this ID.
     Observed(u32),
-    /// The request starts after this delay, which is at most [`WAIT_MAX`].
+    /// The request starts after this delay, which is at most [`THROTTLE_DELAY_MAX`].
     Wait(Duration, ThrottleReason),
     /// The delay would be too long. The request is rejected, and its client is not charged.
     Reject(ThrottleReason),

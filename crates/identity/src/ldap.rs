@@ -36,8 +36,8 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for which an unresponsive LDAP server is not queried again. Otherwise each login would wait for it.
 const LDAP_RETRY_BACKOFF: Duration = Duration::from_secs(10);
 
-/// Maximum number of users whose failed LDAP queries are tracked for [`BACKOFF`]. Additional users are queried at
-/// each login.
+/// Maximum number of users whose failed LDAP queries are tracked for [`LDAP_RETRY_BACKOFF`]. Additional users are
+/// queried at each login.
 const FAILED_USERS_MAX: usize = 1_000;
 
 /// Authenticates users against the LDAP directory.

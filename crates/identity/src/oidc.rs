@@ -327,7 +327,7 @@ impl OidcAuthenticator {
             user: user.trim().to_lowercase().into(),
             external: ExternalUser {
                 account: Account {
-                    source: self.settings.provider.account_source_url().into(),
+                    source: self.settings.provider.identity_provider_url().into(),
                     id: id.into(),
                     name: sanitize_for_log(shown).into(),
                 },
@@ -369,7 +369,7 @@ impl OidcAuthenticator {
         {
             return Some(Ok(known.application.clone()));
         }
-        let issuer = self.settings.provider.account_source_url();
+        let issuer = self.settings.provider.identity_provider_url();
         let unchecked = UnverifiedToken::parse(token).filter(|token| token.has_issuer(issuer))?;
         let Ok(checked) = self.verify_token(&unchecked, issuer).await else {
             return Some(Err(AccessTokenError::Unavailable));
@@ -445,7 +445,7 @@ impl OidcAuthenticator {
 
     /// The identity source under which accounts of this provider are stored.
     pub fn account_source(&self) -> &str {
-        self.settings.provider.account_source_url()
+        self.settings.provider.identity_provider_url()
     }
 
     /// The text of the button on the login page.

@@ -153,7 +153,7 @@ fn assert_sample_file_matches(name: &str, file: &Value, expected: &Value, found:
 }
 
 #[test]
-fn sample_files_yield_stored_data() {
+fn sample_files_parse_to_expected_items() {
     let (dir, expected) = unpack_samples();
     for (name, file) in expected["files"].as_object().expect("files") {
         if name.ends_with(".db") && !cfg!(feature = "sqlite") {

@@ -19,7 +19,7 @@ use proto::nacos::{self, HEADERS_MAX, Message, Payload, PayloadError, wire};
 use crate::alloc::assert_memory_limit;
 use crate::input::FuzzInput;
 
-/// Maximum memory per byte of JSON. The three bytes `{},` can parse to an [`Instance`] of about 250 bytes, and a
+/// Maximum memory per byte of JSON. The three bytes `{},` can parse to an instance of about 250 bytes, and a
 /// growing list briefly takes three times the memory of its elements.
 const JSON_EXPANSION_MAX: usize = 320;
 

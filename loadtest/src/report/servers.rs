@@ -127,8 +127,8 @@ impl Servers {
         Ok(running)
     }
 
-    /// Like [`Self::activate`], but restarts any server other than Nacos with empty data, and waits until the server is
-    /// idle.
+    /// Like [`Self::start_or_resume`], but restarts any server other than Nacos with empty data, and waits until the
+    /// server is idle.
     pub(super) async fn start_fresh_or_resume(
         &mut self,
         topology: Topology,

@@ -42,7 +42,7 @@ fn parse_webhook_settings(params: &Params<'_>) -> Result<WebhookUpdate> {
     let form = params.get("form").map(|name| {
         Format::from_name(name).ok_or_else(|| {
             Error::Invalid(format!(
-                "invalid form '{name}': expected plain, dingtalk, feishu, wecom or slack"
+                "invalid payload format '{name}' in `form`: expected plain, dingtalk, feishu, wecom or slack"
             ))
         })
     });

@@ -115,7 +115,7 @@ impl LoginHistory {
     }
 }
 
-/// Sorts login records, newest first, and keeps the first [`LISTED_MAX`].
+/// Sorts login records, newest first, and keeps the first [`LISTED_LOGINS_MAX`].
 pub(crate) fn sort_newest_and_truncate(rows: &mut Vec<LoginRecord>) {
     rows.sort_by_key(|row| std::cmp::Reverse((row.at_ms, row.node)));
     rows.truncate(LISTED_LOGINS_MAX);

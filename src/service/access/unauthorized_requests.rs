@@ -228,7 +228,7 @@ impl UnauthorizedRequestLog {
     }
 }
 
-/// Sorts request summaries, newest first, and keeps the first [`LISTED_MAX`].
+/// Sorts request summaries, newest first, and keeps the first [`LISTED_REQUESTS_MAX`].
 pub(crate) fn sort_newest_and_truncate(rows: &mut Vec<UnauthorizedRequestSummary>) {
     rows.sort_by(|one, other| {
         let place = |row: &UnauthorizedRequestSummary| (row.address.clone(), row.request.clone());

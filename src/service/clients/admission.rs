@@ -31,7 +31,8 @@ const QUEUED_PER_CONNECTION_MAX: usize = 64;
 const QUEUED_BYTES_MAX: usize = 128 << 20;
 /// Memory overhead of a queued request, excluding its body, in bytes.
 const REQUEST_OVERHEAD_BYTES: usize = 4 << 10;
-/// A request that is admitted this long after [`WAIT_MAX`] is rejected, because its client may already be retrying it.
+/// A request that is admitted this long after [`THROTTLE_DELAY_MAX`] is rejected, because its client may already be
+/// retrying it.
 const ADMISSION_GRACE_PERIOD: Duration = Duration::from_millis(250);
 /// Maximum number of health checks, and of other exempt requests, per connection per second. Additional ones are
 /// treated as ordinary requests.

@@ -63,8 +63,8 @@ pub(in crate::service) enum UndoEffect {
 
 /// The changes that a release has made to one version of a config.
 struct VersionChanges {
-    /// The release's first change to this config version. The row contains the previous content, unless the release
-    /// created the version.
+    /// History row of the release's first change to this stable or gray version. It contains the previous content,
+    /// unless the release created the version.
     first: Option<ConfigHistoryRow>,
     /// The next history row after the one being scanned, if it belongs to another release.
     next: Option<ConfigHistoryRow>,

@@ -97,7 +97,7 @@ export const server: Record<string, string> = {
   '{} is not allowed: it is this host, a link-local address or a metadata service; use RNACOS_WEBHOOK_NETWORKS to allow additional networks': '不能连接 {1}：它是本机、链路本地地址或元数据服务；可用 RNACOS_WEBHOOK_NETWORKS 允许其他网络',
   'the webhook secret must be {} followed by 24 to 64 bytes in base64': 'Webhook 的密钥须为 {1} 加 24 到 64 字节的 base64',
   'webhook filter exceeds the maximum length of {} bytes': '过滤条件超过 {1} 个字符',
-  "invalid form '{}': expected plain, dingtalk, feishu, wecom or slack": '格式 {1} 不是 plain、dingtalk、feishu、wecom 或 slack',
+  "invalid payload format '{}' in `form`: expected plain, dingtalk, feishu, wecom or slack": '格式 {1} 不是 plain、dingtalk、feishu、wecom 或 slack',
   'filter must be a JSON object: {}': 'filter 不是 JSON 对象：{1}',
   'the webhook receiver returned code {}: {}': '接收方返回代码 {1}：{2}',
   'the webhook response contains no result code': '接收方的应答没有代码',

@@ -17,7 +17,7 @@ export const secretMessages: Record<string, string> = {
   'version {} of secret {} was stored, but its configs keep changing; set the secret again': '密钥 {2} 的版本 {1} 已保存，但使用它的配置一直在变更，请重新设置',
   'deleting a secret cannot be proposed or scheduled, because it changes no config': '删除密钥不会修改配置，因此不能提交变更申请或定时执行',
   'no config uses secret {}, so the value is set immediately, without a proposal': '没有配置使用密钥 {1}，因此新值立即生效，无需变更申请',
-  '{} contains the reference as literal text, because it is older than the secret; publish it again to resolve the reference': '{1} 早于该密钥，其中的引用仍是普通文本；重新发布后才会解析',
+  '{} contains the reference as literal text, because it is older than the secret; publish it again with `rnacos config put` to resolve the reference': '{1} 早于该密钥，其中的引用仍是普通文本；用 `rnacos config put` 重新发布后才会解析',
   '{} with the new value: {}': '{1} 使用新值后：{2}',
   'invalid secret reference in line {}: expected {}, without a default value': '第 {1} 行的密钥引用无效：应为 {2}，且不能带默认值',
   'a config can refer to at most {} secrets': '一个配置最多引用 {1} 个密钥',
@@ -32,7 +32,7 @@ export const secretMessages: Record<string, string> = {
   'clients cannot be asked for their cached configs in a namespace with secrets': '在有密钥的命名空间中，不能查询客户端缓存的配置',
   'login tokens are signed with a key that backups contain, so a backup gives access to the values; set RNACOS_TOKEN_SECRET_KEY on all nodes':
     '备份中包含登录令牌的签名密钥，持有备份即可获取密钥的值；请在所有节点上设置 RNACOS_TOKEN_SECRET_KEY',
-  'node {} has no key for secrets. Create one, copy it to all nodes, and restart each node with the setting:{}': '节点 {1} 没有加密密钥。请创建一个，复制到所有节点，并在设置该参数后逐个重启节点：{2}',
+  'node {} has no key for secrets. Create one as the user that runs the server, copy it to all nodes, and restart each node with the setting:{}': '节点 {1} 没有加密密钥。请以运行服务器的用户身份创建一个，复制到所有节点，并在设置该参数后逐个重启节点：{2}',
   'node {} did not respond, so it is unknown whether it has the key': '节点 {1} 未响应，无法确认它是否有该加密密钥',
   'node {} has no key in common with the other nodes: use the same RNACOS_SECRETS_KEY_FILE on all nodes': '节点 {1} 与其他节点没有相同的加密密钥：请在所有节点上使用相同的 RNACOS_SECRETS_KEY_FILE',
   'failed to reload RNACOS_SECRETS_KEY_FILE, so the previous keys stay in use: {}': '重新加载 RNACOS_SECRETS_KEY_FILE 失败，继续使用之前的加密密钥：{1}',

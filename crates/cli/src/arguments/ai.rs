@@ -202,7 +202,7 @@ pub(crate) enum SkillCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct SkillPushCommand {
-    /// Directory that contains SKILL.md, or the directories of several skills.
+    /// Directory that contains SKILL.md, or a parent directory with one subdirectory per skill.
     #[arg(value_hint = ValueHint::DirPath)]
     pub(crate) dir: PathBuf,
     /// Version number [default: the one in SKILL.md, or else the next one].

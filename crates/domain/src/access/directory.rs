@@ -183,7 +183,7 @@ pub enum DirectoryError {
     /// The cluster would be left without an administrator.
     #[error("cannot remove the last administrator")]
     LastAdministrator,
-    /// The limit [`ENTRIES_MAX`] is reached.
+    /// The limit [`USER_DIRECTORY_ENTRIES_MAX`] is reached.
     #[error("too many users, roles, permissions or API tokens")]
     TooMany,
     /// The user is locked.
@@ -651,7 +651,7 @@ impl Directory {
     }
 
     /// Returns whether applications must log in.
-    pub fn requires_logins(&self) -> bool {
+    pub fn requires_authentication(&self) -> bool {
         self.logins_required
     }
 

@@ -21,7 +21,7 @@ pub const LDAP_LOGIN_SOURCE: &str = "ldap";
 /// An account in an LDAP directory or at an identity provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Account {
-    /// [`LDAP`], or the URL of the identity provider.
+    /// [`LDAP_LOGIN_SOURCE`], or the URL of the identity provider.
     pub source: Arc<str>,
     /// Stable ID of the account at its source.
     pub id: Arc<str>,
@@ -69,7 +69,7 @@ impl Directory {
         self.accounts.get(source)?.get(id)
     }
 
-    /// Login source of a user: [`LDAP`] or the URL of a provider. `None` for a local password.
+    /// Login source of a user: [`LDAP_LOGIN_SOURCE`] or the URL of a provider. `None` for a local password.
     pub fn login_source(&self, user: &str) -> Option<&Arc<str>> {
         // Fast path: most clusters have no external users, and this is called for every config change.
         if self.accounts.is_empty() {

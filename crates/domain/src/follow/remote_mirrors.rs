@@ -292,8 +292,8 @@ impl MirroredInstance {
             self.merge_state.is_edited = true;
             plan.add_remote_override(sides.rules, WriteTarget::Copy, endpoint, &wanted);
         }
-        // Create the remote override before removing the sync marker from it. Otherwise Nacos would create an
-        // override that enables the instance.
+        // Create the instance's operator metadata in the remote registry before removing the sync marker from it.
+        // Otherwise Nacos would create that metadata with `enabled=true`.
         if sides.rules.keeps_edits && wanted.instance != here {
             plan.add_remote_write(WriteOperation::Unmark, WriteTarget::Copy, endpoint, &wanted);
         }

@@ -93,10 +93,10 @@ impl RegistryClocks {
 /// The readings of a registry's logical clocks for instance lists and client operations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogicalTimes {
-    /// Time of the clock for instance lists; see [`Clocks::lists`].
+    /// Time of the clock for instance lists; see [`RegistryClocks::lists`].
     pub lists: Timestamp,
-    /// Time of the clock for client operations; see [`Clocks::records`]. 0 if the sender runs a version with a single
-    /// clock.
+    /// Time of the clock for client operations; see [`RegistryClocks::records`]. 0 if the sender runs a version with a
+    /// single clock.
     pub records: Timestamp,
 }
 

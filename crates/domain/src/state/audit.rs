@@ -1,8 +1,8 @@
 //! The audit log: one row for each user change to configs, namespaces, service settings, switches, users or
 //! permissions. Written since [`Feature::AuditLog`].
 //!
-//! Rows are numbered without gaps. At most [`ROWS_MAX`] rows are kept; the oldest are removed first, and rows can also
-//! be removed by age.
+//! Rows are numbered without gaps. At most [`AUDIT_ROWS_MAX`] rows are kept; the oldest are removed first, and rows can
+//! also be removed by age.
 
 use storage::TablesBatch;
 
@@ -110,7 +110,7 @@ impl AuditLogState {
         self.head
     }
 
-    /// Adds the newest row and removes the oldest ones beyond [`ROWS_MAX`].
+    /// Adds the newest row and removes the oldest ones beyond [`AUDIT_ROWS_MAX`].
     pub(super) fn append(&mut self, batch: &mut TablesBatch, record: Record) {
         let key = row_codec::audit::key(self.head.next);
         row_codec::put(

@@ -21,7 +21,7 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
         nodes_limit: NODES_MAX,
         ..ParsingOptions::default()
     };
-    let plain = replace_ignored_with_spaces(text).replace(':', COLON_PLACEHOLDER.encode_utf8(&mut [0; 2]));
+    let plain = blank_out_xml_declarations(text).replace(':', COLON_PLACEHOLDER.encode_utf8(&mut [0; 2]));
     match Document::parse_with_options(&plain, options) {
         Err(error) if !is_accepted_by_other_parsers(&error, text) => {
             let at = error.pos();
@@ -39,7 +39,7 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
 
 /// Blanks out the parts for which this parser is stricter than others: the declaration `<?xml …?>`, and everything in a
 /// document type definition except its entities.
-fn replace_ignored_with_spaces(text: &str) -> Cow<'_, str> {
+fn blank_out_xml_declarations(text: &str) -> Cow<'_, str> {
     let ranges = ignored_ranges(text);
     if ranges.is_empty() {
         return Cow::Borrowed(text);

@@ -7,7 +7,7 @@ const MIB: usize = 1 << 20;
 
 /// Protocol version of this binary.
 pub const PEER_PROTOCOL_VERSION: u32 = 1;
-/// Oldest protocol version that this binary supports. See [`VERSION`].
+/// Oldest protocol version that this binary supports. See [`PEER_PROTOCOL_VERSION`].
 pub const PEER_PROTOCOL_VERSION_MIN: u32 = 1;
 
 /// Maximum size of a handshake frame. A larger frame closes the connection.

@@ -1,7 +1,7 @@
 //! Maps r-nacos users to rnacos users, roles and permissions.
 //!
-//! A manager becomes an administrator. Developers may read and write, visitors may read: in all namespaces through the
-//! roles `developer` and `visitor`, or in some through a role of their own.
+//! A manager becomes an administrator. Developers get read and write permissions, and visitors get read permission.
+//! Users with access to all namespaces get the role `developer` or `visitor`; the others get a dedicated role.
 
 use std::collections::BTreeSet;
 

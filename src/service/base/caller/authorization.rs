@@ -27,12 +27,12 @@ pub enum LoginRequirement {
 }
 
 impl LoginRequirement {
-    /// Whether a login is required with this access control data.
+    /// Whether authentication is required, given the current users and settings.
     pub fn is_required(self, directory: &Directory) -> bool {
         match self {
             LoginRequirement::Never => false,
             LoginRequirement::WithAdministrator => directory.is_initialized(),
-            LoginRequirement::BySwitch => directory.requires_logins(),
+            LoginRequirement::BySwitch => directory.requires_authentication(),
             LoginRequirement::Always => true,
         }
     }

@@ -65,7 +65,7 @@ pub enum Provider {
 
 impl Provider {
     /// The provider URL that is recorded as the identity source of its accounts.
-    pub fn account_source_url(&self) -> &str {
+    pub fn identity_provider_url(&self) -> &str {
         match self {
             Provider::Issuer(issuer) => issuer,
             Provider::Plain { server, .. } => server,
@@ -79,7 +79,7 @@ impl Oidc {
         let roles: Vec<_> = self.roles.groups().collect();
         let claims = (&self.user_claims, &self.groups_claim);
         let client = (&self.client_id, &self.audience);
-        let source = self.provider.account_source_url();
+        let source = self.provider.identity_provider_url();
         format!("{:?}", (source, client, claims, roles, &self.roles.of_all))
     }
 
