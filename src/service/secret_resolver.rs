@@ -198,7 +198,7 @@ pub(in crate::service) fn check_resolved_size(
     match reference::resolved_len(content, value_len) as u64 <= CONTENT_BYTES_MAX {
         true => Ok(()),
         false => Err(Error::TooLarge(format!(
-            "the content would exceed {} MiB with the values of its secrets",
+            "the content could exceed {} MiB with the values of its secrets",
             CONTENT_BYTES_MAX >> 20
         ))),
     }

@@ -198,6 +198,13 @@ fn only_adding_a_reference_needs_write_permission() {
     ] {
         site.assert_rejected(&editor, command, STORED, "write permission for the secret");
     }
+    // The size limit must not reveal the length of the value.
+    let (repeat, repeated) = (
+        "config put app.yaml - -n prod --dry-run",
+        "${rnacos.secret.db}".repeat(200),
+    );
+    site.assert_rejected(&editor, repeat, &repeated, "could exceed");
+    site.admin(repeat, &repeated);
     let anonymous = site.send(
         "",
         "POST",

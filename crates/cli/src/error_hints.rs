@@ -43,7 +43,9 @@ pub(crate) fn error_with_hint(error: &ClientError) -> String {
         ClientError::NotAllowed(_) if has("authorization failed") => {
             "; the user or token does not have the required permission"
         }
-        ClientError::NotAllowed(_) => "; specify a user with --user and --password, or a token with --token",
+        ClientError::NotAllowed(_) => {
+            "; specify an authorized user with --user and --password, or a token with --token"
+        }
         ClientError::Unreachable(_) if has("CertificateRequired") => {
             "; the server requires a client certificate: specify one with --cert-file and --key-file"
         }

@@ -12,7 +12,9 @@ use crate::service::secret_resolver::check_resolved_size;
 use domain::config::batch::{BatchStepOperation, StoredConfigVersions};
 use domain::config::{Publish, SelectedVersion, VersionSelector};
 use domain::kinds::StoredKind;
-use domain::secret::{PinRequest, PinnedVersion, SECRETS_PER_CONFIG_MAX, SecretId, reference};
+use domain::secret::{
+    PinRequest, PinnedVersion, SECRETS_PER_CONFIG_MAX, SecretId, VALUE_BYTES_MAX, reference,
+};
 use domain::state::Feature;
 use engine::error::{Error, Result};
 
@@ -158,12 +160,18 @@ impl Releases {
             }
         }
         check_resolved_size(&publish.content, |name| {
+            let (id, access) = (SecretId::new(&namespace, name), SecretAccess(&self.access));
+            // The actual size would let an editor find the length of the value.
+            if !access.may_read(&caller.identity, &id) && access.check_write_permission(caller, &id).is_err()
+            {
+                return VALUE_BYTES_MAX;
+            }
             let exact = requests
                 .iter()
                 .find(|request| request.name == name)
                 .and_then(|request| request.version.number());
             let number = exact.or_else(|| stored.iter().find_map(|version| version.pins().get(name)));
-            let secret = secrets.get(&SecretId::new(&namespace, name));
+            let secret = secrets.get(&id);
             let version = secret.and_then(|secret| secret.version(number.unwrap_or(secret.released)));
             version.map_or(0, |version| version.value.plaintext_len())
         })

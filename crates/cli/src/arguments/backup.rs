@@ -19,8 +19,8 @@ pub(crate) struct BackupCommand {
     /// Exclude users, roles, permissions, the audit log, and everything that --without-secrets excludes.
     #[arg(long)]
     pub(crate) without_users: bool,
-    /// Exclude password hashes, API tokens, the signing secrets for login tokens, webhooks, and the password of the
-    /// remote registry used by `follow`. After a restore, each user needs a new password.
+    /// Exclude secrets, password hashes, API tokens, the signing keys for login tokens, webhooks, and the password of
+    /// the remote registry used by `follow`. After a restore, each user needs a new password.
     #[arg(long)]
     pub(crate) without_secrets: bool,
     #[command(flatten)]

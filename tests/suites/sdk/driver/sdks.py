@@ -309,6 +309,7 @@ class Rust(Sdk):
 
 
 NO_CAS = "no compare-and-set in the SDK's API"
+NO_REDIRECT = "the SDK ignores requests to reconnect to another node"
 NO_GRAY = "no beta or tag publishing in the SDK's API"
 CONTENT_IN_URL = "the SDK sends the content in the request line, which is limited to 1 MiB"
 PULLERS = "the SDK's polling starves listener registration: 6,200 keys in 5 minutes"
@@ -410,7 +411,7 @@ ALL = [
     Rust(
         "rust",
         "0.8.3",
-        {**PYTHON_OR_RUST, "created": FIRST},
+        {**PYTHON_OR_RUST, "created": FIRST, "keyless": NO_REDIRECT},
         quirks={
             "removal": NO_DELETE_EVENT,
             "relisten": 15,
