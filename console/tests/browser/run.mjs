@@ -1,6 +1,6 @@
-// Runs the files that are named, or all of this folder. Then their tests that release something run a second time, under a
-// rule for approvals (`releasing` in server.mjs). Files with a failure run once more, because a busy machine can keep a page
-// waiting for too long. What failed only the first time is listed as UNSTEADY at the end.
+// Runs the named test files, or all in this directory. Tests that publish then run again under an approval rule
+// (`releasing` in server.mjs). A file with a failure is retried alone, because a busy machine can cause timeouts. Tests
+// that failed only the first time are listed as UNSTEADY at the end.
 import { readFileSync, readdirSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -11,10 +11,13 @@ const folder = new URL('.', import.meta.url).pathname;
 const named = process.argv.slice(2).map(one => resolve(one));
 const all = readdirSync(folder).filter(name => name.endsWith('.test.mjs')).sort();
 
-/** Runs the files one after the other, and returns the names of failed tests by file. */
+/** Number of files that run in parallel. A file waits for more than half of its time. */
+const CONCURRENCY = 2;
+
+/** Runs the files, and returns the names of failed tests by file. */
 async function failures(files, options) {
   const failed = new Map();
-  const tests = run({ files, concurrency: false, ...options });
+  const tests = run({ files, ...options });
   tests.on('test:fail', ({ name, file, nesting }) => {
     if (nesting > 0 || !file) return;
     failed.set(file, [...(failed.get(file) ?? []), name]);
@@ -25,7 +28,7 @@ async function failures(files, options) {
 
 /** Returns a line for each file with a failure. */
 async function pass(files, remark = '', options = {}) {
-  const first = files.length > 0 ? await failures(files, options) : new Map();
+  const first = files.length > 0 ? await failures(files, { ...options, concurrency: CONCURRENCY }) : new Map();
   const again = first.size > 0 ? await failures([...first.keys()], options) : first;
   return [...first].map(([file, names]) => `${again.has(file) ? 'FAILED' : 'UNSTEADY'} ${basename(file)}${remark}: ${(again.get(file) ?? names).join('; ')}`);
 }
