@@ -81,7 +81,7 @@ const OF_VERSIONS: Record<string, string> = {
   'mcp.change': say('MCP server released'),
   'agent.change': say('Agent released'),
   'prompt.change': say('Prompt released'),
-  'skill.change': say('Skill released'),
+  'skill.change': say('Skill published'),
   'mcp.delete': say('MCP server version deleted'),
   'agent.delete': say('Agent version deleted'),
   'prompt.delete': say('Prompt version deleted'),

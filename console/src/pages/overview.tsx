@@ -16,11 +16,11 @@ import { Head, Time } from '../ui/parts';
 import { Notices, useMembers } from './cluster';
 import { Connect, useIsUnused } from './overview/connect';
 import { Hour } from './overview/hour';
-import type { Found } from './overview/lost';
+import { type Found, emptiedOf } from './overview/lost';
 import { NodeProblems } from './overview/nodes';
 import { FailingWebhooks, WaitingProposals } from './overview/notices';
 import { OfflineInstances } from './overview/offline';
-import { LostServices, UnhealthyServices } from './overview/services';
+import { EmptiedServices, LostServices, UnhealthyServices } from './overview/services';
 import { isFailing, useHooks } from './webhooks/hooks';
 
 /** Code of Nacos for a node that cannot do its work. */
@@ -65,6 +65,7 @@ export function Overview() {
   const found: Partial<Found> = services.data ?? {};
   const { lost = [], lostCount = lost.length, troubled: troubledCount = 0, out = 0 } = found;
   const troubled = found.pageItems?.slice(0, troubledCount) ?? [];
+  const emptied = emptiedOf(found);
   const isEmpty = services.data?.totalCount === 0 && configs.data?.totalCount === 0 && lost.length === 0;
   const [isUnused, hideConnect] = useIsUnused(services.data && services.data.totalCount + lostCount, configs.data?.pageItems);
   const members = useMembers(session.isAdministrator);
@@ -77,6 +78,7 @@ export function Overview() {
     if (lacksLeader) return t('No leader: writes are rejected');
     if (reason) return t('Node {{node}} is not ready', { node: session.node });
     if (problems > 0) return t('{{count}} problems need attention', { count: problems });
+    if (emptied.length > 0) return t('Some services have no instances');
     if (!isKnown) return t('Overview');
     if (isEmpty) return t('Welcome to rnacos');
     if (isRestHealthy) return t('All systems healthy');
@@ -96,6 +98,7 @@ export function Overview() {
         <NodeProblems members={nodes} />
         <LostServices lost={lost} count={lostCount} />
         <UnhealthyServices services={troubled} count={troubledCount} />
+        <EmptiedServices services={emptied} />
       </div>
       {session.isAdministrator && <Missing query={members}>{t('Node status is unavailable.')}</Missing>}
       <Missing query={services}>{t('Service status is unavailable.')}</Missing>

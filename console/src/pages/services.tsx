@@ -87,7 +87,7 @@ export function Services() {
         empty={found =>
           found.totalCount === 0 && (
             <Empty
-              title={lost.length > 0 ? t('No other matching services') : troubled ? t('All services are healthy') : isFiltered ? t('No matching services') : permissions ? t('No services visible to you') : t('No services yet')}
+              title={lost.length > 0 ? t('No other matching services') : troubled ? t('No services with unhealthy instances') : isFiltered ? t('No matching services') : permissions ? t('No services visible to you') : t('No services yet')}
               about={isFiltered ? t('The search covers all services that you can read.') : t('A service appears when its first instance registers.')}
             />
           )

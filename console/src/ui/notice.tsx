@@ -23,19 +23,19 @@ export interface Done {
   warnings?: string[];
 }
 
-export const NotifyContext = createContext<(done: Done) => void>(() => {});
+export const NotifyContext = createContext<(done: Done | null) => void>(() => {});
 
-/** Shows a notice above the page, until the user closes it or opens another page. */
+/** Shows a notice above the page, until the user closes it or opens another page. `null` closes it. */
 export const useNotify = () => useContext(NotifyContext);
 
 /** The current page. A notice may be shown right after a navigation. */
 const here = (): string => location.hash.split('?')[0]!;
 
-export function useNotice(): { notify: (done: Done) => void; told: Done | null; forget: () => void } {
+export function useNotice(): { notify: (done: Done | null) => void; told: Done | null; forget: () => void } {
   const [last, setLast] = useState<{ done: Done; at: string } | null>(null);
   // Navigation dismisses the notice permanently.
   if (last && last.at !== here()) setLast(null);
-  return { notify: done => setLast({ done, at: here() }), told: last && last.at === here() ? last.done : null, forget: () => setLast(null) };
+  return { notify: done => setLast(done && { done, at: here() }), told: last && last.at === here() ? last.done : null, forget: () => setLast(null) };
 }
 
 export function Notice({ told, notify, forget }: { told: Done; notify: (done: Done) => void; forget: () => void }) {

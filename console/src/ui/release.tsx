@@ -205,6 +205,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
                   : rights.write
                     ? t('This change requires approval and is submitted as a proposal.')
                     : t('You do not have write access, so this change is submitted as a proposal.')}
+                {rights.write && !canSkipApproval && <span className="help"> {t('In an emergency, users with ROLE_EMERGENCY can publish without approval.')}</span>}
               </p>
             )}
             <button type="button" className="button" onClick={onClose}>

@@ -71,9 +71,30 @@ test('a failing service without a suspect links to the preceding config changes'
   await at.server.publish('unrelated.yaml', 'url: a');
   await at.server.register('checkout', '10.9.0.2', { healthy: false });
   const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/checkout');
-  await page.getByText('checkout is not known to use them.').waitFor();
+  await page.getByText('It is unknown whether checkout uses them.').waitFor();
   await page.getByRole('link', { name: 'Show config changes' }).click();
   await page.getByRole('link', { name: 'unrelated.yaml' }).waitFor();
   assert.equal(await page.getByRole('row', { name: /Service created/ }).count(), 0);
+  assert.deepEqual(wrong, []);
+});
+
+test('a service that deregisters after a config change is shown with that change', async () => {
+  const instance = { serviceName: 'billing', ip: '10.9.0.3', port: 80 };
+  await at.server.call('POST', '/nacos/v1/ns/instance', instance);
+  await at.server.publish('billing.yaml', 'url: broken');
+  await at.server.call('DELETE', '/nacos/v1/ns/instance', instance);
+  const { page, wrong } = await visit(at, '');
+  await page.getByRole('heading', { name: 'billing has no instances' }).waitFor();
+  await page.getByText('not known to use this config').waitFor();
+  await isAccessible(page);
+  await go(page, 'service/public/DEFAULT_GROUP/billing');
+  await page.getByText('The last instance, 10.9.0.3:80, was deregistered').waitFor();
+  await page.getByRole('button', { name: 'Show diff' }).waitFor();
+  await at.server.call('POST', '/nacos/v1/ns/instance', instance);
+  await go(page, '');
+  await page.reload();
+  await page.getByRole('heading', { name: 'Recent activity' }).waitFor();
+  await page.getByText(/^\d+ services/).waitFor();
+  assert.equal(await page.getByText('billing has no instances').count(), 0);
   assert.deepEqual(wrong, []);
 });

@@ -133,6 +133,6 @@ test('a config reader gets no actions or service lists', async () => {
   await option(page, /^closed\.yaml/).first().waitFor();
   assert.equal(await option(page, /Roll back/).count(), 0);
   await option(page, /^Configs with .* in the Data ID/).waitFor();
-  assert.equal(await option(page, /^(Services named|Machines with)/).count(), 0);
+  assert.equal(await option(page, /^(Services with|Machines with)/).count(), 0);
   assert.deepEqual(wrong, []);
 });

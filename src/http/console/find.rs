@@ -209,7 +209,7 @@ fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
                 .search_services(&namespaces, &wanted, page_range(page), &visible);
         let (troubled, instances, out) = (found.unhealthy, found.instances, found.offline);
         let found = Page::new(page, found.count, found.listed);
-        let (lost, lost_count) =
+        let empty =
             services
                 .naming
                 .subscribers
@@ -217,7 +217,7 @@ fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
                 .list_visible(&visible, &namespaces, wanted.name_predicate());
         let found = PageJson::with_lazy_items(&found, |listed| service_hit_json(services, listed));
         list.reply(SummaryJson {
-            found: PageWithUnavailableServices::new(found, &lost, lost_count, &configs),
+            found: PageWithUnavailableServices::new(found, &empty, &configs),
             troubled,
             instances,
             out,

@@ -7,7 +7,9 @@ use serde::Serialize;
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, route_table};
-use crate::service::naming::lost_services::{OutageResolution, ServiceOutage, UnavailableService};
+use crate::service::naming::lost_services::{
+    EmptyServices, OutageResolution, ServiceOutage, UnavailableService,
+};
 use domain::access::{Kind, Resource, VisibilityFilter};
 use domain::model::address;
 use engine::error::Result;
@@ -29,22 +31,29 @@ pub(super) struct PageWithUnavailableServices<Services> {
     lost: Vec<LostServiceJson>,
     /// Total number of services that have lost all their instances, including those omitted from the list.
     lost_count: usize,
+    /// Services whose last instance disappeared less than 30 s ago. They are lost unless it returns.
+    disconnected: Vec<LostServiceJson>,
+    /// Services whose last instance was deregistered in the last 30 minutes.
+    deregistered: Vec<LostServiceJson>,
 }
 
 impl<Services> PageWithUnavailableServices<Services> {
     pub(super) fn new(
         found: Services,
-        lost: &[UnavailableService],
-        lost_count: usize,
+        empty: &EmptyServices,
         configs: &VisibilityFilter,
     ) -> PageWithUnavailableServices<Services> {
+        let to_json = |all: &[UnavailableService]| {
+            all.iter()
+                .map(|one| unavailable_service_json(one, configs))
+                .collect()
+        };
         PageWithUnavailableServices {
             found,
-            lost: lost
-                .iter()
-                .map(|lost| unavailable_service_json(lost, configs))
-                .collect(),
-            lost_count,
+            lost: to_json(&empty.lost),
+            lost_count: empty.lost_count,
+            disconnected: to_json(&empty.disconnected),
+            deregistered: to_json(&empty.deregistered),
         }
     }
 }

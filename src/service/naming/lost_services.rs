@@ -5,6 +5,9 @@
 //! disappeared and their lists are similar; nodes that have restarted since have shorter ones. A service that an
 //! operator dismisses is removed on all connected nodes. A second list keeps the services that recovered or were
 //! dismissed, for later investigation.
+//!
+//! Services that are not lost, but have recently become empty, are listed separately: the console must not report
+//! that all is healthy, and an application also deregisters if a bad config makes it shut down.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -30,6 +33,9 @@ const RETENTION_MS: i64 = 24 * 3_600_000;
 /// Only then is a service without instances reported as lost.
 const RECONNECT_GRACE: Duration = Duration::from_secs(30);
 
+/// Time for which a service whose last instance was deregistered is listed as empty, in milliseconds.
+const DEREGISTERED_RETENTION_MS: i64 = 30 * 60_000;
+
 /// Maximum number of lost services (no instances left) that are shown, and whose subscribers are counted.
 const SHOWN_SERVICES_MAX: usize = 20;
 
@@ -50,6 +56,19 @@ pub struct UnavailableService {
     pub last: Endpoint,
     /// The configs that the last instance's application process had read. Filled in when the subscribers are counted.
     pub configs: Vec<ConfigKey>,
+}
+
+/// The latest services without instances, newest first.
+#[derive(Debug)]
+pub struct EmptyServices {
+    /// The lost services.
+    pub lost: Vec<UnavailableService>,
+    /// Number of lost services, including those omitted from the list.
+    pub lost_count: usize,
+    /// Services that will be lost unless a client reconnects within the grace period.
+    pub disconnected: Vec<UnavailableService>,
+    /// Services whose last instance was recently deregistered.
+    pub deregistered: Vec<UnavailableService>,
 }
 
 /// Why a service that had lost all instances is no longer reported.
@@ -146,6 +165,14 @@ impl UnavailableServiceList {
         latest_first.filter(move |lost| shown.contains(&lost.at_ms))
     }
 
+    /// Services that became empty after the given time, newest first.
+    fn emptied_after(&self, from_ms: i64) -> impl Iterator<Item = &UnavailableService> {
+        self.services
+            .values()
+            .rev()
+            .take_while(move |one| one.at_ms > from_ms)
+    }
+
     fn set_outage_details(&mut self, service: &ServiceKey, count: usize, configs: Vec<ConfigKey>) {
         let number = self.numbers.get(service);
         if let Some(lost) = number.and_then(|number| self.services.get_mut(number)) {
@@ -158,6 +185,8 @@ impl UnavailableServiceList {
 #[derive(Debug, Default)]
 pub struct UnavailableServices {
     list: Mutex<UnavailableServiceList>,
+    /// Services whose last instance was deregistered. They have their own list, so that they displace no lost service.
+    deregistered: Mutex<UnavailableServiceList>,
     /// Wakes the task that counts subscribers.
     changed: Notify,
 }
@@ -176,7 +205,12 @@ impl UnavailableServices {
                     self.lock().add(service.clone(), last.clone(), clock::wall_ms());
                     self.changed.notify_one();
                 }
+                RegistryEvent::Vanished { service, last, .. } => {
+                    self.lock_deregistered()
+                        .add(service.clone(), last.clone(), clock::wall_ms());
+                }
                 RegistryEvent::Appeared(service) => {
+                    self.lock_deregistered().remove(service);
                     self.lock()
                         .resolve_outage(service, clock::wall_ms(), OutageResolution::Recovered);
                 }
@@ -185,23 +219,33 @@ impl UnavailableServices {
         }
     }
 
-    /// The most recently lost services in these namespaces that match the search and that the caller may see, and their
-    /// total number.
+    /// Returns the services in these namespaces that have no instances, match the search, and are visible to the caller.
     pub fn list_visible(
         &self,
         visible: &VisibilityFilter,
         namespaces: &[NamespaceId],
         is_named: impl Fn(&ServiceKey) -> bool,
-    ) -> (Vec<UnavailableService>, usize) {
+    ) -> EmptyServices {
+        let is_shown = |one: &&UnavailableService| {
+            namespaces.contains(&one.service.namespace_id())
+                && is_named(&one.service)
+                && visible.is_visible(&Resource::service(&one.service))
+        };
+        let latest_since = |list: &UnavailableServiceList, from_ms| {
+            let shown = list.emptied_after(from_ms).filter(is_shown);
+            shown.take(SHOWN_SERVICES_MAX).cloned().collect()
+        };
+        let now_ms = clock::wall_ms();
+        let deregistered = latest_since(&self.lock_deregistered(), now_ms - DEREGISTERED_RETENTION_MS);
         let list = self.lock();
-        let mut shown = list.unrecovered_services(clock::wall_ms()).filter(|lost| {
-            namespaces.contains(&lost.service.namespace_id())
-                && is_named(&lost.service)
-                && visible.is_visible(&Resource::service(&lost.service))
-        });
-        let latest: Vec<_> = shown.by_ref().take(SHOWN_SERVICES_MAX).cloned().collect();
-        let count = latest.len() + shown.count();
-        (latest, count)
+        let mut older = list.unrecovered_services(now_ms).filter(is_shown);
+        let lost: Vec<_> = older.by_ref().take(SHOWN_SERVICES_MAX).cloned().collect();
+        EmptyServices {
+            lost_count: lost.len() + older.count(),
+            lost,
+            disconnected: latest_since(&list, now_ms - RECONNECT_GRACE.as_millis() as i64),
+            deregistered,
+        }
     }
 
     /// Lost-service events since the given time that the caller may see, newest first, including resolved
@@ -228,6 +272,10 @@ impl UnavailableServices {
 
     fn lock(&self) -> MutexGuard<'_, UnavailableServiceList> {
         self.list.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn lock_deregistered(&self) -> MutexGuard<'_, UnavailableServiceList> {
+        self.deregistered.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -378,6 +426,12 @@ mod tests {
         lost.on_events(&[RegistryEvent::Appeared(service("a"))]);
         let left: Vec<_> = lost.lock().numbers.keys().cloned().collect();
         assert_eq!(left, [service("c")]);
+        let empty = lost.list_visible(&VisibilityFilter::allow_all(), &[NamespaceId::default()], |_| {
+            true
+        });
+        let listed = [empty.lost, empty.disconnected, empty.deregistered];
+        let listed = listed.map(|all| all.into_iter().map(|one| one.service).collect::<Vec<_>>());
+        assert_eq!(listed, [vec![], vec![service("c")], vec![service("b")]]);
         lost.dismiss(&service("c"));
         assert!(lost.lock().services.is_empty());
     }
@@ -390,17 +444,24 @@ mod tests {
             lost.lock()
                 .add(service(&number.to_string()), last_endpoint(), longer_ago);
         }
-        let (latest, count) =
-            lost.list_visible(&VisibilityFilter::allow_all(), &[NamespaceId::default()], |_| {
-                true
-            });
+        let EmptyServices {
+            lost: latest,
+            lost_count: count,
+            ..
+        } = lost.list_visible(&VisibilityFilter::allow_all(), &[NamespaceId::default()], |_| {
+            true
+        });
         assert_eq!(
             (latest.len(), count),
             (SHOWN_SERVICES_MAX, SHOWN_SERVICES_MAX + 3)
         );
         assert_eq!(latest[0].service, service("22"));
         let is_oldest = |name: &ServiceKey| *name == service("0");
-        let (found, count) = lost.list_visible(
+        let EmptyServices {
+            lost: found,
+            lost_count: count,
+            ..
+        } = lost.list_visible(
             &VisibilityFilter::allow_all(),
             &[NamespaceId::default()],
             is_oldest,

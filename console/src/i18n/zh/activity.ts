@@ -36,7 +36,7 @@ export const activity: Record<string, string> = {
   'Quota changed': '修改配额',
   'set to {{value}}': '设为 {{value}}',
   'Namespace settings changed': '修改命名空间设置',
-  'Skill released': '发布技能',
+  'Skill published': '发布技能',
   'Syntax check changed': '修改语法检查',
   'syntax errors are rejected': '有语法错误时禁止发布',
   'syntax errors cause a warning': '有语法错误时警告',

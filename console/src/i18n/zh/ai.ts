@@ -101,7 +101,7 @@ export const ai: Record<string, string> = {
   'scope: public': '范围：公开',
   'Separate with commas.': '用逗号分隔。',
   'Backend endpoints': '提供工具的后端',
-  'Service {{name}}': '服务 {{name}}',
+  'Registered as service {{name}}': '已注册为服务 {{name}}',
   'Save labels': '设置版本标签',
   'Show all {{total}} tools': '显示全部 {{total}} 个工具',
   'Show earlier changes': '显示更早的变更',

@@ -108,6 +108,7 @@ export const changes: Record<string, string> = {
   'Changes published by others were merged into the content.': '他人已发布的内容已并入文本。',
   'Use proposed changes': '采用变更申请中的行',
   'Use published changes': '采用已发布的行',
+  'In an emergency, users with ROLE_EMERGENCY can publish without approval.': '紧急情况下，拥有 ROLE_EMERGENCY 的用户可以不经审批直接发布。',
   'This change requires approval and is submitted as a proposal.': '须先由他人审批，将生成一份变更申请。',
   Rejected: '已驳回',
   Withdrawn: '已撤回',

@@ -75,7 +75,7 @@ export const namespaces: Record<string, string> = {
   'Data ID {{name}}': 'Data ID {{name}}',
   '{{name}} in group {{group}}': '分组 {{group}} 中的 {{name}}',
   'No rule: users with write access can publish immediately.': '没有规则：有写权限的用户可以直接发布。',
-  'The rule applies to everyone, including administrators and API clients. Relaxing it later requires approval from other administrators.': '规则对所有人生效，包括管理员和程序。以后放宽规则需要其他管理员审批。',
+  'The rule applies to everyone, including administrators and API clients. Relaxing it later requires approval from other administrators.': '规则对所有人生效，包括管理员和 API 客户端。以后放宽规则需要其他管理员审批。',
   'Required approvals': '审批人数',
   'all groups': '全部分组',
   'Data ID': 'Data ID',

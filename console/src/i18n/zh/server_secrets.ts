@@ -22,7 +22,7 @@ export const secretMessages: Record<string, string> = {
   'invalid secret reference in line {}: expected {}, without a default value': '第 {1} 行的密钥引用无效：应为 {2}，且不能带默认值',
   'a config can refer to at most {} secrets': '一个配置最多引用 {1} 个密钥',
   'MCP servers and agents cannot refer to secrets': 'MCP 服务和智能体不能引用密钥',
-  'the content would exceed {} MiB with the values of its secrets': '插入密钥的值后，内容将超过 {1} MiB',
+  'the content could exceed {} MiB with the values of its secrets': '插入密钥的值后，内容可能超过 {1} MiB',
   '{}: the content contains the value of secret {}; use {} instead': '{1}：内容包含密钥 {2} 的值，请改用 {3}',
   'listeners of {} would be denied access (count: {}, such as {}): give their applications a login with read permission for the config and its secrets, or force the release':
     '{1} 的 {2} 个监听者（如 {3}）将被拒绝访问：请为这些应用配置拥有该配置及其密钥读权限的账号，或强制发布',

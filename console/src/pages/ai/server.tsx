@@ -80,7 +80,7 @@ function Endpoints({ server }: { server: Row }) {
     ...listOf(server.backendEndpoints).map(endpoint => ({ endpoint, side: t('Backend endpoints') })),
   ];
   return (
-    <Section title={t('Endpoints')} beside={name && rights.one('r', 'naming', namespaceId, groupName, name) && <Link to={servicePath(namespaceId, groupName, name)}>{t('Service {{name}}', { name })}</Link>}>
+    <Section title={t('Endpoints')} beside={name && rights.one('r', 'naming', namespaceId, groupName, name) && <Link to={servicePath(namespaceId, groupName, name)}>{t('Registered as service {{name}}', { name })}</Link>}>
       {all.length === 0 ? (
         <p className="entry-part second">{t('No healthy instance visible to you serves this version.')}</p>
       ) : (

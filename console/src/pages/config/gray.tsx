@@ -5,9 +5,11 @@ import { useDeferredValue, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName, GrayVersion } from '../../api';
 import { isAddress, partsOf } from '../../lib/addresses';
+import { loadDraft } from '../../lib/drafts';
 import { addressesOf, listenersOf, reach, ruleOf, grayKeyFor } from '../../lib/published';
 import { inList } from '../../lib/punctuation';
 import { type Change, asGray, changeOf } from '../../lib/release';
+import { useSession } from '../../session';
 import { Field } from '../../ui/parts';
 import { Release } from '../../ui/release';
 import { UnreachableNodes } from '../clients/silent';
@@ -75,6 +77,8 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
   const { config, grayVersions, rights } = published;
   const [kind, setKind] = useState('beta');
   const [expression, setExpression] = useState('');
+  const { user } = useSession();
+  const hasDraft = loadDraft({ ...name, user, gray: '' }) !== null;
   const rule = useRuleCheck(name, kind, expression);
   const help: Record<string, string> = {
     beta: t('Client IP addresses, separated by commas.'),
@@ -117,6 +121,7 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
           ? t('A gray release is already running on {{addresses}}. The new addresses are added to it.', { addresses: inList(addressesOf(ofAddresses)) })
           : t('The gray version starts as a copy of the stable version.')}
       </p>
+      {hasDraft && !ofAddresses && <p className="warn">{t('Your draft is not included. It remains under “Stable version”.')}</p>}
     </Release>
   );
 }

@@ -10,6 +10,7 @@ import { hasConflictMarkers, merge } from '../../lib/merge';
 import { newest } from '../../lib/published';
 import { type Change, type Released, changeOf, deniesListeners, isConflict, needsApproval, sendChanges } from '../../lib/release';
 import { useRefresh } from '../../session';
+import { useNotify } from '../../ui/notice';
 import type { Outcome, ReleaseProps, Typed } from '../../ui/release';
 import type { Sent } from './arrived';
 import type { Base, DraftState } from './draft';
@@ -45,6 +46,7 @@ interface Work {
 export function usePublishing({ name, source, gray, writing, isReviewing, onReview }: Work) {
   const { t } = useTranslation();
   const refresh = useRefresh();
+  const notify = useNotify();
   const [theirs, setTheirs] = useState<Theirs | null>(null);
   const [state, setState] = useState(IDLE);
   /** The state of the open release dialog. */
@@ -117,6 +119,8 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
     onReview(false);
     const text = sent.change.after!.content;
     writing.published({ text, md5: now?.content === text ? now.md5 : sent.change.md5 || '-' });
+    // The page has its own Undo for this publish. An older notice would show a second one.
+    notify(null);
     setState({ ...IDLE, sent });
   };
 

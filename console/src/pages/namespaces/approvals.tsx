@@ -86,7 +86,7 @@ function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesPr
         return refresh();
       }}
     >
-      <p className="second">{t('The rule applies to everyone, including administrators and API clients. Relaxing it later requires approval from other administrators.')}</p>
+      <p className="second">{t('The rule applies to everyone, including administrators and API clients. Relaxing it later requires approval from other administrators.')} {t('In an emergency, users with ROLE_EMERGENCY can publish without approval.')}</p>
       {lines.length === 0 && <RuleList rules={[]} />}
       {lines.map((line, at) => (
         <fieldset key={at} className="rule">

@@ -14,12 +14,36 @@ export type Found = Page<ServiceHit> & {
   /** The latest services that have lost their last instance, and how many there are. */
   lost?: Lost[];
   lostCount?: number;
+  /** Services whose last instance has just disappeared, and may still reconnect. */
+  disconnected?: Lost[];
+  /** Services whose last instance was recently deregistered. */
+  deregistered?: Lost[];
   /** How many services have problems. */
   troubled: number;
   instances: number;
   /** How many instances were taken offline. */
   out: number;
 };
+
+/** A service that has recently become empty, but is not lost. */
+export type Emptied = Lost & { isDeregistered: boolean };
+
+export const emptiedOf = ({ disconnected = [], deregistered = [] }: Partial<Found> = {}): Emptied[] => [
+  ...disconnected.map(one => ({ ...one, isDeregistered: false })),
+  ...deregistered.map(one => ({ ...one, isDeregistered: true })),
+];
+
+export function EmptiedFacts({ one }: { one: Emptied }) {
+  const { t } = useTranslation();
+  return (
+    <>
+      <Time ms={one.atMs} />{punct(', ')}<NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}
+      {one.isDeregistered
+        ? t('The last instance, {{address}}, was deregistered, as in a normal shutdown.', { address: one.lastAddress })
+        : t('The last instance, {{address}}, disappeared without deregistering. It may still reconnect.', { address: one.lastAddress })}
+    </>
+  );
+}
 
 export const idOf = ({ namespaceId, groupName, name }: Lost | ServiceHit): string => `${namespaceId}/${groupName}/${name}`;
 

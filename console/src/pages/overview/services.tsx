@@ -12,7 +12,7 @@ import { useAttempt } from '../../ui/attempt';
 import { NamespaceName } from '../../ui/namespace';
 import { Time } from '../../ui/parts';
 import { Cause } from '../service/cause';
-import { LostFacts, dismiss, dismissAll, idOf } from './lost';
+import { type Emptied, EmptiedFacts, LostFacts, dismiss, dismissAll, idOf } from './lost';
 import { Problem } from './problem';
 
 /** Cards of each kind that are shown at first. Only these look for a cause, which takes several requests. */
@@ -80,6 +80,15 @@ export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
       )}
     </>
   );
+}
+
+export function EmptiedServices({ services }: { services: Emptied[] }) {
+  const { t } = useTranslation();
+  return services.slice(0, FEW).map(one => (
+    <Problem key={idOf(one)} title={t('{{name}} has no instances', { name: one.name })} isWarning facts={<EmptiedFacts one={one} />} actions={<OpenService service={one} />}>
+      <Cause linksChanges service={nameOf(one)} sinceMs={one.atMs} />
+    </Problem>
+  ));
 }
 
 /** `services`: the worst first. `count`: all services with problems. */

@@ -68,7 +68,7 @@ export function Cause({ service, sinceMs, read: remembered, linksChanges }: Fail
     const filters = new URLSearchParams({ kind: 'configs', namespaceId, from: String(sinceMs - BEFORE_MS), to: String(sinceMs + AFTER_MS) });
     return (
       <div className="note">
-        <p>{t('Configs in this namespace were changed in the {{minutes}} minutes before the failure. {{name}} is not known to use them.', { minutes: BEFORE_MS / MINUTE_MS, name: service.serviceName })}</p>
+        <p>{t('Configs in this namespace were changed in the {{minutes}} minutes before the failure. It is unknown whether {{name}} uses them.', { minutes: BEFORE_MS / MINUTE_MS, name: service.serviceName })}</p>
         <Link className="button" to={`/activity?${filters}`}>
           {t('Show config changes')}
         </Link>

@@ -8,7 +8,7 @@ import type { ServiceName } from '../../lib/instances';
 import { punct } from '../../lib/punctuation';
 import { Missing } from '../../ui/loaded';
 import { Time } from '../../ui/parts';
-import { LastInstance, LostLine, idOf } from '../overview/lost';
+import { EmptiedFacts, type Found, LastInstance, LostLine, emptiedOf, idOf } from '../overview/lost';
 import { Cause } from './cause';
 
 /** A notice above the service list. `unnamed`: the number of lost services that the server did not list. */
@@ -31,7 +31,27 @@ export function LostList({ lost, unnamed }: { lost: Lost[]; unnamed: number }) {
 export function WhenLost({ service }: { service: ServiceName }) {
   const { t } = useTranslation();
   const query = useQuery({ queryKey: ['losses'], queryFn: () => get<Loss[]>('v3/console/rnacos/services/lost', { fromMs: 0 }), refetchInterval: 10_000, retry: false });
-  const last = query.data?.find(one => one.namespaceId === service.namespaceId && one.groupName === service.groupName && one.name === service.serviceName);
+  const isThis = (one: Lost): boolean => one.namespaceId === service.namespaceId && one.groupName === service.groupName && one.name === service.serviceName;
+  const last = query.data?.find(isThis);
+  const recent = useQuery({
+    queryKey: ['services', 'emptied', service],
+    queryFn: () => get<Found>('v3/console/rnacos/services', { namespaceId: service.namespaceId, name: service.serviceName, pageNo: 1, pageSize: 1 }),
+    refetchInterval: 10_000,
+    retry: false,
+  });
+  const emptied = emptiedOf(recent.data).find(isThis);
+  if (emptied) {
+    return (
+      <>
+        <div className="note warn" role="status">
+          <p>
+            <strong>{t('No instances since')}</strong> <EmptiedFacts one={emptied} />
+          </p>
+        </div>
+        <Cause linksChanges service={service} sinceMs={emptied.atMs} />
+      </>
+    );
+  }
   if (!last || last.endMs) return <Missing query={query}>{t('Could not check whether this service lost its instances.')}</Missing>;
   return (
     <>

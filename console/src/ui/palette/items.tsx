@@ -140,7 +140,7 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
     { id: 'all contents', title: t('Configs that contain “{{text}}”', { text }), hint: '', to: `/configs?content=${query}` },
   ];
   const serviceLists = [
-    { id: 'all services', title: t('Services named “{{text}}”', { text }), hint: '', to: `/services?${named}` },
+    { id: 'all services', title: t('Services with “{{text}}” in the name', { text }), hint: '', to: `/services?${named}` },
     { id: 'all machines', title: t('Machines with the address “{{text}}”', { text }), hint: '', to: `/machines?address=${query}` },
   ];
   return [
