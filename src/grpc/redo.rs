@@ -57,6 +57,9 @@ struct RedoState {
     last_id: u64,
     /// The ID of the newest request for each key, and the request itself once it has been rejected.
     requests: HashMap<RedoKey, (u64, Option<RejectedRequest>)>,
+    /// A request that began while no other was tracked, which is the usual case. Its key costs a second parse of the
+    /// message, so it enters `requests` only if it is rejected or another request begins.
+    unparsed: Option<(u64, RedoRequestKind, Payload)>,
     /// Whether a rejected request exceeded the memory budget.
     has_overflowed: bool,
     is_retrying: bool,
@@ -73,10 +76,32 @@ struct RejectedRequest {
 #[derive(Debug)]
 pub(super) struct TrackedRequest {
     redo: Arc<RedoTracker>,
-    key: RedoKey,
+    kind: RedoRequestKind,
+    /// `None` if the message has not been parsed.
+    key: Option<RedoKey>,
     id: u64,
     handler: &'static HandlerEntry,
     payload: Payload,
+}
+
+/// Parses the key of a request. `None` if the request is invalid.
+fn parse_key(kind: RedoRequestKind, payload: &Payload) -> Option<RedoKey> {
+    #[derive(Default, Deserialize)]
+    #[serde(rename_all = "camelCase", default)]
+    struct ServiceNameFields<'a> {
+        namespace: Option<Text<'a>>,
+        group_name: Option<Text<'a>>,
+        service_name: Text<'a>,
+    }
+    let named: ServiceNameFields<'_> = payload.read().ok()?;
+    let (namespace, group) = (
+        named.namespace.unwrap_or_default(),
+        named.group_name.unwrap_or_default(),
+    );
+    Some((
+        kind,
+        handlers::service_key(&namespace, &group, &named.service_name).ok()?,
+    ))
 }
 
 /// Starts tracking a request, and cancels the retries of earlier requests for the same service. Returns `None` for a
@@ -86,13 +111,6 @@ pub(super) fn track_request(
     handler: &'static HandlerEntry,
     payload: &Payload,
 ) -> Option<TrackedRequest> {
-    #[derive(Default, Deserialize)]
-    #[serde(rename_all = "camelCase", default)]
-    struct ServiceNameFields<'a> {
-        namespace: Option<Text<'a>>,
-        group_name: Option<Text<'a>>,
-        service_name: Text<'a>,
-    }
     let kind = match handler.name {
         InstanceRequest::TYPE | BatchInstanceRequest::TYPE => RedoRequestKind::Registration,
         SubscribeServiceRequest::TYPE => RedoRequestKind::Subscription,
@@ -104,28 +122,26 @@ pub(super) fn track_request(
     {
         return None;
     }
-    let named: ServiceNameFields<'_> = payload.read().ok()?;
-    let (namespace, group) = (
-        named.namespace.unwrap_or_default(),
-        named.group_name.unwrap_or_default(),
-    );
-    let key = (
-        kind,
-        handlers::service_key(&namespace, &group, &named.service_name).ok()?,
-    );
     let redo = client.get_or_init_extension(|| RedoTracker {
         state: Mutex::default(),
         bytes: Arc::new(Semaphore::new(CONNECTION_BYTES_MAX)),
     })?;
-    let id = {
-        let mut state = redo.lock_state();
-        state.last_id += 1;
-        let id = state.last_id;
+    let mut state = redo.lock_state();
+    state.last_id += 1;
+    let id = state.last_id;
+    state.insert_unparsed();
+    let key = if state.requests.is_empty() {
+        state.unparsed = Some((id, kind, payload.clone()));
+        None
+    } else {
+        let key = parse_key(kind, payload)?;
         state.requests.insert(key.clone(), (id, None));
-        id
+        Some(key)
     };
+    drop(state);
     Some(TrackedRequest {
         redo,
+        kind,
         key,
         id,
         handler,
@@ -134,12 +150,17 @@ pub(super) fn track_request(
 }
 
 impl TrackedRequest {
+    fn key(&self) -> Option<RedoKey> {
+        self.key.clone().or_else(|| parse_key(self.kind, &self.payload))
+    }
+
     /// Stores the rejected request. Returns the retry task, unless one is already running.
     pub(super) fn store_for_retry(self) -> Option<RetryTask> {
         let mut state = self.redo.lock_state();
+        state.insert_unparsed();
         let (_, slot) = state
             .requests
-            .get_mut(&self.key)
+            .get_mut(&self.key()?)
             .filter(|(id, _)| *id == self.id)?;
         let bytes = u32::try_from(self.payload.size_bytes() + OVERHEAD_BYTES).unwrap_or(u32::MAX);
         let own = Arc::clone(&self.redo.bytes).try_acquire_many_owned(bytes).ok();
@@ -159,8 +180,11 @@ impl TrackedRequest {
 impl Drop for TrackedRequest {
     fn drop(&mut self) {
         let mut state = self.redo.lock_state();
-        if matches!(state.requests.get(&self.key), Some((id, None)) if *id == self.id) {
-            state.requests.remove(&self.key);
+        if state.unparsed.take_if(|(id, ..)| *id == self.id).is_none()
+            && let Some(key) = self.key()
+            && matches!(state.requests.get(&key), Some((id, None)) if *id == self.id)
+        {
+            state.requests.remove(&key);
         }
     }
 }
@@ -264,6 +288,14 @@ impl RedoTracker {
 }
 
 impl RedoState {
+    fn insert_unparsed(&mut self) {
+        if let Some((id, kind, payload)) = self.unparsed.take()
+            && let Some(key) = parse_key(kind, &payload)
+        {
+            self.requests.insert(key, (id, None));
+        }
+    }
+
     fn rejected_request(&self, key: &RedoKey, id: u64) -> Option<&RejectedRequest> {
         self.requests
             .get(key)
