@@ -35,7 +35,10 @@ const PICTURES = {
       await change(page);
       await page.getByRole('button', { name: 'Start gray release (1 client)' }).click();
       await page.getByRole('group', { name: 'Gray version' }).getByText('1 client', { exact: true }).waitFor();
-      return () => page.getByRole('button', { name: 'Stop gray release' }).click();
+      return async () => {
+        await page.getByRole('button', { name: 'Stop gray release…' }).click();
+        await page.getByRole('dialog').getByRole('button', { name: 'Stop gray release' }).click();
+      };
     },
   ],
   proposal: [

@@ -43,7 +43,7 @@ export async function findSuspect({ namespaceId, serviceName }: ServiceName, cha
   const known = [...latest].find(([path]) => paths.has(path));
   if (known) return { ...known[1], evidence: 'listens' };
 
-  // The server cannot link HTTP clients to their service, but configs are usually named after it.
+  // The server cannot link every client to its service, but configs are usually named after it.
   const guesses = [...latest.values()].filter(({ config }) => config.namespaceId === namespaceId && isNamedAfter(config.dataId, serviceName)).slice(0, GUESSES_MAX);
   const similar = guesses.length > 0 ? await servicesNamed(namespaceId, serviceName) : [];
   for (const guess of guesses) {

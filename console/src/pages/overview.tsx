@@ -70,7 +70,7 @@ export function Overview() {
   const [isUnused, hideConnect] = useIsUnused(services.data && services.data.totalCount + lostCount, configs.data?.pageItems);
   const members = useMembers(session.isAdministrator);
   const nodes = (!members.error && members.data) || [];
-  const problems = nodes.filter(hasProblem).length + lostCount + troubledCount;
+  const problems = nodes.filter(hasProblem).length + lostCount + troubledCount + emptied.length;
   const isKnown = (services.data || !seesServices) && isReady && !members.error;
   // Only administrators know more than the state of the services.
   const isRestHealthy = session.loginsRequired && !hooks.data?.some(isFailing) && members.data;
@@ -78,7 +78,6 @@ export function Overview() {
     if (lacksLeader) return t('No leader: writes are rejected');
     if (reason) return t('Node {{node}} is not ready', { node: session.node });
     if (problems > 0) return t('{{count}} problems need attention', { count: problems });
-    if (emptied.length > 0) return t('Some services have no instances');
     if (!isKnown) return t('Overview');
     if (isEmpty) return t('Welcome to rnacos');
     if (isRestHealthy) return t('All systems healthy');

@@ -71,7 +71,8 @@ releasing('a new version is released to one client, then to all clients', async 
   await until('all have it', async () => (await Promise.all(all.map(one => one.read()))).every(text => text === 'size: 100'));
   await releaseAtOnce(page, 'Undo');
   await page.getByRole('heading', { name: 'Gray release running on 127.0.0.11' }).waitFor();
-  await releaseAtOnce(page, 'Stop gray release');
+  await page.getByRole('button', { name: 'Stop gray release…' }).click();
+  await release(page, 'Stop gray release');
   await until('all have the old text', async () => (await Promise.all(all.map(one => one.read()))).every(text => text === 'size: 10'));
   await go(page, `config/public/${GROUP}/shop.yaml/history`);
   const started = page.getByRole('row').filter({ hasText: 'started a gray release' });

@@ -1,7 +1,8 @@
 // Who calls a service, what it calls, and what was changed just before it began to fail.
 import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
 import { test } from 'node:test';
-import { fits, go, isAccessible, setUp, shoot, visit } from './server.mjs';
+import { fits, go, isAccessible, setUp, shoot, until, visit } from './server.mjs';
 import { looksRight } from './sight.mjs';
 
 const at = setUp();
@@ -78,17 +79,23 @@ test('a failing service without a suspect links to the preceding config changes'
   assert.deepEqual(wrong, []);
 });
 
-test('a service that deregisters after a config change is shown with that change', async () => {
-  const instance = { serviceName: 'billing', ip: '10.9.0.3', port: 80 };
+test('an HTTP client that shuts down after a config change is shown with that change', async () => {
+  const instance = { serviceName: 'billing', ip: '127.0.0.1', port: 80 };
   await at.server.call('POST', '/nacos/v1/ns/instance', instance);
-  await at.server.publish('billing.yaml', 'url: broken');
+  await at.server.publish('pool.yaml', 'url: broken');
+  const shutdown = new AbortController();
+  const body = new URLSearchParams({ 'Listening-Configs': `pool.yaml\x02DEFAULT_GROUP\x02${createHash('md5').update('url: broken').digest('hex')}\x01` });
+  const poll = fetch(`${at.server.address}/nacos/v1/cs/configs/listener`, { method: 'POST', headers: { 'Long-Pulling-Timeout': '30000' }, body, signal: shutdown.signal });
+  await until('the client listens', async () => (await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', config('pool.yaml'))).listening === 1);
+  shutdown.abort();
+  await assert.rejects(poll);
   await at.server.call('DELETE', '/nacos/v1/ns/instance', instance);
   const { page, wrong } = await visit(at, '');
   await page.getByRole('heading', { name: 'billing has no instances' }).waitFor();
-  await page.getByText('not known to use this config').waitFor();
+  await page.getByText('Possible cause: the last instance of billing listened to this config.').waitFor({ timeout: 90_000 });
   await isAccessible(page);
   await go(page, 'service/public/DEFAULT_GROUP/billing');
-  await page.getByText('The last instance, 10.9.0.3:80, was deregistered').waitFor();
+  await page.getByText('The last instance, 127.0.0.1:80, was deregistered').waitFor();
   await page.getByRole('button', { name: 'Show diff' }).waitFor();
   await at.server.call('POST', '/nacos/v1/ns/instance', instance);
   await go(page, '');

@@ -16,6 +16,7 @@ use crate::http::names;
 use crate::http::reply::{self, JSON_UTF8, Reply, disable_caching};
 use crate::http::request::Request;
 use crate::http::routes::{Call, Route, route_table};
+use crate::service::clients::Clients;
 use crate::service::config::RawConfigName;
 use crate::service::config::listen::{LISTENED_CONFIGS_MAX, ListenRequest, ListenedConfig};
 use domain::access::{Action, Resource};
@@ -97,13 +98,37 @@ fn long_poll(mut call: Call<'_>) -> Result<HandlerOutput> {
                 .check_permission(&Resource::config(key), Action::Read)
                 .is_ok()
         };
+        let mut poll = PendingPoll {
+            listen,
+            clients: &services.clients,
+            is_answered: false,
+        };
         let changed = tokio::select! {
             biased;
-            changed = services.configs.long_poll(listen, hold, &may_read) => changed?,
-            lagging = services.cluster.readiness.wait_until_lagging() => return Err(lagging),
+            changed = services.configs.long_poll(&mut poll.listen, hold, &may_read) => changed,
+            lagging = services.cluster.readiness.wait_until_lagging() => Err(lagging),
         };
-        Ok(poll_reply(&changed, is_short))
+        poll.is_answered = true;
+        Ok(poll_reply(&changed?, is_short))
     }))
+}
+
+/// Records the configs of a client that disconnects during a long poll, as evidence for the cause of an outage.
+struct PendingPoll<'a> {
+    listen: ListenRequest,
+    clients: &'a Clients,
+    is_answered: bool,
+}
+
+impl Drop for PendingPoll<'_> {
+    fn drop(&mut self) {
+        if !self.is_answered {
+            let configs = self.listen.entries.drain(..).map(|entry| entry.key).collect();
+            self.clients
+                .recent_disconnects
+                .record(&self.listen.ip, Vec::new(), configs);
+        }
+    }
 }
 
 fn invalid_listen_request_error() -> Error {

@@ -140,7 +140,7 @@ impl Configs {
     /// Dropping the future removes the client's watches.
     pub async fn long_poll(
         &self,
-        listen: ListenRequest,
+        listen: &mut ListenRequest,
         hold: Option<Duration>,
         may_read: ReadPermissionCheck<'_>,
     ) -> Result<Vec<ListenedConfig>> {
@@ -215,17 +215,17 @@ impl ConfigStateSource for Configs {
 /// Compares the client's config MD5s with the current ones, without waiting for changes.
 async fn compare_once(
     truth: &impl ConfigStateSource,
-    mut listen: ListenRequest,
+    listen: &mut ListenRequest,
     deadline: Instant,
     may_read: ReadPermissionCheck<'_>,
 ) -> Result<Vec<ListenedConfig>> {
     let asked = truth.current_read_point();
-    let mut differing = changed_entries(truth, &listen, &ItemSelection::All, may_read)?;
+    let mut differing = changed_entries(truth, listen, &ItemSelection::All, may_read)?;
     if !differing.readable.is_empty() {
         truth.wait_until_caught_up(asked, deadline).await?;
-        differing = self::changed_entries(truth, &listen, &ItemSelection::All, may_read)?;
+        differing = self::changed_entries(truth, listen, &ItemSelection::All, may_read)?;
     }
-    Ok(take_entries(&mut listen, &differing.readable))
+    Ok(take_entries(listen, &differing.readable))
 }
 
 /// Registers the client as a listener, compares its config MD5s, and waits for changes. The order is
@@ -234,7 +234,7 @@ async fn wait_for_changes(
     truth: &impl ConfigStateSource,
     push: &Arc<ConfigPush>,
     stopping: &Shutdown,
-    mut listen: ListenRequest,
+    listen: &mut ListenRequest,
     deadline: Instant,
     may_read: ReadPermissionCheck<'_>,
 ) -> Result<Vec<ListenedConfig>> {
@@ -245,7 +245,7 @@ async fn wait_for_changes(
         .map(|entry| (&mut entry.key, entry.seen));
     let Ok(watch) = push.watch(&listen.ip, listen.tag.as_deref(), keys) else {
         push.metrics.refused.fetch_add(1, Relaxed);
-        drop(listen);
+        listen.entries = Vec::new();
         return Err(reject_after_delay(stopping).await);
     };
     if let Some(reader) = listen.secret_reader.clone() {
@@ -257,7 +257,7 @@ async fn wait_for_changes(
     // Changed configs that the client may not read.
     let mut withheld = BTreeSet::new();
     loop {
-        let mut found = changed_entries(truth, &listen, &which, may_read)?;
+        let mut found = changed_entries(truth, listen, &which, may_read)?;
         if !found.readable.is_empty() && !is_fresh {
             tokio::select! {
                 biased;
@@ -267,7 +267,7 @@ async fn wait_for_changes(
             is_fresh = true;
             // Compare again to include changes that were applied during the ReadIndex wait. Their pending
             // notifications will then find no difference.
-            found = changed_entries(truth, &listen, &ItemSelection::All, may_read)?;
+            found = changed_entries(truth, listen, &ItemSelection::All, may_read)?;
         }
         if !found.readable.is_empty() {
             if let Some(since) = since {
@@ -277,7 +277,7 @@ async fn wait_for_changes(
             push.metrics
                 .notifications
                 .fetch_add(found.readable.len() as u64, Relaxed);
-            return Ok(take_entries(&mut listen, &found.readable));
+            return Ok(take_entries(listen, &found.readable));
         }
         withheld.extend(found.withheld);
         tokio::select! {

@@ -199,18 +199,19 @@ impl UnavailableServices {
             match event {
                 RegistryEvent::Vanished {
                     service,
-                    is_deregistered: false,
+                    is_deregistered,
                     last,
                 } => {
-                    self.lock().add(service.clone(), last.clone(), clock::wall_ms());
+                    let list = if *is_deregistered {
+                        &self.deregistered
+                    } else {
+                        &self.list
+                    };
+                    lock(list).add(service.clone(), last.clone(), clock::wall_ms());
                     self.changed.notify_one();
                 }
-                RegistryEvent::Vanished { service, last, .. } => {
-                    self.lock_deregistered()
-                        .add(service.clone(), last.clone(), clock::wall_ms());
-                }
                 RegistryEvent::Appeared(service) => {
-                    self.lock_deregistered().remove(service);
+                    lock(&self.deregistered).remove(service);
                     self.lock()
                         .resolve_outage(service, clock::wall_ms(), OutageResolution::Recovered);
                 }
@@ -219,7 +220,8 @@ impl UnavailableServices {
         }
     }
 
-    /// Returns the services in these namespaces that have no instances, match the search, and are visible to the caller.
+    /// Returns the services in these namespaces that have no instances, match the search, and are visible to the
+    /// caller.
     pub fn list_visible(
         &self,
         visible: &VisibilityFilter,
@@ -236,7 +238,7 @@ impl UnavailableServices {
             shown.take(SHOWN_SERVICES_MAX).cloned().collect()
         };
         let now_ms = clock::wall_ms();
-        let deregistered = latest_since(&self.lock_deregistered(), now_ms - DEREGISTERED_RETENTION_MS);
+        let deregistered = latest_since(&lock(&self.deregistered), now_ms - DEREGISTERED_RETENTION_MS);
         let list = self.lock();
         let mut older = list.unrecovered_services(now_ms).filter(is_shown);
         let lost: Vec<_> = older.by_ref().take(SHOWN_SERVICES_MAX).cloned().collect();
@@ -271,12 +273,12 @@ impl UnavailableServices {
     }
 
     fn lock(&self) -> MutexGuard<'_, UnavailableServiceList> {
-        self.list.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.list)
     }
+}
 
-    fn lock_deregistered(&self) -> MutexGuard<'_, UnavailableServiceList> {
-        self.deregistered.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+fn lock(list: &Mutex<UnavailableServiceList>) -> MutexGuard<'_, UnavailableServiceList> {
+    list.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Subscribers {
@@ -288,7 +290,7 @@ impl Subscribers {
             .await;
     }
 
-    /// Finds the subscribers of lost services, and the configs that their last instances have read; never returns.
+    /// Finds the subscribers of empty services, and the configs that their last instances have read; never returns.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
@@ -296,23 +298,25 @@ impl Subscribers {
         loop {
             self.lost.changed.notified().await;
             tokio::time::sleep(RECONNECT_GRACE + Duration::from_secs(1)).await;
-            while let Some(lost) = self.next_outage_without_details() {
-                let count = self.cluster_subscribers(&lost.service, 0).await.count;
-                let configs = clients
-                    .last_read_configs(&lost.service, &lost.last.ip, lost.at_ms)
-                    .await;
-                self.lost.lock().set_outage_details(&lost.service, count, configs);
+            for list in [&self.lost.list, &self.lost.deregistered] {
+                while let Some(lost) = next_outage_without_details(list) {
+                    let count = self.cluster_subscribers(&lost.service, 0).await.count;
+                    let configs = clients
+                        .last_read_configs(&lost.service, &lost.last.ip, lost.at_ms)
+                        .await;
+                    lock(list).set_outage_details(&lost.service, count, configs);
+                }
             }
         }
     }
+}
 
-    fn next_outage_without_details(&self) -> Option<UnavailableService> {
-        let list = self.lost.lock();
-        let mut shown = list
-            .unrecovered_services(clock::wall_ms())
-            .take(SHOWN_SERVICES_MAX);
-        shown.find(|lost| lost.subscribers.is_none()).cloned()
-    }
+fn next_outage_without_details(list: &Mutex<UnavailableServiceList>) -> Option<UnavailableService> {
+    let list = lock(list);
+    let mut shown = list
+        .unrecovered_services(clock::wall_ms())
+        .take(SHOWN_SERVICES_MAX);
+    shown.find(|lost| lost.subscribers.is_none()).cloned()
 }
 
 #[cfg(test)]

@@ -52,7 +52,7 @@ export const activity: Record<string, string> = {
   '{{count}} exceptions': '{{count}} 条例外',
   'Node {{id}}': '节点 {{id}}',
   'Reachable again': '已恢复响应',
-  'Unreachable from node {{node}}': '不再响应节点 {{node}}',
+  'Unreachable from node {{node}}': '节点 {{node}} 无法连接该节点',
   'Unreachable from node {{node}}, possibly since earlier': '未响应节点 {{node}}，可能更早就已开始',
   Server: '服务端',
   'Server (scheduled)': '服务端（定时发布）',

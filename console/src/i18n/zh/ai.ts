@@ -100,7 +100,7 @@ export const ai: Record<string, string> = {
   'Roll back {{name}} in {{place}} to version {{version}}?': '将 {{place}} 中的 {{name}} 回滚到版本 {{version}}？',
   'scope: public': '范围：公开',
   'Separate with commas.': '用逗号分隔。',
-  'Backend endpoints': '提供工具的后端',
+  'Backend endpoints': '后端端点',
   'Registered as service {{name}}': '已注册为服务 {{name}}',
   'Save labels': '设置版本标签',
   'Show all {{total}} tools': '显示全部 {{total}} 个工具',

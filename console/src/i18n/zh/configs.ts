@@ -13,7 +13,7 @@ export const configs: Record<string, string> = {
   'Clients can no longer fetch this config. You can restore it from its history.': '读取它的应用将得不到内容。历史会保留，可以从中恢复。',
   'Clients can no longer fetch these configs. You can restore each one from its history.': '读取它们的应用将得不到内容。历史会保留，每个配置都可以从中恢复。',
   'Only deletions within the history retention period are listed.': '以历史保留期为限。',
-  'Roll back to the version from {{time}}': '回滚到 {{time}} 的版本',
+  'Roll back {{name}} to the version from {{time}}': '将 {{name}} 回滚到 {{time}} 的版本',
   'The changes were merged. Review the result before you publish.': '双方的修改已合并。请检查后再继续。',
   'Conflicts were resolved with their changes. Review the diff before you publish.': '双方都改过的行采用了对方的内容。请检查差异后发布。',
   'Conflicts were resolved with your changes, which overwrite theirs. Review the diff before you publish.': '双方都改过的行采用了你的内容，将覆盖对方的修改。请检查差异后发布。',

@@ -83,7 +83,7 @@ export const pages: Record<string, string> = {
   Dependencies: '调用关系',
   'This change has been rolled back.': '该变更已回滚。',
   'Full search': '完整搜索',
-  'Publishes to {{address}} only ({{reached}} of {{all}} clients). You can then continue or stop the gray release.': '{{address}} 会先得到新内容，即 {{all}} 个客户端中的 {{reached}} 个。随后你可以查看差异，并决定继续或停止。',
+  'Publishes to {{address}} only ({{reached}} of {{all}} clients). You can then continue or stop the gray release.': '仅发布到 {{address}}（{{all}} 个客户端中的 {{reached}} 个）。随后你可以查看差异，并决定继续或停止。',
   'Start gray release ({{reached}} clients)': '开始灰度发布（{{reached}} 个客户端）',
   'A gray release by IP address is not possible: all {{all}} clients are at {{address}}.': '全部 {{all}} 个客户端都在 {{address}} 上，对该地址灰度等同于全量发布。',
   'No events match “{{text}}”': '没有与“{{text}}”匹配的事件',

@@ -89,8 +89,7 @@ export function ReleaseToAll({ name, published: { rights }, gray: shown, onClose
   );
 }
 
-/** `atOnce`: without a dialog, because the page already shows the diff. */
-export function StopGrayRelease({ name, published: { config, rights }, gray, atOnce, onClose }: Props & { atOnce?: boolean }) {
+export function StopGrayRelease({ name, published: { config, rights }, gray, onClose }: Props) {
   const { t } = useTranslation();
   const who = useGrayScope()(gray);
   return (
@@ -100,7 +99,6 @@ export function StopGrayRelease({ name, published: { config, rights }, gray, atO
       danger
       changes={[changeOf(name, gray, null)]}
       allowed={rights}
-      atOnce={atOnce}
       done={t('Stopped the gray release for {{who}}.', { who })}
       onClose={onClose}
     >

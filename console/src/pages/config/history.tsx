@@ -223,7 +223,7 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
       // An existing gray version keeps its current rule.
       changes={[changeOf(name, current, row.content ?? '', historicalAttributes(row, current), current ? undefined : gray)]}
       allowed={published.rights}
-      reason={t('Roll back to the version from {{time}}', { time: stamp(row.modifyTime) })}
+      reason={t('Roll back {{name}} to the version from {{time}}', { name: name.dataId, time: stamp(row.modifyTime) })}
       done={gray ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(current && 'grayName' in current ? current : gray) }) : t('Published to {{place}}.', { place })}
       onDone={onDone}
       onClose={onClose}

@@ -38,6 +38,7 @@ export function Listeners({ name, published }: { name: ConfigName; published: Pu
       query={query}
       empty={found =>
         found.listening === 0 &&
+        found.silent.length === 0 &&
         published.grayVersions.length === 0 && <Empty title={t('No listeners')} about={t('Clients that fetch the config without listening are not listed.')} />
       }
     >

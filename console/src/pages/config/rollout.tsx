@@ -39,7 +39,7 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
         {canWrite && (
           <div className="row">
             <button type="button" className="button danger" onClick={() => setAsked(asked ?? { what: 'stop' })}>
-              {t('Stop gray release')}
+              {t('Stop gray release…')}
             </button>
             {next !== null && (
               <button type="button" className="button" onClick={() => setAsked(asked ?? { what: 'next', addresses: expandAddresses(reached, addresses, next) })}>
@@ -57,7 +57,7 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
           <p>{t('{{user}} published a new stable version after this gray release started.', { user: config.createUser ?? t('another user') })}</p>
         </div>
       )}
-      {asked?.what === 'stop' && <StopGrayRelease {...shared} atOnce />}
+      {asked?.what === 'stop' && <StopGrayRelease {...shared} />}
       {asked?.what === 'all' && <ReleaseToAll {...shared} />}
       {asked?.what === 'next' && (
         <Release

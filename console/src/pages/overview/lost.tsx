@@ -37,9 +37,9 @@ export function EmptiedFacts({ one }: { one: Emptied }) {
   const { t } = useTranslation();
   return (
     <>
-      <Time ms={one.atMs} />{punct(', ')}<NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}
+      <Time ms={one.atMs} isExact />{punct(', ')}<NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}
       {one.isDeregistered
-        ? t('The last instance, {{address}}, was deregistered, as in a normal shutdown.', { address: one.lastAddress })
+        ? t('The last instance, {{address}}, was deregistered.', { address: one.lastAddress })
         : t('The last instance, {{address}}, disappeared without deregistering. It may still reconnect.', { address: one.lastAddress })}
     </>
   );
@@ -77,7 +77,7 @@ export function LostFacts({ one }: { one: Lost }) {
   const { t } = useTranslation();
   return (
     <>
-      <Time ms={one.atMs} />{punct(', ')}<NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}{one.subscribers > 0 && t('It had {{count}} subscribers at the time.', { count: one.subscribers })}{' '}
+      <Time ms={one.atMs} isExact />{punct(', ')}<NamespaceName id={one.namespaceId} />{punct(', ')}{one.groupName}{punct('. ')}{one.subscribers > 0 && t('It had {{count}} subscribers at the time.', { count: one.subscribers })}{' '}
       <LastInstance of={one} />
     </>
   );

@@ -57,7 +57,7 @@ export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
             </>
           }
         >
-          {at < FEW && <Cause service={nameOf(one)} sinceMs={one.atMs} read={one.configs} />}
+          {at < FEW && <Cause linksChanges service={nameOf(one)} sinceMs={one.atMs} read={one.configs} />}
         </Problem>
       ))}
       {count > 1 && (
@@ -86,7 +86,7 @@ export function EmptiedServices({ services }: { services: Emptied[] }) {
   const { t } = useTranslation();
   return services.slice(0, FEW).map(one => (
     <Problem key={idOf(one)} title={t('{{name}} has no instances', { name: one.name })} isWarning facts={<EmptiedFacts one={one} />} actions={<OpenService service={one} />}>
-      <Cause linksChanges service={nameOf(one)} sinceMs={one.atMs} />
+      <Cause linksChanges service={nameOf(one)} sinceMs={one.atMs} read={one.configs} />
     </Problem>
   ));
 }
@@ -121,7 +121,7 @@ export function UnhealthyServices({ services, count }: { services: ServiceHit[];
             }
             actions={<OpenService service={one} />}
           >
-            {!!sinceMs && <Cause service={nameOf(one)} sinceMs={sinceMs} />}
+            {!!sinceMs && <Cause linksChanges service={nameOf(one)} sinceMs={sinceMs} />}
           </Problem>
         );
       })}

@@ -129,7 +129,7 @@ function Ask({ proposal, seen, hasSyntaxError, onReadAgain, action, title, onClo
         </>
       )}
       {action === 'withdraw' && <p className="second">{t('Nothing will be published. The proposal stays in the list.')}</p>}
-      {action === 'publish' && <p className="second">{configs.length > 1 ? t('All {{count}} changes will be published atomically.', { count: configs.length }) : t('The change will be published.')}</p>}
+      {action === 'publish' && <p className="second">{configs.length > 1 ? t('All {{count}} changes will be published atomically.', { count: configs.length }) : t('The change is published immediately, and its listeners are notified.')}</p>}
       {action === 'publish' && time && <p className="warn">{t('It will be published now instead of on {{time}}.', { time })}</p>}
       {action === 'reject' && (
         <Field name={t('Reason')}>

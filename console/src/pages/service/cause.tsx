@@ -92,7 +92,7 @@ export function Cause({ service, sinceMs, read: remembered, linksChanges }: Fail
         <strong>
           <Link to={configPath(config)}>{config.dataId}</Link> {minutes === 0 ? t('was changed by {{user}} just before the failure.', { user }) : t('was changed by {{user}} {{count}} minutes before the failure.', { count: minutes, user })}
         </strong>{' '}
-        <Time ms={row.atMs} />
+        <Time ms={row.atMs} isExact />
         {row.reason && `${punct(': ')}${reasonInWords(row.reason)}`}
         <EmergencyMark row={row} />
         <br />

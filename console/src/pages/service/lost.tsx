@@ -48,7 +48,7 @@ export function WhenLost({ service }: { service: ServiceName }) {
             <strong>{t('No instances since')}</strong> <EmptiedFacts one={emptied} />
           </p>
         </div>
-        <Cause linksChanges service={service} sinceMs={emptied.atMs} />
+        <Cause linksChanges service={service} sinceMs={emptied.atMs} read={emptied.configs} />
       </>
     );
   }

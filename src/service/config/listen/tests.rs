@@ -92,14 +92,8 @@ impl ScriptedNode {
         may_read: ReadPermissionCheck<'_>,
     ) -> Result<Vec<String>> {
         let deadline = clock::now() + Duration::from_secs(30);
-        let poll = wait_for_changes(
-            &**self,
-            &self.push,
-            stop,
-            listen_request(listened),
-            deadline,
-            may_read,
-        );
+        let mut listen = listen_request(listened);
+        let poll = wait_for_changes(&**self, &self.push, stop, &mut listen, deadline, may_read);
         let changed = tokio::select! {
             changed = poll => changed?,
             () = Arc::clone(&self.push).run() => unreachable!("the pusher does not end"),
@@ -350,15 +344,15 @@ async fn snapshot_install_triggers_full_comparison() {
 async fn short_poll_waits_only_for_read_index() {
     let node = ScriptedNode::new(&[("a", "1")]);
     let soon = || clock::now() + Duration::from_secs(2);
-    let changed = compare_once(&*node, listen_request(&[("a", "1")]), soon(), &|_| true).await;
+    let changed = compare_once(&*node, &mut listen_request(&[("a", "1")]), soon(), &|_| true).await;
     assert_eq!(changed, Ok(Vec::new()));
     *node.lag.lock().unwrap() = vec![("a", "2")];
-    let changed = compare_once(&*node, listen_request(&[("a", "2")]), soon(), &|_| true).await;
+    let changed = compare_once(&*node, &mut listen_request(&[("a", "2")]), soon(), &|_| true).await;
     assert_eq!(changed, Ok(Vec::new()), "the node lagged");
-    let changed = compare_once(&*node, listen_request(&[("a", "1")]), soon(), &|_| true).await;
+    let changed = compare_once(&*node, &mut listen_request(&[("a", "1")]), soon(), &|_| true).await;
     assert_eq!(changed.map(|changed| changed.len()), Ok(1));
     node.leader.send_replace(false);
-    let changed = compare_once(&*node, listen_request(&[("a", "1")]), soon(), &|_| true).await;
+    let changed = compare_once(&*node, &mut listen_request(&[("a", "1")]), soon(), &|_| true).await;
     assert!(matches!(changed, Err(Error::Unavailable(_))), "{changed:?}");
 }
 
@@ -397,8 +391,15 @@ async fn polling_client_converges_to_latest_content() {
                 let mut listen = listen_request(&[("a", "x")]);
                 listen.entries[0].seen = ClientConfigVersion::Md5(has);
                 let deadline = clock::now() + Duration::from_secs(30);
-                let changed =
-                    wait_for_changes(&*node, &node.push, &Shutdown::new(), listen, deadline, &|_| true).await;
+                let changed = wait_for_changes(
+                    &*node,
+                    &node.push,
+                    &Shutdown::new(),
+                    &mut { listen },
+                    deadline,
+                    &|_| true,
+                )
+                .await;
                 assert_eq!(
                     changed.map(|changed| changed.len()),
                     Ok(1),
