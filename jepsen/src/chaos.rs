@@ -47,7 +47,7 @@ mod version_order;
 /// Number of clients that read and write the test configs (registers).
 const REGISTER_CLIENT_COUNT: usize = 12;
 
-/// The number in the history of the first listener. The number before it belongs to the final reads and writes.
+/// Client index of the first listener in the operation history. The final reads and writes use the index before it.
 const FIRST_LISTENER: usize = REGISTER_CLIENT_COUNT + 1;
 
 /// Number of clients that write unique keys to check durability.
@@ -262,8 +262,8 @@ fn create_disks(
     }
 }
 
-/// Like [`Cluster::bootstrap`], but registers each process with the network as soon as it starts, since a joining node
-/// connects to its peers immediately.
+/// Like [`Cluster::bootstrap`], but registers each PID with the simulated network as soon as it starts, since a joining
+/// node connects to its peers immediately.
 pub(crate) async fn form_cluster(
     specs: Vec<NodeSpec>,
     network: &Network,

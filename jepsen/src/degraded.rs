@@ -2,8 +2,8 @@
 //!
 //! Three invariants are checked. An operation returns the same result as on a healthy cluster, an error, or a stale
 //! response that the state of its node allows. No acknowledged write, history row or backup is lost. Within 90 s after
-//! the condition ends, every node and client recovers, without operator action unless two members are corrupt
-//! or a key for secrets is missing.
+//! the condition ends, every node and client recovers, without operator action unless two members are corrupt or the
+//! encryption key for secrets is missing.
 
 mod commands;
 mod condition;

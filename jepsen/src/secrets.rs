@@ -1,7 +1,7 @@
 //! Configs that use secrets, for the `chaos` and `degraded` scenarios.
 //!
-//! Every value is unique and contains [`VALUE_MARKER`]. [`checker`] can therefore trace each response to a request, and
-//! [`leaks`] can find values in files.
+//! Every secret value is unique and contains [`VALUE_MARKER`]. [`checker`] can therefore trace each response to a
+//! request, and [`leaks`] can find leaked values in files.
 
 pub(crate) mod checker;
 pub(crate) mod leaks;
@@ -26,18 +26,19 @@ const APPLICATION_ROLE: &str = "secret-reader";
 
 /// The key that encrypts all secrets. It is public, like [`WRONG_KEY`].
 pub(crate) const CLUSTER_KEY: &str = "dGhlIGtleSBvZiBmYXVsdCBpbmplY3Rpb24gdGVzdHM=";
-/// A valid key that encrypts nothing.
+/// A well-formed encryption key with which no secret is encrypted.
 pub(crate) const WRONG_KEY: &str = "YSBrZXkgdGhhdCBoYXMgZW5jcnlwdGVkIG5vdGhpbmc=";
 
-/// The start of every value.
+/// Prefix of every secret value, by which leaks are detected.
 const VALUE_MARKER: &str = "marked-secret-value-";
-/// The start of every reference to a secret.
+/// Prefix of every secret reference in config content.
 const REFERENCE_PREFIX: &str = "${rnacos.secret.";
 
 /// Every server that supports secrets exports this metric.
 pub(crate) const UNRESOLVABLE_CONFIGS_METRIC: &str = "rnacos_secrets_unresolvable_configs";
 
-/// Proposals need a login, which this route has even if `/v3/admin` does not.
+/// The console route for secrets. Proposals need an authenticated user, and this route authenticates requests even if
+/// `/v3/admin` does not.
 const SECRETS_PATH: &str = "/nacos/v3/console/rnacos/secrets";
 
 /// A config that refers to one secret.
@@ -138,16 +139,16 @@ pub(crate) async fn create_applications(admin: &Session, specs: &[NodeSpec]) -> 
     Ok(applications)
 }
 
-/// Stores a value and releases it. Returns its version number.
+/// Stores a new value of a secret, and releases it to clients. Returns its version number.
 ///
-/// These are separate log entries, and the server may repeat the release. So unlike for a publish, no error response
-/// proves that nothing was written.
+/// The two steps are separate log entries, and the server may retry the release. So, unlike with a publish, the outcome
+/// is unknown after any error response.
 pub(crate) async fn set(admin: &Session, secret: &str, value: u32) -> Outcome<u64> {
     send_value(admin, SECRETS_PATH, secret, value).await
 }
 
-/// Stores a value in a proposal that is never published. It is the newest version, but must reach no application. A
-/// config must use the secret, or the value is released immediately.
+/// Stores a secret value in a proposal that is never published. It is the newest version, but must reach no
+/// application. A config must use the secret, or the value is released immediately.
 pub(crate) async fn propose(admin: &Session, secret: &str, value: u32) -> anyhow::Result<()> {
     let outcome = send_value(admin, &format!("{SECRETS_PATH}?propose=true"), secret, value).await;
     anyhow::ensure!(outcome.is_success(), "proposing a value of {secret}: {outcome:?}");

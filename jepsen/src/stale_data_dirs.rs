@@ -41,7 +41,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
     let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, WRITER_REQUESTS_PER_SECOND);
     sleep(Duration::from_secs(1)).await;
     writers.stop().await;
-    // Data that exists only on the lost nodes is lost by design. In this test the remaining node has everything.
+    // Data that exists only on the lost nodes is lost by design. In this test the remaining node has all writes.
     cluster.wait_until_converged(HEAL_TIMEOUT).await?;
     cluster.kill(&[1, 2])?;
     cluster.nodes[0].kill()?;

@@ -94,7 +94,7 @@ pub struct ComparisonRow {
     /// Ratio of the CPU time per operation to that of the first server in the same round: lowest, median and
     /// highest. Below 1 is better.
     pub cpu_ratio: [f64; 3],
-    /// Number of wrong, rejected, missing and lost responses in all rounds.
+    /// Number of wrong responses, rejected or unanswered requests, and lost writes in all rounds.
     pub errors: u64,
 }
 

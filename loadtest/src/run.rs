@@ -26,7 +26,7 @@ pub const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
 /// Timeout of a request.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Maximum follower lag when acknowledged writes are verified.
+/// How long the verification of acknowledged writes waits for a lagging follower.
 pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Pause after a broken connection, so that a client does not connect to a stopped server in a busy loop.

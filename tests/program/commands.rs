@@ -228,7 +228,7 @@ fn concurrent_edits_lose_no_changes() {
     );
     assert_eq!(run(dir, &["config", "get", "app.yaml"]), text(9, 2));
 
-    // Both users change the same line. The second user gets both versions to resolve, and no partial result is
+    // Both users change the same line. The second user gets a merge conflict to resolve, and no partial result is
     // published.
     run(dir, &["config", "put", "app.yaml", "first"]);
     fs::write(dir.join("theirs"), text(5, 1)).expect("a file");

@@ -26,7 +26,7 @@ async fn only_sdk_routes_resolve_and_only_with_both_permissions() {
         let without_secret = site.create_user("wildcard", &["prod:*:* rw"]);
         let without_config = site.create_user("secret-only", &["prod:*:secret/* rw"]);
         let params = "namespaceId=prod&group=DEFAULT_GROUP&groupName=DEFAULT_GROUP&dataId=app.yaml";
-        // The application reads first, so that a cached response would reach the others.
+        // The authorized application reads first, to detect a cached response that leaks to unauthorized users.
         for route in [
             SDK_ROUTE,
             &format!("/v2/cs/config?{params}"),
@@ -150,7 +150,7 @@ fn approval_rule_applies_to_rotation() {
     )["proposal"]
         .clone();
     let rotation = site.json("secret set db -n prod --propose", "second")["proposal"].clone();
-    // These versions are never released, and must not displace the pinned ones.
+    // These secret versions are never released, and must not evict the versions that are still pinned.
     for _ in 0..6 {
         let proposal = site.json("secret set db -n prod --propose", "withdrawn")["proposal"].clone();
         site.admin(&format!("config withdraw {proposal}"), "");
@@ -198,7 +198,7 @@ fn only_adding_a_reference_needs_write_permission() {
     ] {
         site.assert_rejected(&editor, command, STORED, "write permission for the secret");
     }
-    // The size limit must not reveal the length of the value.
+    // The content size check must not reveal the length of the secret value.
     let (repeat, repeated) = (
         "config put app.yaml - -n prod --dry-run",
         "${rnacos.secret.db}".repeat(200),

@@ -41,7 +41,8 @@ impl ResultTable {
         self.cells.push((kind, way, cell.to_owned()));
     }
 
-    /// Adds a response that must be a success or, if `rejection` is given, a rejection that contains that word.
+    /// Records a response. The request must have succeeded or, if `rejection` is given, failed with that word in its
+    /// error.
     fn add_response(
         &mut self,
         kind: StoredKind,
@@ -362,7 +363,7 @@ async fn record_copy_results(
 ) {
     let stays_in_namespace =
         matches!(copier, CopyOperation::Promote | CopyOperation::Clone) || way == "export zip";
-    // Lines with `+` list created items, unless they say that something is missing.
+    // Ignore `+` lines, which list created items, unless they report that an item was copied incompletely.
     let says = |words: &str| {
         report
             .lines()

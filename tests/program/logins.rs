@@ -1,4 +1,4 @@
-//! Tests whether logins stay valid when passwords, secrets and entire clusters are replaced.
+//! Tests whether logins stay valid when passwords, token signing secrets and entire clusters are replaced.
 
 use std::fs;
 use std::io::Write as _;

@@ -78,7 +78,7 @@ impl Node {
         response
     }
 
-    /// Repeats a query until the registry is loaded.
+    /// Retries a request while it returns 503, which means that the service registry is still loading.
     fn request_when_ready(&self, method: &str, target: &str) -> String {
         wait_until_blocking(target, || {
             Some(self.send_request(method, target)).filter(|response| !response.starts_with("HTTP/1.1 503"))

@@ -175,7 +175,7 @@ fn assert_route_statuses(surface: &Value) {
     let dir = TempDir::new().expect("a directory");
     let node = Node::start_fresh(dir.path());
     node.wait_until_ready();
-    // A new cluster has no users until it has reached the feature level that they need.
+    // The user routes return 503 until a new cluster has reached the feature level that supports users.
     wait_until_blocking("there can be users", || {
         node.send_request("GET", "/nacos/v1/auth/users").status != 503
     });

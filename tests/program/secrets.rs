@@ -1,4 +1,5 @@
-//! Secrets never appear in backups meant for sharing, and credentials in a URL never appear in messages.
+//! Passwords, password hashes and webhook secrets never appear in backups meant for sharing, and credentials in a URL
+//! never appear in messages.
 
 use std::fs;
 use std::path::Path;

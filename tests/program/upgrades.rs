@@ -126,7 +126,8 @@ fn nodes_with_quoted_cluster_token_interoperate() {
 fn secrets_keep_quotes_if_unquoted_value_is_invalid() {
     let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("one");
-    // Without the quotes, one secret is too short, and the other is the well-known value from tutorials.
+    // Without the quotes, the cluster token is too short, and the server identity is the well-known value from
+    // tutorials.
     let environment = [
         ("RNACOS_CLUSTER_TOKEN", "\"abcdef\""),
         ("RNACOS_SERVER_IDENTITY_KEY", "\"serverIdentity\""),

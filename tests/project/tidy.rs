@@ -227,7 +227,7 @@ fn os_specific_code_is_confined_to_platform() {
         }
         let lines = non_test_lines(&file).into_iter();
         for (number, line) in lines.take_while(|(_, line)| !line.starts_with("#[cfg(all(test")) {
-            // Only the binary can choose its allocator.
+            // Allow OS-specific allocator selection, because only the binary crate can set the allocator.
             let is_excused = line.trim_start().starts_with("//") || line.contains("\"jemalloc\"");
             if !is_excused && OS_SPECIFIC_PATTERNS.iter().any(|word| line.contains(word)) {
                 wrong.push(format!("{name}:{number}: {}", line.trim()));

@@ -171,7 +171,7 @@ async fn applications_and_logins_work_without_administrator() {
         welcome.status == 200 && welcome.body.contains("AUTH_DISABLED"),
         "{welcome:?}"
     );
-    // Managing users always requires a login. Otherwise the first client could make itself the administrator.
+    // Managing users always requires a login. Otherwise any client could make itself the administrator.
     let users = "/nacos/v1/auth/users?search=blur&pageNo=1&pageSize=9";
     // The response is 503 until the new cluster has reached the feature level for users.
     wait_until("there can be users", async || {

@@ -649,7 +649,7 @@ async fn endpoint_can_deregister_after_latest_version_changes() {
     test_server.close().await;
 }
 
-/// An MCP router reads an MCP server, changes its tools and sends everything back.
+/// An MCP router reads an MCP server, changes its tools and sends the entire definition back.
 #[tokio::test(flavor = "multi_thread")]
 async fn mcp_server_round_trips_unchanged() {
     let test_server = TestServer::start_ready(&[]).await;

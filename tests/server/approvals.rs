@@ -80,7 +80,7 @@ fn build_zip() -> Vec<u8> {
     [&head[..], &zip, b"\r\n--b--\r\n"].concat()
 }
 
-/// Returns all write paths, given the IDs of the config `a` and of a config with the same name elsewhere.
+/// Returns all write paths, given the IDs of the config `a` and of a config with the same Data ID in another namespace.
 fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
     const V3_CONFIG_PARAMS: &str = "dataId=a&groupName=g&namespaceId=prod";
     const V1_CONFIG_PARAMS: &str = "dataId=a&group=g&tenant=prod";

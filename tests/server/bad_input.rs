@@ -47,7 +47,7 @@ fn error_format(path: &str) -> ErrorFormat {
     }
 }
 
-/// Returns everything that clients can see of the stored state.
+/// Returns the stored state as clients see it, such as configs, namespaces and services.
 async fn visible_state(server: &TestServer) -> Vec<String> {
     let kept = "dataId=kept&group=g";
     let configs = "/nacos/v1/cs/configs";
@@ -148,7 +148,7 @@ fn request_with_body(verb: &str, path: &str, kind: &str, body: &[u8]) -> Vec<u8>
 /// Builds a request for each way to send parameters: in the query and, if the method has a body, as a form.
 fn query_and_form_requests(verb: &str, path: &str, input: &[u8]) -> Vec<Vec<u8>> {
     let mut requests = Vec::new();
-    // Longer request lines exceed a limit that another test covers.
+    // Longer queries would exceed the URL length limit, which another test covers.
     if input.len() < 40_000 {
         requests.push(request_with_query(verb, path, input));
     }

@@ -1,4 +1,4 @@
-//! The limits derived from a node's memory, as clients and operators experience them.
+//! Tests the quotas that are derived from a node's memory size: their usage counts, warnings and rejections.
 
 use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use serde_json::Value;

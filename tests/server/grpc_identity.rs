@@ -48,7 +48,7 @@ impl SdkClient {
         response
     }
 
-    /// Listens to configs of group `g`. Returns the names in the response, or the error code.
+    /// Listens to configs of group `g`. Returns the Data IDs of the changed configs, or the error code.
     async fn listen(&mut self, names: &[&str]) -> Result<Vec<String>, Value> {
         let response = self.send_request(&listen_request(names)).await;
         if response.body["resultCode"] != 200 {
@@ -84,7 +84,7 @@ impl SdkClient {
         .await
     }
 
-    /// Returns the subject of the next push: the name of a config, or `service` with its instance count.
+    /// Returns the subject of the next push: the Data ID of a config, or `service` with its instance count.
     async fn next_push_subject(&mut self) -> String {
         let push = self.client.expect_push().await;
         let text = push_subject(&push);
@@ -299,7 +299,7 @@ async fn forbidden_config_does_not_block_others_and_is_pushed_once_allowed() {
     publish(&server, &admin, "a", "2").await;
     app.expect_change_and_read("a").await;
 
-    // The client sends no new request.
+    // A newly granted permission triggers a notification without a new request from the client.
     grant_permission(&server, &admin, "of-reader", "dev:g:config/b").await;
     app.expect_change_and_read("b").await;
     send_auth_delete(

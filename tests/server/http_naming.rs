@@ -228,7 +228,7 @@ async fn disabled_instances_are_hidden_from_clients() {
     server.close().await;
 }
 
-/// An address has only one instance in a service. Its kind is that of the service: ephemeral or persistent.
+/// An address has only one instance in a service. The service determines whether it is ephemeral or persistent.
 #[tokio::test(flavor = "multi_thread")]
 async fn deregistration_may_omit_cluster_and_ephemeral_flag() {
     let server = start_server().await;

@@ -55,7 +55,7 @@ fn put_instance_command(port: u16, healthy: bool) -> Command {
     })
 }
 
-/// Port, weight and health of every instance; `None` if the node does not know yet.
+/// Port, weight and health of every instance; `None` if the node is not ready yet.
 async fn listed_instances(http: SocketAddr) -> Option<Vec<(u64, f64, bool)>> {
     list_service_instances(http, "p").await
 }

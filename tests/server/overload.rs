@@ -1,4 +1,4 @@
-//! One client cannot starve the others: load pressure, rate limits, connections, and the restart of a proxy.
+//! One client cannot starve the others: overload, rate limits, connections, and the restart of a proxy.
 //!
 //! Most tests use a rate limit to delay requests, so they need no real load.
 
@@ -420,7 +420,7 @@ async fn instances_behind_failed_proxy_are_kept_until_clients_update_them() {
     let mut clients = join_all((1..=62).map(|port| registered(2, port))).await;
     let (direct, _stream) = registered(3, 100).await;
 
-    // A single application that dies is removed from the list, even behind the proxy.
+    // A single application that dies is removed from the instance list, even if it is behind the proxy.
     clients.pop().expect("a client").0.driver.abort();
     direct.driver.abort();
     wait_until("both have gone", async || {
@@ -468,7 +468,7 @@ async fn instances_behind_failed_proxy_are_kept_until_clients_update_them() {
     server.close().await;
 }
 
-/// The only worker is blocked until the urgent work has responded, so only the spare thread can have run it.
+/// The only worker is blocked until the high-priority task has responded, so only the standby thread can have run it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn urgent_work_runs_while_workers_are_blocked() {
     let (begin, started) = tokio::sync::oneshot::channel();

@@ -468,7 +468,7 @@ async fn service_that_lost_all_instances_is_listed_until_dismissed() {
     let dies_soon = "preserved.heart.beat.interval=500,preserved.heart.beat.timeout=1000,\
                      preserved.ip.delete.timeout=1000";
     register("cart", dies_soon).await;
-    // The provider's process has read a config over another connection.
+    // The provider also listens to a config, over another connection.
     let (mut reader, stream) =
         Client::connect_with_setup(server.grpc_address(), &setup_request(), "10.0.0.7").await;
     let listened = ListenContext {

@@ -112,7 +112,7 @@ async fn pending_retry_does_not_mark_node_at_capacity() {
             value.expect("the metric").trim().parse().expect("a number")
         };
         assert!(value("rnacos_grpc_requests_in_flight ") <= 1);
-        // Expect three rejections: the probe that the rate limit is active, the request, and its retry.
+        // Expect three rejections: the probe that checks that the rate limit is active, the request, and its retry.
         value("rnacos_requests_shed_total{reason=\"limit\"} ") >= 3
     })
     .await;

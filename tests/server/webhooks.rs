@@ -18,9 +18,9 @@ enum ReceiverBehavior {
     LargeResponse,
     /// Accepts only messages with at most this many changes, like a proxy that limits the request size.
     SizeLimited(usize),
-    /// Asks the sender to retry after 7 s.
+    /// Responds with 429 and `Retry-After: 7`.
     Busy,
-    /// Asks the sender to stop sending messages.
+    /// Responds with 410 Gone, which asks the sender to stop.
     Gone,
 }
 

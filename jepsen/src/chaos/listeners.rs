@@ -27,7 +27,7 @@ use crate::api::{Client, Outcome};
 use crate::node::POLL_INTERVAL;
 use crate::verdict::Report;
 
-/// Listeners per node that always use this node. One more listener uses a random node for each poll.
+/// Number of listeners that are pinned to each node. One more listener uses a random node for each poll.
 const LISTENERS_PER_NODE: usize = 1;
 
 /// Time for which the server may hold a poll, the same as in SDKs.

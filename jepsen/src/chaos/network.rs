@@ -182,7 +182,7 @@ impl Network {
         Ok(())
     }
 
-    /// Registers the process behind each proxy. Not needed with namespaces.
+    /// Passes the node PIDs to the proxies, which use them to identify connecting nodes. Not needed with namespaces.
     pub fn set_pids(&self, pids: &[Option<u32>]) {
         if let PartitionBackend::Proxy(cutter) = &self.links {
             cutter.set_pids(pids);

@@ -57,13 +57,13 @@ struct SharedState {
     /// The sessions of the administrator and of the application, by node.
     admins: Vec<Session>,
     applications: Vec<Session>,
-    /// The configs of each secret.
+    /// For each secret, the configs that refer to it.
     configs: Vec<[SecretConfig; CONFIGS_PER_SECRET]>,
-    /// The number in the history of the first client.
+    /// Client index of this workload's first client in the operation history.
     first_client: usize,
     checker: Arc<ResponseChecker>,
     history: Arc<History>,
-    /// The version number of each acknowledged value.
+    /// Maps each acknowledged secret value to its version number.
     versions: Mutex<HashMap<u32, u64>>,
     /// Number of valid reads on each of [`ReadRoute::ALL`].
     reads: [AtomicUsize; ReadRoute::ALL.len()],
@@ -74,7 +74,7 @@ struct SharedState {
 pub(super) fn configure_node(spec: &mut NodeSpec) -> std::io::Result<()> {
     let settings = [
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
-        // Otherwise the password would also protect the Raft status, which the harness reads without a login.
+        // With an admin password set, the Raft status would otherwise require a login, which the harness does not send.
         ("RNACOS_ENABLE_ADMIN_AUTH", "false"),
     ];
     spec.extra
@@ -139,7 +139,7 @@ impl SecretWorkload {
         }))
     }
 
-    /// Whether secrets were rotated, listeners were notified, and each route has returned a value.
+    /// Whether secrets were rotated, listeners were notified, and each read route has returned a secret value.
     pub(super) fn has_sufficient_activity(&self) -> bool {
         let shared = &self.shared;
         shared.version_numbers().len() > shared.configs.len()
@@ -190,7 +190,7 @@ impl SecretWorkload {
         }
     }
 
-    /// Reports wrong responses, versions out of order, and values in the files of the nodes.
+    /// Reports wrong responses, secret versions applied out of order, and plaintext secret values in the nodes' files.
     pub(super) fn evaluate(self, report: &mut Report) {
         let shared = &self.shared;
         let out_of_order = version_order::check(&shared.history.operations(), &shared.version_numbers());
@@ -280,7 +280,8 @@ impl SharedState {
         Ok(value)
     }
 
-    /// Reads a config of a secret linearizably, and records the operation. `config` and `route` are indexes.
+    /// Linearizably reads a config that refers to a secret, and records the operation. `config` and `route` are
+    /// indexes.
     async fn read(
         &self,
         client: usize,

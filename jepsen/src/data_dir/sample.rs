@@ -101,7 +101,7 @@ pub struct SampleDataDirs {
     image: DataDirImage,
     /// Requests for all configs, including a deleted one.
     pub configs: Vec<ExpectedResponse>,
-    /// Requests for the history and the audit log.
+    /// Requests for the config history and the audit log.
     pub records: Vec<ExpectedResponse>,
 }
 

@@ -56,7 +56,7 @@ pub enum DegradedCondition {
     KeyMissing,
     /// A follower lags while a secret is rotated so often that the others drop the version that it has.
     SecretLagging,
-    /// The cluster is restored from a backup, and all nodes have the wrong key for its secrets.
+    /// The cluster is restored from a backup, and all nodes have the wrong encryption key for its secrets.
     WrongKeyRestore,
 }
 
@@ -234,7 +234,7 @@ impl DegradedCondition {
         bed.start_stopped_nodes()
     }
 
-    /// Heals the injected fault. Two corrupt members and missing keys need an operator.
+    /// Heals the injected fault. Two corrupt members and missing encryption keys need an operator.
     pub(super) async fn heal(self, bed: &mut Testbed) -> anyhow::Result<()> {
         match self {
             Self::TwoDamaged => repair::follow_runbook(bed).await,

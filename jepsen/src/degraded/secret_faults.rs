@@ -1,4 +1,5 @@
-//! The conditions that concern secrets: the restore with the wrong key, and the checks that each was in effect.
+//! Degraded conditions that involve secrets: a restore with the wrong encryption key, and checks that each condition
+//! took effect.
 
 use std::fs;
 
@@ -17,10 +18,10 @@ use crate::secrets::reading::{ReadResult, ReadRoute};
 use crate::secrets::{self, WRONG_KEY};
 use crate::session::{ADMIN, Session, retry};
 
-/// Replaces the cluster with one that is restored from a backup, and whose nodes all have the wrong key.
+/// Replaces the cluster with one that is restored from a backup, and whose nodes all have the wrong encryption key.
 ///
 /// The secret is rotated once more after the backup. Every listener thus has a value that the restored cluster does not
-/// have, and needs a notification when the right key arrives.
+/// have, and needs a notification when the right key is installed.
 pub(super) async fn restore_with_wrong_key(bed: &mut Testbed, probe: &SecretProbe) -> anyhow::Result<()> {
     let admin = retry(AVAILABILITY_TIMEOUT, || Session::login(bed.node_spec(0), ADMIN)).await?;
     // A restore clears the schedules of proposals.
@@ -40,7 +41,8 @@ pub(super) async fn restore_with_wrong_key(bed: &mut Testbed, probe: &SecretProb
         bed.stop(node).await?;
     }
     for node in bed.nodes() {
-        // The old directory stays in the working directory, where it is searched for values later.
+        // The old data directory stays in the working directory, where the leak check later searches it for secret
+        // values.
         let old = bed.node_spec(node).directory.join("old-db");
         copy_directory(bed.data_dir(node), &old)?;
         fs::remove_dir_all(bed.data_dir(node))?;
@@ -102,7 +104,7 @@ pub(super) async fn check_effects(
     .await;
 }
 
-/// Checks the metric of a node, and that `cluster status` reports a missing key.
+/// Checks that a node's metrics and `cluster status` report a missing encryption key.
 pub(super) async fn check_key_report(
     bed: &Testbed,
     probe: &SecretProbe,
@@ -148,7 +150,8 @@ fn check_listeners_have_initial_value(probe: &SecretProbe, target: &NodeUnderTes
     listeners.try_for_each(|listener| listener.check_value(&probe.rotated, probe.initial_value))
 }
 
-/// A lagging node must still resolve the version that it pins, and must not claim that the new config does not exist.
+/// A lagging node must still return the secret version that its stale config pins, and must not claim that the new
+/// config does not exist.
 async fn check_local_reads_are_stale(probe: &SecretProbe, target: &NodeUnderTest) -> anyhow::Result<()> {
     let application = &probe.applications[target.node];
     for route in ReadRoute::ALL {

@@ -34,7 +34,7 @@ pub(super) struct SecretProbe {
     /// The session of the application on each node, from before the fault.
     pub(super) applications: Vec<Session>,
     pub(super) listeners: SecretListeners,
-    /// The resolved content of the configs.
+    /// Tracks the content of the configs after their secret references are resolved.
     contents: WriteTracker,
     /// Whether the publish of [`SecretProbe::created`] was acknowledged.
     is_created: AtomicBool,
@@ -129,7 +129,7 @@ impl SecretProbe {
         self.contents.record(item, Some(&content), Outcome::Done(()))
     }
 
-    /// Reads the configs from one node on every route and through every SDK.
+    /// Reads the configs from one node on every read route and through every SDK.
     pub(super) async fn check_node(
         &self,
         trial: &ConditionTest,
@@ -283,7 +283,8 @@ impl SecretProbe {
         value.with_context(|| format!("{reader} got {result:?}"))
     }
 
-    /// Checks each notification of an SDK's listener. Returns their values; `None` for an invalid notification.
+    /// Checks each notification of an SDK's listener. Returns the secret value in each; `None` for an invalid
+    /// notification.
     fn notified_values(&self, sdk: &SdkProcess, client: &str) -> Vec<Option<u32>> {
         let (name, reader) = (
             listener_name(client),

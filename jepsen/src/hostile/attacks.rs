@@ -15,7 +15,7 @@ use super::wire::{
     encode_http2_frame, encode_message, encode_reset, gzip_bomb,
 };
 
-/// All attacks. The flag is true if the server must log the attacker's address.
+/// All attacks. The second argument is true if the server must log the attacker's address.
 pub(super) const ATTACKS: &[Attack] = &[
     define_attack("fuzzed bodies", true),
     define_attack("garbage in frames", true),

@@ -75,7 +75,7 @@ impl AttackContext {
         Ok(())
     }
 
-    /// Subscribes to and queries a series of unknown services.
+    /// Subscribes to and queries a series of nonexistent services.
     pub(super) async fn subscribe(&self, rng: &mut SeededRng) -> io::Result<()> {
         let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         let salt = rng.next_u64();

@@ -1,4 +1,5 @@
-//! Checks the record of a naming run. This is a pure function of the record. The rules, with their exceptions:
+//! Checks the recorded history of a naming run. This is a pure function of that history. The rules, with their
+//! exceptions:
 //!
 //! - **Losses.** A node knows a registration once it has listed it, or once there was no fault for [`QUIET_PERIOD`].
 //!   From then on every list from this node must contain the instance, until the client ends the registration or the
@@ -19,8 +20,8 @@
 //! - **Ghosts of dead clients.** A node that does not list the instance after a fault-free period must not list it
 //!   again. The instance expires after its timeout, plus the grace period after faults.
 //!
-//!   Exceptions: a request with an unknown outcome may still be applied, and the records of a node that died before the
-//!   client are kept for the grace period.
+//!   Exceptions: a request with an unknown outcome may still be applied. If a node that the client used died before the
+//!   client did, the other nodes keep that node's instances for the grace period.
 //! - **Empty lists.** If a service had several instances when a node died, the node must not list the service as empty
 //!   after its restart, even if all nodes had died. SDKs would drop all providers. The node may return 503 instead.
 //! - **Timestamps.** On one node the timestamp of a service never decreases, even across a restart, and

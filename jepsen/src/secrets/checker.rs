@@ -10,27 +10,27 @@ use crate::api::md5_hex;
 /// Maximum number of distinct violations that are recorded. Additional ones are dropped.
 const VIOLATIONS_MAX: usize = 100;
 
-/// The values that were sent to the servers, and the violations found so far.
+/// The secret values that were sent to the servers, and the violations found so far.
 #[derive(Debug, Default)]
 pub(crate) struct ResponseChecker(Mutex<CheckerState>);
 
 #[derive(Debug, Default)]
 struct CheckerState {
     last_value: u32,
-    /// The values that may have been released, and their secrets.
+    /// Maps each value that may have been released to the name of its secret.
     released: HashMap<u32, String>,
     violations: BTreeSet<String>,
 }
 
 impl ResponseChecker {
-    /// Returns a new value that applications may get from now on.
+    /// Returns a new secret value that applications may get from now on.
     pub(crate) fn value_to_release(&self, secret: &str) -> u32 {
         let value = self.value_to_withhold();
         self.lock().released.insert(value, secret.to_owned());
         value
     }
 
-    /// Returns a new value that no application may ever get.
+    /// Returns a new secret value that no application may ever get.
     pub(crate) fn value_to_withhold(&self) -> u32 {
         let mut state = self.lock();
         state.last_value += 1;

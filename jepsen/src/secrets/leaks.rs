@@ -1,4 +1,4 @@
-//! Searches the files of a node for values of secrets.
+//! Searches the files of a node for plaintext secret values.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +11,7 @@ use crate::node::NodeSpec;
 
 /// Checks the data directory and the working directory of a node. The latter has its log and the output of commands.
 ///
-/// Fails also if no file contains a reference, because the search then cannot see the stored content.
+/// Also fails if no file contains a secret reference, because the search then cannot see the stored content.
 pub(crate) fn check_node(spec: &NodeSpec) -> anyhow::Result<()> {
     let mut has_reference = search(&spec.directory)?;
     if !spec.data.starts_with(&spec.directory) {
@@ -25,7 +25,7 @@ pub(crate) fn check_node(spec: &NodeSpec) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Fails if a file below the directory contains a value. Returns whether a file contains a reference.
+/// Fails if a file below the directory contains a secret value. Returns whether a file contains a secret reference.
 fn search(directory: &Path) -> anyhow::Result<bool> {
     let mut has_reference = false;
     for (path, metadata) in list_recursively(directory)? {

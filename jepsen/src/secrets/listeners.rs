@@ -97,7 +97,7 @@ impl SecretListeners {
         listeners.filter(move |listener| listener.application.spec.id == id)
     }
 
-    /// Number of times that a listener has replaced a value with another.
+    /// Number of secret value changes that the listeners have received.
     pub(crate) fn change_count(&self) -> usize {
         let listeners = self.listeners.iter();
         listeners
@@ -105,14 +105,15 @@ impl SecretListeners {
             .sum()
     }
 
-    /// Checks that every listener has this value.
+    /// Checks that every listener has received this secret value.
     pub(crate) fn check_value(&self, config: &SecretConfig, value: u32) -> anyhow::Result<()> {
         let mut listeners = self.listeners.iter();
         listeners.try_for_each(|listener| listener.check_value(config, value))
     }
 
-    /// Checks that no node reports a change for the content that its listeners have, on either protocol. Otherwise it
-    /// compares an MD5 that does not belong to the resolved content. The listeners must have the current values.
+    /// Checks that no node reports a change for the content that its listeners have, on either protocol. A reported
+    /// change would mean that the node does not compare the MD5 of the resolved content. The listeners must already
+    /// have the current secret values.
     pub(crate) async fn check_md5s(&self) -> anyhow::Result<()> {
         try_join_all(self.listeners.iter().map(|listener| listener.check_md5s()))
             .await

@@ -44,7 +44,7 @@ pub(crate) enum ReadResult {
 impl ReadRoute {
     pub(crate) const ALL: [ReadRoute; 4] = [Self::HttpV1, Self::HttpV2, Self::HttpV3, Self::Grpc];
 
-    /// Names a client of this route in a violation.
+    /// Returns the name by which violation messages refer to a client of this route.
     pub(crate) fn reader_name(self, application: &Session) -> String {
         format!("a read over {self:?} on node {}", application.spec.id)
     }
@@ -133,7 +133,7 @@ pub(super) async fn query(
                 md5: Some(config.md5.unwrap_or_default().into_owned()),
             }
         }
-        // `STARTING` has the same number, but comes in an `ErrorResponse`.
+        // `STARTING` has the same error code, but is returned in an `ErrorResponse`.
         code::CONFIG_NOT_FOUND if response.type_name() == ConfigQueryResponse::TYPE => ReadResult::NotFound,
         code::STARTING | code::OVER_THRESHOLD => ReadResult::Unavailable(message),
         code => ReadResult::Failed(format!("{code} {message}")),

@@ -40,7 +40,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Delay before retrying after a rejection.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Number of runs that this process has started.
+/// Number of simulation runs that this process has started.
 static RUN_COUNT: AtomicUsize = AtomicUsize::new(0);
 
 /// All applications, and their statistics.

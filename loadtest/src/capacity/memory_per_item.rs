@@ -26,8 +26,8 @@ const READ_INTERVAL: Duration = Duration::from_millis(5);
 /// Maximum number of instances that one connection registers.
 const INSTANCES_PER_CONNECTION_MAX: usize = 50_000;
 
-/// Measures the memory per listener or subscription. A client's first watch starts its task on the server, so
-/// it counts as per-client overhead.
+/// Measures the memory per listener or subscription. The server starts a task for a client on its first listener or
+/// subscription, so that one counts as per-client overhead.
 pub(super) async fn measure_watch_memory(
     plan: &CapacityPlan,
     case: CapacityCase,

@@ -3,7 +3,7 @@
 //!
 //! Each service has two instances. The first instances migrate one at a time, and meanwhile the syncing node is killed.
 //! Then r-nacos is killed and restarted, and the second instances migrate. Every list that a subscriber or reader
-//! receives is compared with the instances running at that moment.
+//! receives is compared with the set of live instances.
 
 use std::fmt;
 use std::net::SocketAddr;

@@ -457,7 +457,7 @@ async fn wait_until_all_listed(
     Ok(all)
 }
 
-/// Requests a list, and returns its number of instances if the status is 200.
+/// Requests an instance list, and returns its number of instances if the status is 200.
 async fn query_instance_count(
     connection: &mut Option<Connection>,
     address: SocketAddr,

@@ -2,7 +2,7 @@
 //! at each node.
 //!
 //! One instance is registered at a time, each in a new service, on every node in turn, and alternately over HTTP and
-//! gRPC. The times begin when the registration is sent, so they include the request itself.
+//! gRPC. Delays are measured from when the registration is sent, so they include the request itself.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -139,7 +139,7 @@ impl ConnectedNode {
         })
     }
 
-    /// Waits until the node lists the instance. Returns the time, or `None` after the timeout.
+    /// Waits until the node lists the instance. Returns when that happened, or `None` after the timeout.
     async fn wait_until_listed(&mut self, service: &str, instance: u32) -> anyhow::Result<Option<Instant>> {
         let mut request = Vec::new();
         list_request(&mut request, &self.address.to_string(), service);
@@ -160,7 +160,8 @@ impl ConnectedNode {
         Ok(None)
     }
 
-    /// Waits until the node's subscriber is notified of the instance. Returns the time, or `None` after the timeout.
+    /// Waits until the node's subscriber is notified of the instance. Returns the push's arrival time, or `None` after
+    /// the timeout.
     async fn wait_for_push(&mut self, instance: u32) -> Option<Instant> {
         let found = async {
             loop {

@@ -21,7 +21,8 @@ pub(super) struct Environment {
 }
 
 impl Environment {
-    /// Detects everything except the version of Nacos, which only a running server reports.
+    /// Detects the machine, the build and the server versions, except that of Nacos, which only a running server
+    /// reports.
     pub(super) fn detect(options: &ReportOptions) -> anyhow::Result<Self> {
         let mut versions = BTreeMap::new();
         for (server, binary) in [

@@ -21,7 +21,7 @@ static COMMANDS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let (mut found, mut open) = (Vec::new(), vec![String::new()]);
     while let Some(command) = open.pop() {
         let mut asked = std::process::Command::new(binary_path());
-        // The short help of the program itself lists the commands in groups.
+        // Use `--help` at the top level, because `-h` there lists the commands in groups.
         let flag = if command.is_empty() { "--help" } else { "-h" };
         let help = run_and_capture_output(asked.env_clear().args(command.split_whitespace()).arg(flag));
         let help = String::from_utf8(help.stdout).expect("text");

@@ -192,7 +192,7 @@ fn last_synced_state_does_not_apply_to_another_registry() {
         .target
         .run_ok(&format!("export nacos {remote} --without-users"));
     assert_eq!(registry_state(&empty), "old old old old old old [1, 1]");
-    // The last-synced state still applies to the same registry under another name.
+    // The last-synced state still applies to the same registry under another host name.
     sides.source.run_ok("config rm a");
     let planned = sides.target.run_ok(&format!(
         "follow nacos {} --dry-run",

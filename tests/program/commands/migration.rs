@@ -165,7 +165,7 @@ fn export_in_r_nacos_format_has_all_supported_data() {
     let history = |dir: &Path| -> Vec<Value> {
         let shown = run(dir, &["config", "history", "application.properties", "--json"]);
         let rows: Vec<Value> = serde_json::from_str(&shown).expect("JSON");
-        // Skip the first row, which the import created.
+        // Skip the first history entry, which the import created.
         let rows = rows.iter().skip(1);
         rows.map(|row| serde_json::json!([row["operation"], row["at"], row["user"]]))
             .collect()

@@ -1,4 +1,4 @@
-//! Each way to copy a config either resolves its references in the target, or rejects or skips the config.
+//! Each way to copy a config either resolves its secret references in the target, or rejects or skips the config.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! No value and no MD5 of resolved content reaches a person, a file or a log.
+//! Secret values, and the MD5s of content that contains them, never leak to a human user, a file or a log.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +14,8 @@ use super::site::{SDK_ROUTE, STORED, Site, VALUE, resolved};
 
 const SECOND_VALUE: &str = "second-marked-value-Wk27";
 
-/// The values, in base64 at each alignment too, and the MD5s of the resolved contents.
+/// Strings that must not leak: the secret values, their Base64 encodings at each alignment, and the MD5s of the
+/// resolved contents.
 fn markers() -> Vec<String> {
     let markers = [VALUE, SECOND_VALUE].into_iter().flat_map(|value| {
         let encoded = (0..3).map(|skipped| STANDARD.encode(&value.as_bytes()[skipped..skipped + 15]));

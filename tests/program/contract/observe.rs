@@ -192,7 +192,7 @@ fn collect_json_fields(path: &str, value: &Value, fields: &mut BTreeSet<String>)
                 .for_each(|item| collect_json_fields(&format!("{path}[]"), item, fields));
             "list"
         }
-        // Many values are null until something has happened, such as the first pass of a registry sync.
+        // Many numeric fields are initially null, for example before the first pass of a registry sync.
         Value::Null | Value::Number(_) => "number-or-null",
         Value::Bool(_) => "bool",
         Value::String(_) => "string",

@@ -1,4 +1,4 @@
-//! Calls every described operation on real servers, and validates the responses against the document.
+//! Calls every described operation on real servers, and validates the responses against the OpenAPI document.
 
 use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};

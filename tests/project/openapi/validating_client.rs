@@ -20,8 +20,8 @@ use super::{DOCUMENT, path_template};
 /// namespace of a config import, and the change reason that any request may include.
 const UNDOCUMENTED_COMMON_PARAMS: [&str; 4] = ["tenant", "group", "import", "emergencyReason"];
 
-/// The operation whose response may be empty: a service is listed as lost only after 30 seconds.
-/// `tests/suites/openapi` covers that case.
+/// The operation whose response may be empty: it lists a service only 30 seconds after the service has lost its
+/// instances. `tests/suites/openapi` covers that case.
 const OPERATION_WITH_EMPTY_RESPONSE: &str = "listLostServices";
 
 pub(super) struct ValidatingClient {

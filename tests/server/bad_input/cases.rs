@@ -59,7 +59,8 @@ pub(crate) fn string_of_length(length: usize) -> String {
     "a".repeat(length)
 }
 
-/// Invalid config names, which every route rejects. `rest` has the other required parameters.
+/// Missing or invalid Data IDs, groups and namespaces, which every route rejects. `rest` has the other required
+/// parameters.
 fn invalid_config_name_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let with = |name: &str| format!("{name}&{rest}");
     vec![

@@ -29,7 +29,7 @@ pub(crate) fn unparsable_value_case(input: &str, kind: &str) -> InvalidRequestCa
     case(input, 500, format!(" is not a valid {kind}\",\"data\":null"))
 }
 
-/// Invalid config names, which every route rejects.
+/// Missing or invalid Data IDs, groups and namespaces, which every route rejects.
 pub(crate) fn invalid_config_name_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let with = |name: &str| format!("{name}&{rest}");
     vec![

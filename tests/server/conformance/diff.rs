@@ -144,7 +144,7 @@ fn diff_headers(
             recorded.header(&name),
             response.headers.get(&name).map(String::as_str),
         );
-        // Times always differ from the recorded ones, even if they happened to be equal in all recordings.
+        // `Last-Modified` always differs from the recorded value, even if it happened to be equal in all recordings.
         let masked = unstable.contains(&name) || name == "last-modified";
         let same = if masked {
             wanted.is_some() == got.is_some()

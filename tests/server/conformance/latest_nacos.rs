@@ -10,10 +10,10 @@ use support::wait::retry_with_timeout;
 
 use super::replay::{Body, Case, NormalizedResponse, ReplayPass};
 
-/// Timeout for a case with `until`, which waits for something that a new node does shortly after startup.
+/// How long a case with `until` is retried. Such a case passes only once a new node has finished initializing.
 const CASE_RETRY_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Sends all requests of a list and returns the differences.
+/// Sends the requests of one list in `newest.json`, and returns the differences from the expected responses.
 pub(crate) async fn collect_differences(list: &str, pass: &mut ReplayPass) -> Vec<String> {
     let lists: Value = serde_json::from_str(include_str!("newest.json")).expect("JSON");
     let cases = lists[list].as_array().expect("a list of cases");

@@ -34,7 +34,7 @@ impl Case {
     }
 
     /// True if the response is scored. Setup requests are not scored, nor is accidental behavior of the Java server,
-    /// nor are features that this server deliberately omits: the registry of AI tools, and SQL over HTTP.
+    /// nor are the MCP cases, nor is SQL over HTTP (Derby), which this server deliberately omits.
     pub(crate) fn counts_toward_match_rate(&self) -> bool {
         let path = self.0["path"].as_str().unwrap_or_default();
         let is_lacking = self.group().ends_with(".mcp") || path.contains("derby");

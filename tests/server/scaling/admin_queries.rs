@@ -14,7 +14,7 @@ use support::cluster::Cluster;
 use support::grpc_client::{Client, Stream, json as body_of, setup_request};
 use support::wait::wait_until;
 
-/// Waits until the registry of a new node responds. It returns 503 until it has all records.
+/// Waits until the registry of a new node responds. It returns 503 until it has loaded all instances.
 pub(super) async fn get(address: SocketAddr, target: &str) -> Value {
     wait_until_node_ready(address).await;
     let (status, body) = request_nacos_api(address, "GET", target, "").await;

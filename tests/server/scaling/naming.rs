@@ -169,7 +169,7 @@ async fn node_started_without_majority_accepts_clients() {
             .expect_response();
         let kind = response.type_name().to_owned();
         let reported = (&*kind, CallOutcome::Response(response).result_and_error_code());
-        // On a slow machine the query can arrive so late that the node already returns old configs.
+        // On a slow machine the query can arrive so late that the node already serves its possibly stale local configs.
         let old = name == "c" && reported == ("ConfigQueryResponse", (200, 0));
         assert!(
             old || reported == ("ErrorResponse", (300, 300)),

@@ -10,7 +10,7 @@ use crate::wait::wait_until;
 
 pub const PASSWORD: &str = "correct horse";
 
-/// A key file for secrets.
+/// Path to a file with an encryption key for secrets.
 pub const TEST_KEY_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../fixtures/secrets.key");
 
 /// Starts a server that requires authentication for all routes and has an administrator.
