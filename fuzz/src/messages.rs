@@ -20,7 +20,7 @@ pub struct ReceiverState {
     pub term: u64,
     /// Boot number (restart counter) of the node.
     pub boot: u64,
-    /// The last entry before the log, that is, the compaction point.
+    /// The compaction point: the last entry removed from the start of the log.
     pub base: LogPosition,
     /// Entries of the log.
     pub log: Vec<Entry>,

@@ -28,7 +28,7 @@ pub struct Config {
     /// Maximum size of applied and durable entries kept in memory for followers. A node without followers keeps none.
     /// Default 16 MiB.
     pub cache_bytes_max: usize,
-    /// Size of the already applied log that is retained for slow followers. Default 64 MiB.
+    /// Total size of the applied entries that a log compaction retains for slow followers. Default 64 MiB.
     pub retained_bytes_max: usize,
     /// Maximum size of a snapshot chunk. Default 1 MiB.
     pub chunk_bytes_max: usize,

@@ -1,8 +1,8 @@
 //! Committed entries that differ between two nodes.
 //!
-//! Raft rules this out as long as no disk loses acknowledged writes. So one of the two nodes has reverted to an older
-//! state: its data directory was replaced by an older copy, or an operator has accepted data loss. The node that
-//! detects the conflict cannot know which node is wrong. It keeps its own entries, acknowledges nothing from that
+//! Raft prevents such conflicts as long as no disk loses acknowledged writes. So one of the two nodes has reverted to
+//! an older state: its data directory was replaced by an older copy, or an operator has accepted data loss. The node
+//! that detects the conflict cannot know which node is wrong. It keeps its own entries, acknowledges nothing from that
 //! leader, and reports the conflict in [`crate::Status::conflict`].
 
 use crate::core::Core;

@@ -89,7 +89,7 @@ pub(crate) struct Core {
     pub(crate) deferred_compaction: Option<Index>,
     /// Maximum size of the log retained for lagging members.
     pub(crate) keep_bytes_max: u64,
-    /// Highest index replicated to all members, as last reported by the leader.
+    /// Highest log index replicated to all members, as last reported by the leader.
     pub(crate) min_match_index: Index,
     /// Purpose of each pending read from disk.
     pub(crate) loads: BTreeMap<LoadId, DiskReadPurpose>,
@@ -315,7 +315,8 @@ impl Core {
 
     /// Resets the log to start after a snapshot whose file is complete and durable.
     pub(crate) fn reset_to_snapshot(&mut self, meta: &SnapshotMeta) {
-        // Committed entries are included in the snapshot. Uncommitted entries no longer count as durable.
+        // The snapshot includes the committed entries, so they stay durable. The reset discards uncommitted entries, so
+        // they no longer count as durable.
         let promised = self.log.durable_index().min(self.committed);
         self.writes.truncate_from(self.committed.next());
         self.log.reset(
@@ -569,7 +570,7 @@ impl Core {
 
     // --- limits -------------------------------------------------------------------------------
 
-    /// Returns whether a payload exceeds the maximum size.
+    /// Returns whether an entry's payload exceeds `entry_bytes_max`.
     pub(crate) fn is_too_large(&self, payload: &Bytes) -> bool {
         payload.len() > self.config.entry_bytes_max
     }

@@ -57,7 +57,8 @@ pub struct Persist {
     pub hard_state: Option<HardState>,
     /// Delete all entries up to and including this one. They are durable in the state machine.
     pub compact_to: Option<LogPosition>,
-    /// Whether to persist that this node has lost acknowledged entries, together with its current restart counter.
+    /// Whether to persist the flag that this node has lost acknowledged entries, with its current boot number (restart
+    /// counter).
     pub raise_suspicion: bool,
     /// Whether to clear the persisted flag that this node may have lost data.
     pub clear_suspicion: bool,

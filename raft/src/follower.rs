@@ -186,9 +186,9 @@ impl Core {
     }
 
     /// Returns whether there is enough disk space for these entries. Only the leader knows which commands are
-    /// essential, so a follower that is low on space accepts all small entries, including deletions, history trimming
-    /// and membership changes. The reserved disk space absorbs any other small entries. If space is critically low, the
-    /// follower accepts no entries.
+    /// essential, so a follower that is low on space accepts all small entries, including deletions, config history
+    /// trimming and membership changes. Any other small entries use up the free-space reserve. If space is critically
+    /// low, the follower accepts no entries.
     fn has_space_for_entries(&self, entries: &[Entry]) -> bool {
         match self.space {
             DiskSpaceLevel::Ample => true,

@@ -3,8 +3,8 @@
 //! The simulator must detect every one of them, which shows that it would also find a real bug of the same kind.
 //! Without the feature no bug can be enabled, and every check for one is a constant `false`.
 
-/// A bug that tests can inject by disabling one safety check. Each is named after a numbered hazard, and
-/// comments on the check refer to that name.
+/// A bug that tests can inject by disabling one safety check. Each is named after a numbered hazard (a known way to
+/// implement Raft incorrectly). Comments on the check refer to that name.
 ///
 /// Hazards R17, R50, R52 and a part of R44 are guarded outside of the Raft core. Their bugs are injected into the
 /// simulated disk and state machine (`tests/sim/bug.rs`).
@@ -31,8 +31,8 @@ pub enum Bug {
     R9,
     /// Injected bug: every AppendEntries request, even an old duplicate, truncates the log after its last entry.
     R12,
-    /// Injected bug: a completed disk write marks the entry now at its index as durable, instead of the entry that was
-    /// written (ABA problem).
+    /// Injected bug: when a disk write completes, the entry that is now at that index is marked as durable, even if it
+    /// has replaced the written one (ABA problem).
     R13,
     /// Injected bug: a lost AppendEntries request is never resent, because heartbeat replies do not restart stalled
     /// replication.

@@ -345,8 +345,8 @@ impl Leader {
                 let Some(peer) = self.peers.get_mut(&from) else {
                     return;
                 };
-                // The peer has no disk space. Retry at the next heartbeat or, during a snapshot transfer, at the next
-                // progress query, because free space does not change faster than that.
+                // The peer has no disk space, so an immediate retry would fail too. Retry at the next heartbeat or,
+                // during a snapshot transfer, at the next progress query.
                 if matches!(peer.mode, ReplicationMode::Snapshot(_)) {
                     return;
                 }
@@ -390,7 +390,7 @@ impl Leader {
     }
 
     /// Notifies a suspect peer (one with possible data loss) that it counts towards quorums again, once its log
-    /// contains everything it could have acknowledged. Repeated until the peer's messages confirm it.
+    /// contains all entries that it could have acknowledged. Repeated until the peer no longer reports data loss.
     fn maybe_clear_data_loss_flag(&mut self, core: &mut Core, id: NodeId) {
         let Some(peer) = self.peers.get(&id) else { return };
         let Some(suspect) = peer.suspect else { return };
@@ -407,9 +407,9 @@ impl Leader {
         }
     }
 
-    /// Advances the commit index to what a quorum has stored, but only if that is an entry of the current term. An
-    /// older entry may still be replaced even if a majority has stored it (Raft paper §5.4.2 and figure 8; see
-    /// `Bug::R3`).
+    /// Advances the commit index to the last entry that a quorum has stored, but only if that is an entry of the
+    /// current term. An older entry may still be replaced even if a majority has stored it (Raft paper §5.4.2 and
+    /// figure 8; see `Bug::R3`).
     pub(crate) fn maybe_commit(&mut self, core: &mut Core) {
         let own = if core.is_bug_injected(Bug::R2) {
             core.log.last().index

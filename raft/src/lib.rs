@@ -61,8 +61,8 @@
 //!
 //! # Guarantees
 //!
-//! - Entries in `apply` are committed and durable on this node (min(commit, durable)), contiguous, each
-//!   exactly once per run, within [`Config::unapplied_bytes_max`] of unconfirmed bytes.
+//! - Entries in `apply` are committed and durable on this node (min(commit, durable)), contiguous, each emitted exactly
+//!   once between two restarts, within [`Config::unapplied_bytes_max`] of unconfirmed bytes.
 //! - A [`RejectionReason`] is definitive: the proposal is in no log and never will be. The converse does not apply: an
 //!   appended proposal may be truncated, and a forwarded one may be lost in transit; the proposer learns the result
 //!   only from the state machine. Forwarded proposals that were appended are not reported; their rejections are
@@ -87,10 +87,10 @@
 //! ([`Proposal::essential`]) with [`RejectionReason::LowOnSpace`]; at [`DiskSpaceLevel::Critical`] it rejects those
 //! too. The first time its own disk runs low, it transfers leadership to a member with free space, if there is one. A
 //! follower cannot know which entries are essential. When low on space, it accepts appends of no-ops, memberships, or
-//! at most 64 KiB (deletes and trims are small; other small entries are bounded by the reserve), and the leader limits
-//! its appends to that size; at `Critical` it accepts none ([`AppendReply::NoSpace`]). Term and vote are always
-//! written. A member that is low on space is neither promoted nor chosen as a transfer target, and at `Critical` it
-//! does not campaign.
+//! at most 64 KiB (deletions and history trimming are small; the free-space reserve covers other small entries), and
+//! the leader limits its appends to that size; at `Critical` it accepts none ([`AppendReply::NoSpace`]). Term and vote
+//! are always written. A member that is low on space is neither promoted nor chosen as a transfer target, and at
+//! `Critical` it does not campaign.
 //!
 //! # Suspected data loss
 //!
@@ -113,9 +113,10 @@
 //!
 //! # Terminology
 //!
-//! - *last, durable, committed, applied*: the last index in memory; that survives a crash; that no leader can
-//!   overwrite; that the state machine has confirmed. applied <= min(committed, durable), and both <= last.
-//! - *base*: the entry that the log starts after.
+//! - *last, durable, committed, applied*: the highest log index that, respectively, is in memory, survives a crash,
+//!   cannot be overwritten by a leader, and was confirmed by the state machine. applied <= min(committed, durable), and
+//!   both <= last.
+//! - *base*: the compaction point, that is, the entry that the log starts after.
 //! - *match, next*: the index up to which a peer's log is known to durably match the leader's; the next index to send.
 //! - *promise*: term and vote, which must survive a crash.
 //! - *round*: a numbered heartbeat of a leader; for a learner, also one phase of catching up.
@@ -141,9 +142,9 @@
 //!
 //! # Injected bugs
 //!
-//! With the feature `seeded-bugs`, [`Config`] has a field `bug: Option<Bug>` that switches one guard off; see [`Bug`]
-//! for the list. Comments refer to the hazards behind these guards by the same names: R1, R2, R3, R4, R5, R5Rollback,
-//! R6, R7, R9, R12, R13, R14, R15, R16, R30, R43, R44, R46, R51, R53, R54, R55.
+//! With the feature `seeded-bugs`, [`Config`] has a field `bug: Option<Bug>` that disables one safety check; see
+//! [`Bug`] for the list. Comments refer to the hazards that these checks prevent by the same names: R1, R2, R3, R4, R5,
+//! R5Rollback, R6, R7, R9, R12, R13, R14, R15, R16, R30, R43, R44, R46, R51, R53, R54, R55.
 
 mod candidate;
 mod config;

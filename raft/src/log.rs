@@ -224,8 +224,8 @@ impl Log {
         self.sizes.truncate_from(from);
     }
 
-    /// Resets the log to start after a snapshot. `durable` is the index up to which the previous log can still be
-    /// relied on.
+    /// Resets the log to start after a snapshot. `durable` is the last index that still counts as durable until the
+    /// reset is on disk.
     pub(crate) fn reset(&mut self, base: LogPosition, durable: Index) {
         self.base = base;
         self.last = base.id;
@@ -293,7 +293,7 @@ impl Log {
             .compaction_index(self.last.index, self.last.index, bytes)
     }
 
-    /// Evicts the oldest durable entries until the cache is within its limit.
+    /// Evicts the oldest durable entries until the cache size is at most `cache_bytes_max`.
     pub(crate) fn evict(&mut self, cache_bytes_max: usize) {
         while self.cache_bytes > cache_bytes_max
             && self

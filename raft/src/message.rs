@@ -72,7 +72,7 @@ pub enum Body {
     ReadIndexReply(ReadIndexReply),
     /// Instructs the target of a leadership transfer to start an election immediately (Raft thesis §3.10).
     TimeoutNow,
-    /// Clears the receiver's data loss flag, because its log again contains everything it could have
+    /// Clears the receiver's data loss flag, because its log again contains all entries that it could have
     /// acknowledged.
     Cleared(DataLossRepaired),
 }
@@ -122,8 +122,8 @@ pub enum AppendReply {
         /// `previous.index` of the rejected request, which identifies that request.
         previous_index: Index,
         /// The entry at which the leader should probe next; the logs cannot match beyond it. It is the follower's last
-        /// entry, or its last entry whose term is not higher than the term in the request. The term comes from the
-        /// follower's log.
+        /// entry, or its last entry whose term is not higher than the term in the request. The hint's term is that of
+        /// the follower's entry.
         hint: EntryId,
     },
     /// The follower has no disk space for these entries.
@@ -198,7 +198,7 @@ pub struct SnapshotChunk {
 pub struct SnapshotReply {
     /// Last entry of the snapshot, which identifies it.
     pub last: EntryId,
-    /// The receiver has written everything before this offset and expects the chunk that starts here.
+    /// The receiver has written all snapshot data before this offset and expects the chunk that starts here.
     pub next_offset: u64,
     /// Offset of the chunk being replied to. Higher than `next_offset` if an earlier chunk was lost. `None` if the
     /// reply comes from an older server version.
@@ -240,8 +240,8 @@ pub struct ReadIndexReply {
     pub requester_boot: Boot,
 }
 
-/// The leader's confirmation that a node which may have lost data has caught up. Only valid if both restart counters
-/// match the node's.
+/// The leader's confirmation that a node which may have lost data has caught up. Only valid if both boot numbers
+/// (restart counters) in it match those of the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DataLossRepaired {
     /// The boot number (restart counter) at which the node detected possible data loss.

@@ -351,8 +351,9 @@ impl Raft {
         }
         let is_reply = is_reply(&message.body);
         match self.core.configuration().member_incarnation(sender.id) {
-            // An unknown sender may have been added by an entry that this node does not have yet. So accept messages
-            // from leaders and candidates (Raft thesis §4.1), but drop replies and client requests.
+            // A sender that is not in this node's membership may have been added by an entry that this node does not
+            // have yet. So accept messages from leaders and candidates (Raft thesis §4.1), but drop replies and client
+            // requests.
             None => is_reply || is_client_request(&message.body),
             // A member with another incarnation has lost its disk, and with it the votes and entries it had
             // acknowledged. So its replies must not count.

@@ -11,8 +11,8 @@ pub(crate) struct Progress {
     /// The peer's log durably matches the leader's up to this index. It is reset to 0 when the peer becomes suspect
     /// (may have lost data), and does not count while the peer is suspect ([`Progress::quorum_match_index`]).
     pub(crate) matched: Index,
-    /// Index up to which the peer acknowledged this leader's log before its last restart. It counts again after the
-    /// restarted peer has confirmed it.
+    /// Index up to which the peer acknowledged this leader's log before its last restart. These entries count towards a
+    /// quorum again only after the restarted peer has acknowledged them again.
     pub(crate) matched_before_restart: Index,
     /// Index of the next entry to send. It is a guess while probing, and runs ahead of the acknowledgements while
     /// replicating. Invariant: matched < next <= last + 1.
@@ -62,8 +62,8 @@ pub(crate) enum ReplicationMode {
     Snapshot(Box<OutgoingSnapshot>),
 }
 
-/// A peer that may have lost data. It does not count towards a quorum until its log again contains everything it could
-/// have acknowledged.
+/// A peer that may have lost data. It does not count towards a quorum until its log again contains all entries that it
+/// could have acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PeerDataLoss {
     /// The boot number (restart counter) at which the peer detected possible data loss. Distinguishes one loss from the
@@ -215,7 +215,7 @@ impl Progress {
         self.load = None;
     }
 
-    /// Records that the peer has durably stored everything up to `index`.
+    /// Records that the peer has durably stored all entries up to `index`.
     pub(crate) fn acknowledge(&mut self, index: Index) {
         if index > self.matched {
             self.matched = index;

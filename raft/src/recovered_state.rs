@@ -16,7 +16,7 @@ pub struct Identity {
 }
 
 /// State recovered from disk. All of it must be durable and verified. The page cache alone is not sufficient, since it
-/// may contain data whose sync has failed; so the storage rewrites the newest part at startup.
+/// may contain data whose sync has failed; so the storage rewrites the end of the log at startup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecoveredState {
     /// Term, vote and commit index.

@@ -1,8 +1,8 @@
 //! Decides which entries to send to each peer (Raft paper §5.3, thesis §10.2).
 //!
-//! This runs once at the end of a batch of inputs, so that all its proposals share their messages. A peer is
-//! probed until its match index is known. Then entries are pipelined, within a window. A peer that needs
-//! entries no longer in the log gets a snapshot.
+//! This runs once at the end of a batch of inputs, so that all its proposals share their messages. A peer is probed
+//! until its match index is known. Then entries are pipelined, up to the limits of the in-flight window. A peer that
+//! needs entries no longer in the log gets a snapshot.
 
 use crate::core::{Core, DiskReadPurpose};
 use crate::effects::LoadTarget;

@@ -5,11 +5,11 @@
 //! 1. The chunks are written in order. Each is acknowledged once it is durable.
 //! 2. When the last chunk is durable, the file is complete. Only then is the log reset (`Persist::reset_to`).
 //! 3. When that is durable, the state machine loads the file ([`crate::SnapshotTask::Install`]).
-//! 4. Then the leader is notified, and applying continues.
+//! 4. Then the leader is notified, and the node resumes applying entries.
 //!
-//! If the log were reset earlier, a crash could leave a log that begins after a state which no longer exists anywhere.
-//! At any step, the log may have caught up with the snapshot. It is then kept: entries that match the leader's must
-//! never be discarded, because other nodes may rely on them (paper §7).
+//! If the log were reset earlier, a crash could leave a log that starts after a snapshot which this node does not have.
+//! At any step, the log may have caught up with the snapshot. The log is then kept: entries that match the leader's
+//! must never be discarded, because other nodes may rely on them (paper §7).
 
 use bytes::{Bytes, BytesMut};
 
@@ -189,7 +189,7 @@ impl Core {
     }
 
     /// Discards a corrupt snapshot file. The leader gets no reply to the last chunk, resends it, learns that this node
-    /// has stored nothing, and starts over.
+    /// has stored no chunks, and restarts the transfer.
     pub(crate) fn on_snapshot_rejected(&mut self, meta: &SnapshotMeta) {
         let is_received = |receiving: &IncomingSnapshot| {
             receiving.meta == *meta

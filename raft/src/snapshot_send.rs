@@ -3,7 +3,7 @@
 //! The leader first sends an empty chunk to query the peer's progress, and then keeps a few chunks in flight. The peer
 //! accepts chunks only in order, and rejects others with the offset at which to resume. A missing reply does not prove
 //! a loss, because a chunk can take seconds on a slow link, and the installation can take even longer. So the leader
-//! sends another empty chunk after those in flight, and resends only what the reply shows to be missing.
+//! sends another empty chunk after those in flight, and resends only the chunks that the reply shows to be missing.
 
 use std::collections::VecDeque;
 
@@ -25,7 +25,8 @@ pub(crate) struct OutgoingSnapshot {
     acked: u64,
     /// All snapshot data before this offset was sent. acked <= sent.
     sent: u64,
-    /// Whether the peer was asked for its snapshot offset since the transfer began, or since the last possible loss.
+    /// Whether the peer was asked for its snapshot offset since the transfer began, or since the last possible message
+    /// loss.
     is_query_sent: bool,
     /// Whether the peer has replied at least once.
     has_replied: bool,
@@ -351,7 +352,7 @@ impl Leader {
 }
 
 /// The index after which a member still needs the log. `None` if the member has been unresponsive for too long, or if
-/// the index is unknown.
+/// the leader does not know this index yet.
 fn required_log_start(peer: &Progress, core: &Core) -> Option<Index> {
     if !peer.is_active(
         core.now,

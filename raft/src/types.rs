@@ -29,8 +29,9 @@ id! {
     Index
 }
 id! {
-    /// Random ID of a node's data directory, chosen when the node joins with an empty one. A node with the same node ID
-    /// but a different incarnation is a different member, because it has lost its previous term, vote and entries.
+    /// Random ID of a node's data directory, chosen when the node joins with an empty directory. A node with the same
+    /// node ID but a different incarnation is a different member, because it has lost its previous term, vote and
+    /// entries.
     Incarnation
 }
 id! {

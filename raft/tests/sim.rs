@@ -12,7 +12,7 @@
 //! ```
 //!
 //! A *step* is a delivered message, a disk completion, a client operation or a fault; idle ticks do not count. A batch
-//! fails if one of the counted events never occurred.
+//! of seeds fails if one of the events in `sim/counters.rs` never occurred.
 
 mod sim {
     pub(crate) mod batch;

@@ -62,8 +62,8 @@ pub struct LogCheckpoint {
     /// for rejoining.
     pub former_cluster_id: Option<ClusterId>,
     /// Whether this node is suspect (may have lost data) because its data directory is an older copy
-    /// (`DataDir::mark_as_stale_copy`). In this case the other members have the missing entries, even members that are
-    /// unknown in the older directory. Only valid while the node is suspect.
+    /// (`DataDir::mark_as_stale_copy`). In this case the other members have the missing entries, even members that
+    /// joined after the copy was made. Only valid while the node is suspect.
     pub is_old_copy: bool,
 }
 
@@ -168,9 +168,9 @@ pub fn decode_slot(bytes: &[u8]) -> Result<(u64, LogCheckpoint), SlotError> {
 pub enum CheckpointSlots {
     /// The file does not exist.
     Missing,
-    /// Neither of the two checkpoint records is readable.
+    /// Neither of the two checkpoint slots is readable.
     Lost,
-    /// At least one of the two checkpoint records is readable.
+    /// At least one of the two checkpoint slots is readable.
     Read {
         /// The newest readable checkpoint.
         mark: LogCheckpoint,
@@ -287,7 +287,7 @@ impl CheckpointFile {
         self.writes
     }
 
-    /// Overwrites the older of the two checkpoint records and syncs it. After an error the file must not be used any
+    /// Overwrites the older of the two checkpoint slots and syncs it. After an error the file must not be used any
     /// more.
     pub(crate) fn write(&mut self, mark: LogCheckpoint) -> Result<(), StorageError> {
         let sequence = self.sequence + 1;
@@ -305,8 +305,8 @@ impl CheckpointFile {
         self.faults.check_failpoint(FailPoint::MarkSynced).map_err(error)
     }
 
-    /// Writes and syncs one slot after the other. Used to record possible data loss, which must not be forgotten if one
-    /// slot is corrupted later, and to repair an unreadable slot.
+    /// Writes and syncs one slot after the other. Used to record possible data loss, which must stay recorded even if
+    /// one slot is corrupted later, and to repair an unreadable slot.
     pub(crate) fn write_both_slots(&mut self, mark: LogCheckpoint) -> Result<(), StorageError> {
         self.write(mark)?;
         self.write(mark)

@@ -4,9 +4,9 @@
 //! worker would poison the database if the disk fills up or a table is corrupt. So this database has no worker, and
 //! this thread performs all compactions. If a compaction fails, the old tables stay valid.
 //!
-//! With enough space, `compaction/plan.rs` selects the compaction. When space is low, everything is compacted as soon
-//! as there is a new run. Without space for that, the compaction is *blocked*, and deletions stay in memory until they
-//! shrink the compaction enough to fit. Corrupt tables are not compacted.
+//! With enough space, `compaction/plan.rs` selects the compaction. When space is low, a full compaction starts as soon
+//! as there is a new sorted run. Without space for that, the compaction is *blocked*, and deletions stay in memory
+//! until they shrink the compaction enough to fit. Corrupt tables are not compacted.
 
 mod plan;
 
@@ -26,8 +26,9 @@ use plan::{COMPACTION_HEADROOM_BYTES, CompactionPlan, LEVELED_TRIGGER_RUNS, SCAN
 /// Interval at which the compaction thread checks for work without being woken.
 const COMPACTION_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// When space is low, a compaction that failed or was smaller than this is followed by a pause proportional to its
-/// duration. Otherwise, with a large state, a trickle of deletions would keep the disk permanently busy.
+/// When space is low, a compaction that failed, or whose new sorted runs were smaller than this, is followed by a pause
+/// proportional to its duration. Otherwise, with a large state, a slow stream of deletions would keep the disk
+/// permanently busy.
 const SMALL_COMPACTION_BYTES: u64 = 1 << 20;
 const COMPACTION_PAUSE_FACTOR: u32 = 2;
 

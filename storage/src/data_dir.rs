@@ -2,7 +2,8 @@
 //!
 //! A data directory is initialized in three durable steps: first the log checkpoint file, which identifies the node,
 //! then `wal/` and `state/`, and finally the FORMAT file. After a crash between two steps, the next startup completes
-//! or restarts the initialization. Startup only quarantines files that contain no data.
+//! or restarts the initialization. A restarted initialization quarantines the leftover files only if they contain no
+//! user data.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -270,8 +271,8 @@ impl DataDir {
     }
 
     /// Called when other nodes have seen a higher boot number (restart counter) of this node, `seen`. The directory is
-    /// then an older copy, and is missing everything that was acknowledged after it was copied. Durably marks the node
-    /// as suspect (possible data loss), and ensures that the next startup gets an unused boot number.
+    /// then an older copy, and is missing all entries that were acknowledged after it was copied. Durably marks the
+    /// node as suspect (possible data loss), and ensures that the next startup gets an unused boot number.
     ///
     /// # Errors
     /// The log checkpoint file (node identity, vote and fsync position) is unreadable, or the disk failed.

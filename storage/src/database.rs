@@ -227,8 +227,8 @@ pub(crate) fn check_writable(path: &Path) -> Result<(), StorageError> {
     platform::check_writable(path).map_err(|source| StorageError::file("cannot use", path, source))
 }
 
-/// Disposes of the orphaned files. They are deleted if startup has found all data. Otherwise they are quarantined in
-/// `aside/`, because with an outdated manifest they are the newest tables.
+/// Disposes of the orphaned files. They are deleted if startup has detected no missing data. Otherwise they are
+/// quarantined in `aside/`, because with an outdated manifest they are the newest tables.
 pub(crate) fn dispose_of_orphans(paths: &Paths, are_needless: bool) -> Result<(), StorageError> {
     for path in dir::list(&paths.root)? {
         let name = path.file_name().unwrap_or_default().to_string_lossy();

@@ -57,12 +57,12 @@ pub enum StorageError {
         /// Description of the corruption.
         reason: &'static str,
     },
-    /// An internal record of this crate cannot be decoded.
+    /// An internal row of the state tables, such as the applied log position, cannot be decoded.
     #[error(
         "the state tables contain a corrupt {what} record; stop the node and run `rnacos recover inspect`"
     )]
     StateRecord {
-        /// Name of the record.
+        /// Name of the corrupt internal row.
         what: &'static str,
     },
     /// A large write was not started because there is not enough free space. No I/O has failed.
@@ -300,7 +300,8 @@ pub enum OpenError {
         /// Description of the corruption.
         reason: String,
     },
-    /// Essential rows are corrupt. Without them, the remaining state would be incorrect or unsafe.
+    /// Rows of a state table are corrupt and cannot be discarded. Without them, the remaining state would be incorrect
+    /// or unsafe.
     #[error(
         "state table {table} is corrupt, and its rows cannot be discarded (docs/internals/storage-format.md); the state was \
          not changed: replace the corrupt file with an intact copy, or restore a backup"

@@ -21,7 +21,7 @@ pub enum FailPoint {
     MarkSynced,
     /// Buffered state rows are about to be written to a table file.
     StateCommit,
-    /// The rows of a sorted run are in table files that are not part of the state yet.
+    /// The rows of a sorted run are in SST files that the manifest does not list yet.
     StateWritten,
     /// The rows and their applied index are in a synced table file.
     StateStored,

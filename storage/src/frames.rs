@@ -1,9 +1,9 @@
 //! An append-only file of frames whose tail may be lost.
 //!
-//! It stores data that is useful after a restart but not essential. Frames are not synced: a killed process loses none
-//! of them, but a power failure can lose the newest ones. A frame consists of its length (not 0) and its crc32, each a
-//! little-endian u32, and its payload. Reading stops at the first corrupt or incomplete frame, and appending continues
-//! from there.
+//! It stores data that is useful after a restart, but whose loss is acceptable. Frames are not synced: a killed process
+//! loses none of them, but a power failure can lose the newest ones. A frame consists of its length (not 0) and its
+//! crc32, each a little-endian u32, and its payload. Reading stops at the first corrupt or incomplete frame, and
+//! appending continues from there.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};

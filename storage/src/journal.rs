@@ -20,8 +20,8 @@
 //! **Corruption or torn write.** In `wal/`, batch N+1 is only written after the sync of batch N has returned. So if an
 //! invalid batch is followed by an intact one or by a later journal, it had been synced, and this is corruption. If
 //! nothing follows it in the newest journal, it was being written during a crash and was never acknowledged. In
-//! `state/`, writes are not synced individually, and pages reach the disk in any order. There, the rows end at an
-//! invalid batch in the newest journal, and the rest is restored from the log. Older journals were synced, so an
+//! `state/`, writes are not synced individually, and pages reach the disk in any order. There, the newest journal is
+//! truncated at its first invalid batch, and the lost rows are restored from the log. Older journals were synced, so an
 //! invalid batch in them is corruption, and so are intact batches in the wrong order.
 
 use std::fs::File;
@@ -48,8 +48,8 @@ const START_MARKER_BYTES: usize = 13;
 /// for 146 years.
 const SEQUENCE_MAX: u64 = 1 << 62;
 
-/// Maximum gap between the sequence numbers of two consecutive batches. Table changes also consume sequence numbers,
-/// but never this many.
+/// Maximum gap between the sequence numbers of two consecutive batches. Changes to the set of SST files also consume
+/// sequence numbers, but never this many.
 const SEQUENCE_GAP_MAX: u64 = 1 << 32;
 
 /// Maximum cost of the search for an intact batch after a corrupt one, as a multiple of the searched bytes. Only input
@@ -547,7 +547,7 @@ pub(crate) fn list_journals(dir: &Path) -> Result<Vec<(u64, PathBuf)>, StorageEr
 /// Overwrites the newest journal with its own contents and syncs it.
 ///
 /// After a failed sync, the kernel may treat pages as written although they are not on disk. They can be read from the
-/// page cache until a power failure. Then there would be a gap before everything that was appended and synced later.
+/// page cache until a power failure. Then there would be a gap before all batches that were appended and synced later.
 /// Writing them again marks the pages as dirty, so that the sync reports whether they reach the disk. Older journals
 /// need no such treatment, because they were synced before the next one was created.
 pub(crate) fn rewrite_newest_journal(dir: &Path, faults: &Faults) -> Result<(), StorageError> {

@@ -31,7 +31,7 @@
 //! # Guarantees
 //! * After a [`WriterEvent::Persisted`] the write is synced in the log. A term or vote is synced in the log checkpoint
 //!   file, too.
-//! * After a crash or power cut, opening the directory recovers everything that was reported as complete, or reports
+//! * After a crash or power cut, opening the directory recovers every write that was reported as complete, or reports
 //!   that this is not possible. In the latter case, the node starts as *suspect* and counts towards no quorum until a
 //!   leader has confirmed that it has caught up, or opening fails with an error that says what to do. Detected
 //!   corruption is always reported.

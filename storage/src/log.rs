@@ -32,8 +32,8 @@ pub(crate) use chain::LogScan;
 /// that flushes are short and journals can be deleted early.
 const MEMTABLE_BYTES: u64 = 8 << 20;
 
-/// Maximum number of sealed memtables that are waiting to be flushed. At the limit, the writer waits. With one more,
-/// fjall would stall the writer in steps of 100 ms.
+/// Maximum number of sealed memtables that are waiting to be flushed. At this limit, the log writer waits. With one
+/// more, fjall would stall the writer in steps of 100 ms.
 const SEALED_MEMTABLES_MAX: usize = 3;
 
 /// Upper estimate of the size that fjall counts for a row besides its key and value.
@@ -208,7 +208,7 @@ impl Wal {
             .map(|(entry, _)| entry))
     }
 
-    /// All indices above `index` that have a key, whether or not the entry is intact.
+    /// All stored log indices above `index`, whether or not the entry is intact.
     pub(crate) fn indices_after_index(&self, index: Index) -> Result<Vec<u64>, StorageError> {
         self.with_keyspaces(|open| {
             let rows = open.rows_after_index(index);
@@ -233,8 +233,9 @@ impl Wal {
         chain
     }
 
-    /// Deletes the tables that only contain entries before `first`. The compaction point must already be durable with
-    /// `first`: deleted tables can reappear after a crash, and only that record shows that they are obsolete.
+    /// Deletes the tables that only contain entries before `first`. The compaction point just before `first` must
+    /// already be durable: deleted tables can reappear after a crash, and only the compaction point shows that they are
+    /// obsolete.
     ///
     /// Does nothing if the volume has no space for the new manifest.
     pub(crate) fn drop_compacted_tables(&self, first: Index) -> Result<(), StorageError> {

@@ -520,10 +520,10 @@ fn load_checkpoint_file(
     Ok((mark, file, false))
 }
 
-/// Returns an unused boot number (restart counter) for a node that has lost its own. It must be higher than all earlier
-/// ones, because the state machine ignores operations with lower boot numbers. The Unix time in seconds satisfies this,
-/// as no node restarts once per second for long. It is taken from the modification time of the lock file, which was
-/// just written.
+/// Returns an unused boot number (restart counter) for a node whose stored boot number is lost. It must be higher than
+/// all earlier ones, because the state machine ignores operations with lower boot numbers. The Unix time in seconds
+/// satisfies this, as no node restarts once per second for long. It is taken from the modification time of the lock
+/// file, which was just written.
 fn unused_boot_number(dir: &DataDir) -> Result<Boot, OpenError> {
     let lock = dir.paths.lock_file();
     let written = std::fs::metadata(&lock).and_then(|metadata| metadata.modified());

@@ -56,7 +56,7 @@ pub struct RecoveryReport {
     pub findings: Vec<RecoveryFinding>,
     /// Last entry of the log after the repair.
     pub last: EntryId,
-    /// Last entry that was recorded as fsynced before the repair; `None` if that record was lost.
+    /// Last entry that was recorded as fsynced before the repair; `None` if the log checkpoint file was unreadable.
     pub synced_before: Option<Index>,
     /// Last entry applied to the state tables after the repair.
     pub applied: Index,

@@ -1,8 +1,8 @@
 //! A fast hash for maps whose keys come from clients.
 //!
-//! The standard library's SipHash would take a tenth of the time needed to apply a publish. This hash is several times
-//! faster. Its seeds are random and secret, and no client-visible output depends on the order of such a map, so clients
-//! cannot choose names that collide.
+//! The standard library's SipHash would take a tenth of the time needed to apply a config publish command. This hash is
+//! several times faster. Its seeds are random and secret, and no client-visible output depends on the order of such a
+//! map, so clients cannot choose names that collide.
 
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};

@@ -53,8 +53,8 @@ impl Tables {
         Ok(point)
     }
 
-    /// The log position of a snapshot whose installation was interrupted. Version 0.1 replaced the rows in many
-    /// steps and marked the tables during that time.
+    /// The log position of a snapshot whose installation was interrupted. Version 0.1 replaced the rows in many steps
+    /// and stored a marker row until it had finished.
     pub(crate) fn interrupted_install_position(&self) -> Result<Option<LogPosition>, StorageError> {
         let value = self.store().tree.keyspace.get(INSTALL_MARKER_KEY);
         let Some(value) = value.map_err(|source| self.store().convert_error(source))? else {
@@ -112,7 +112,7 @@ impl<T: Iterator<Item = Result<(Bytes, Bytes), StorageError>>> Iterator for Snap
         let change = self.next_change().transpose();
         if change.is_none() {
             self.is_done = true;
-            // All rows are in new table files, which are not part of the state yet.
+            // All rows are in new SST files, which the manifest does not list yet.
             return self.store.check_failpoint(FailPoint::InstallPart).err().map(Err);
         }
         change

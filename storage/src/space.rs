@@ -2,9 +2,10 @@
 //!
 //! The space needed by the next compaction of the state tables counts as used: deleted rows only free space through a
 //! compaction, so there must always be enough for one. If the remaining free space is below the free-space reserve, the
-//! core rejects proposals, and followers neither append nor acknowledge entries. Below a quarter of the reserve,
-//! nothing is accepted. For hysteresis, a level only ends when the free space reaches 1.25 times its threshold. Another
-//! program can still fill the volume between a check and a write. The write is then retried later.
+//! Raft core rejects all but essential proposals, and followers append only small entries. Below a quarter of the
+//! reserve, no entries are accepted. For hysteresis, the low or critical level only ends when the free space reaches
+//! 1.25 times its threshold. Another program can still fill the volume between a check and a write. The write is then
+//! retried later.
 
 use std::io;
 use std::path::Path;

@@ -19,12 +19,12 @@
 //! 1. *Readers look at the buffers first and take fjall's snapshot afterwards*, and a buffer is dropped only after its
 //!    run is visible. Otherwise a row that is being stored could be missing in both places.
 //! 2. *fjall's memtable must be empty when a run is added.* fjall reads the memtable first, so older rows in it would
-//!    hide those of the run. Only version 0.1 wrote rows through the journal and the memtable. If fjall has recovered
+//!    shadow those of the run. Only version 0.1 wrote rows through the journal and the memtable. If fjall has recovered
 //!    such rows, it writes them into a table together with the next run.
 //! 3. *A single thread writes the runs, oldest buffer first.* Otherwise older rows could replace newer ones. There are
 //!    at most two buffers. While one is being stored, the other may grow to 64 MiB, because a large compaction can keep
-//!    the disk busy for seconds. From 16 MiB on, commits are slowed down; at 64 MiB the next one waits, except in case
-//!    4. On a small volume it waits earlier.
+//!    the disk busy for seconds. From 16 MiB on, commits are slowed down; at 64 MiB the next one waits (earlier on a
+//!    small volume), unless the flush is waiting for disk space (invariant 4).
 //! 4. *A run is only started if there is enough disk space.* Until then its rows stay in memory and in the log. Commits
 //!    do not wait, because the entries still to be applied may free space. Memory stays bounded, because the Raft core
 //!    accepts no new entries meanwhile. If the volume fills during a run, its files are deleted and it waits in the
@@ -70,8 +70,8 @@ const THROTTLE_THRESHOLD_BYTES: usize = 2 * WRITE_BUFFER_BYTES;
 const THROTTLED_BYTES_PER_S: f64 = 4e6;
 
 /// When disk space is low, a flush must wait for the previous compaction, and the write buffer may meanwhile grow to
-/// this multiple of the normal size. So deletions can continue, and history rows that are deleted during this time are
-/// never written to disk.
+/// this multiple of the normal size. So deletions can continue, and config history rows that are deleted during this
+/// time are never written to disk.
 const LOW_SPACE_BUFFER_FACTOR: usize = 32;
 
 /// Number of sorted runs at which flushes stall while compaction is impossible. It leaves a margin to
@@ -139,7 +139,7 @@ struct BufferState {
     /// Whether the node is idle. False after startup and after a write buffer has filled up, until the next pause in
     /// writes.
     is_idle: bool,
-    /// When the node last stopped being idle.
+    /// When a write buffer last filled up; initially the startup time.
     busy_at: Instant,
     /// Set when writes have paused, until the flush thread has decided whether the write buffer is worth
     /// flushing.
@@ -414,7 +414,7 @@ impl Store {
         }
     }
 
-    /// Called after a snapshot installation, when everything up to `point` is durable and no rows are buffered.
+    /// Called after a snapshot installation, when all rows up to `point` are durable and no rows are buffered.
     pub(crate) fn on_snapshot_installed(&self, point: LogPosition) {
         let mut layers = self.lock_buffers();
         assert!(

@@ -1,8 +1,8 @@
 //! Scrubs the tables of a running node, so that corruption is detected while peers and backups still have a good copy.
 //!
-//! Most of the history is never read, and the next compaction may be months away. So a thread verifies the checksum of
-//! every table and manifest of both databases: after startup, and then once a day. It uses 3% of the disk time. After a
-//! failed read, it verifies immediately and at full speed.
+//! Most of the config history is never read, and the next compaction may be months away. So a thread verifies the
+//! checksum of every table and manifest of both databases: after startup, and then once a day. It uses 3% of the disk
+//! time. After a failed read, it verifies immediately and at full speed.
 //!
 //! Results are not persisted. After a restart, the same corruption is detected again.
 
@@ -90,7 +90,7 @@ impl Verifier {
         !self.lock_state().report.state.is_empty()
     }
 
-    /// Determines whether corruption explains a failed read. Verifies everything at full speed, unless corruption is
+    /// Determines whether corruption explains a failed read. Verifies all files at full speed, unless corruption is
     /// already known. Performs blocking I/O.
     pub fn verify_now(&self) -> VerificationReport {
         if !self.is_state_damaged() {

@@ -25,7 +25,7 @@ const LEGACY_WATERMARK_BYTES: usize = 9;
 pub struct Watermark {
     /// Upper bound on all timestamps issued so far.
     pub reserved: u64,
-    /// Whether the service registry had data that clients will send again after a restart.
+    /// Whether the service registry had instances that clients will register again after a restart.
     pub in_use: bool,
     /// How far the logical clock for instance records was ahead of the wall clock, in milliseconds. The high-water mark
     /// does not cover that clock. 0 in files of earlier versions.

@@ -134,8 +134,8 @@ impl SnapshotRejection {
         match error {
             StorageError::SnapshotDamaged { reason, .. } => Ok(SnapshotRejection::Damaged(reason)),
             StorageError::InsufficientSpace(no_room) => Ok(SnapshotRejection::InsufficientSpace(no_room)),
-            // Something else has filled the volume since the last free space check. The incomplete snapshot file can be
-            // discarded without data loss.
+            // Another program or thread has filled the volume since the last free space check. The incomplete snapshot
+            // file can be discarded without data loss.
             error if error.is_disk_full() => Ok(SnapshotRejection::InsufficientSpace(
                 InsufficientSpace::disk_full(chunk.meta.size_bytes - chunk.offset),
             )),
@@ -371,7 +371,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Takes queued writes up to the limits, and commits them as one batch.
+    /// Takes queued writes up to the batch size and count limits, and commits them as one batch.
     fn process_queued_writes(
         &mut self,
         first: Persist,
@@ -546,7 +546,7 @@ impl<'a> Writer<'a> {
         let stays = removed_from.prev();
         let synced = match self.state.wal.entry(stays)? {
             Some(entry) if stays > self.state.base.id.index => entry_position(&entry),
-            // The log no longer has an entry at that index, so use the compaction point, which is durable.
+            // The entry before the truncation point was compacted, so use the compaction point, which is durable.
             _ => self.state.base,
         };
         Ok(Some(LogCheckpoint { synced, ..mark }))

@@ -545,7 +545,7 @@ fn force_single_records_former_cluster() {
 
 #[test]
 fn stale_data_dir_copy_is_data_loss_and_gets_unused_restart_counter() {
-    // Even a copy from before other members joined is not treated as a single node, because those members can
+    // Even if the copy predates the other members, the node is not treated as the only voter, because those members can
     // restore its data.
     for members in [&[1][..], &[1, 2, 3]] {
         let dir = temp_dir();
@@ -691,7 +691,7 @@ fn conflicting_votes_in_one_term_are_rejected() {
     node.vote(4, 2).unwrap();
     copy_directory(dir.path(), copy.path());
     node.close();
-    // Use the log checkpoint file, with its vote, from a different history of the same node.
+    // Change the vote in the copy's log checkpoint file, so that it conflicts with the vote in the log.
     let slots = CheckpointSlots::read(&copy.path().join("mark")).unwrap();
     let CheckpointSlots::Read {
         mut mark, sequence, ..

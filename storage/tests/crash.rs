@@ -2,7 +2,7 @@
 //!
 //! A hook copies the data directory at each failpoint, which yields the image that a process crash would leave. For a
 //! power cut, the bytes of the batch in progress are truncated, zeroed by sector, or persisted out of order. Every
-//! image must open without suspected data loss and contain everything that was acknowledged.
+//! image must open without suspected data loss and contain every acknowledged write.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

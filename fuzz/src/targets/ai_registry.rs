@@ -4,7 +4,7 @@
 //!   is the highest online one, and labels point to published versions. A rejected change has no effect. A change
 //!   stores and removes exactly the contents of the added and deleted versions.
 //! * Any JSON can be passed as an agent card or as an MCP server summary. Filling in a card's defaults is idempotent,
-//!   so clients that compare cards see no change.
+//!   so clients that compare agent cards see no spurious change.
 
 use std::collections::{BTreeMap, BTreeSet};
 

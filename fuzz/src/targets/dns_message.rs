@@ -2,8 +2,8 @@
 //!
 //! * The message is dropped, or its response is well-formed and echoes its ID and question.
 //! * The server never responds to a response, and never offers recursion.
-//! * A UDP response fits into the size that the client advertised. Once an address has used up its budget, the response
-//!   is at most three times as large as the query.
+//! * A UDP response fits into the size that the client advertised. Once a client address has exhausted its rate limit,
+//!   the response is at most three times as large as the query.
 //! * Memory usage is bounded, regardless of what the message claims to contain.
 
 use std::cell::RefCell;
@@ -23,7 +23,7 @@ use hickory_proto::serialize::binary::{BinDecodable as _, BinDecoder};
 use crate::alloc::assert_memory_limit;
 
 const CLIENT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
-/// Memory for one response, including the first lookup of the largest service.
+/// Maximum memory for one response, including the first lookup of the largest service.
 const MEMORY_BYTES_MAX: usize = 128 << 10;
 
 struct DnsFixture {

@@ -1,12 +1,12 @@
-//! `proto::grpc` and `proto::nacos`: everything that clients can send to the gRPC port.
+//! `proto::grpc` and `proto::nacos`: frames, protobuf payloads and JSON bodies that clients send to the gRPC port.
 //!
 //! * Any stream of bytes gives the same frames or the same error, however it is split into chunks. An incomplete frame
 //!   takes no more memory than the bytes that have arrived.
 //! * If the generated code (prost) can parse a message and encode it again, the hand-written code reads the same type,
 //!   headers and body from the result, unless there are more than [`HEADERS_MAX`] headers. For unusual bytes the two
 //!   may differ: prost accepts a map with any wire type, the hand-written code skips it.
-//! * Any text gives an error, or a message that round-trips, for every message type. Memory usage stays within a
-//!   multiple of the text's size.
+//! * Any JSON text parses to an error, or to a message that round-trips, for every message type. Memory usage stays
+//!   within a multiple of the text's size.
 
 use bytes::Bytes;
 use prost::Message as _;

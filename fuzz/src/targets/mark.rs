@@ -3,8 +3,8 @@
 //!
 //! * Any bytes decode to an error, or to a slot that round-trips. Of the two slots, the readable one with the higher
 //!   sequence number is used.
-//! * An incomplete write, flipped bits and zeroed sectors never yield a record that was not written. The result is the
-//!   older record, the newer one, or none, and a corrupt slot is reported.
+//! * An incomplete write, flipped bits and zeroed sectors never yield a checkpoint that was not written. The result is
+//!   the older checkpoint, the newer one, or none, and a corrupt slot is reported.
 
 use raft::{Boot, Checksum, EntryId, Incarnation, Index, LogPosition, NodeId, Term};
 use storage::ClusterId;
@@ -94,7 +94,7 @@ fn check_generated_file(data: &[u8]) {
     assert_selected_slot(&file, newer, marks, damaged);
 }
 
-/// Flips one bit in each byte of both checkpoint slots. The bit position varies between runs.
+/// Flips one bit in each byte of both checkpoint slots. `bit` is the position of the flipped bit within each byte.
 fn check_bit_flips(file: &[u8], newer: usize, marks: [LogCheckpoint; 2], bit: usize) {
     let mut file = file.to_vec();
     for slot in 0..2 {

@@ -3,8 +3,8 @@
 //!
 //! * An accepted name has only characters that Nacos allows, is not too long, and can be stored under a unique key. It
 //!   is never a path: it has no separator and no control character.
-//! * Keys, MD5s and namespaces round-trip through their text form. Accepted gray rules select clients only by the
-//!   documented comparison.
+//! * Config keys, MD5 digests and namespace IDs round-trip through their text form. Accepted gray rules select clients
+//!   only by the documented comparison.
 
 use domain::config::{Client, GrayRule, RuleKind};
 use domain::model::validate::{self, Attributes};

@@ -2,10 +2,9 @@
 //!
 //! * Arbitrary bytes decode to an error, a message of an unknown type, or a message that re-encodes to an equivalent
 //!   frame.
-//! * Memory usage is bounded by the input size times the worst-case expansion of protobuf decoding: a change takes
-//!   about
-//!   200 bytes in memory, and as few as two on the wire. Large frames have a stricter limit, tested in the `wire`
-//!   module.
+//! * Memory usage is bounded by the input size times the worst-case expansion of protobuf decoding: a registry delta
+//!   takes about 200 bytes in memory, and as few as two on the wire. Large frames have a stricter limit, tested in the
+//!   `wire` module.
 
 use std::sync::Arc;
 

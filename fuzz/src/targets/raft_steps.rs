@@ -3,10 +3,12 @@
 //!
 //! * No message causes a panic, and neither does a restart with the data on the disk.
 //! * Term and commit index never decrease while the node runs; applied <= committed <= last, and durable <= last.
-//! * Entries that are emitted for applying are contiguous and already on disk. Each is emitted once per run.
-//! * The node promises nothing that a crash would undo. A vote, the term in which the node leads, and acknowledged
-//!   entries are on disk before a message reports them. There is one vote per term, also after restarts.
-//! * Writes have increasing tokens and match the log to which they belong. Every read gets exactly one response.
+//! * Entries that are emitted for applying are contiguous and already on disk. Each is emitted only once between two
+//!   restarts.
+//! * The node sends no message about state that a crash would lose. A vote, the term in which the node leads, and
+//!   acknowledged entries are on disk before a message reports them. There is one vote per term, also after restarts.
+//! * Disk writes have increasing sequence numbers (tokens) and are consistent with the existing log. Every read gets
+//!   exactly one response.
 //!
 //! The simulator in `raft/tests/sim` checks the guarantees of entire clusters with correct peers.
 
@@ -216,9 +218,9 @@ struct SimulatedNode {
     config: Config,
     seed: u64,
     boot: u64,
-    /// The data that would survive a crash now.
+    /// The disk contents that would survive a crash now.
     disk: SimulatedDisk,
-    /// The data after all issued writes, as in the page cache.
+    /// The disk contents after all issued writes, as in the page cache.
     page_cache: SimulatedDisk,
     /// Writes that were issued and are not confirmed yet.
     queue: VecDeque<Persist>,

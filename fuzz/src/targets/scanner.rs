@@ -73,8 +73,8 @@ fn to_operation(item: &BatchItem<'_>) -> Operation {
     )
 }
 
-/// A minimal reference reader for the format in storage/src/journal.rs. Returns the number of batches, bytes and
-/// operations.
+/// A minimal reference reader for the format in storage/src/journal.rs. Returns the number of intact batches, their
+/// size in bytes, and their operations.
 fn reference_scan(data: &[u8]) -> (u64, u64, Vec<Operation>) {
     let (mut batches, mut end, mut operations) = (0, 0, Vec::new());
     let mut last = None;

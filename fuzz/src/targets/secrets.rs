@@ -1,8 +1,11 @@
-//! `domain::secret` and `engine::secret_keys`: references in the content of a config, key files, and stored secrets.
+//! `domain::secret` and `engine::secret_keys`: secret references in config content, encryption key files, and stored
+//! secrets.
 //!
-//! * The references are those that a naive search finds. Replacing each with its own text restores the content.
-//! * Any bytes are a key file or an error. Each of its keys decrypts what it has encrypted.
-//! * Any bytes are a stored secret that round-trips, or an error.
+//! * The parser finds the same secret references as a naive search. Replacing each reference with itself leaves the
+//!   content unchanged.
+//! * Arbitrary bytes parse to an error or to a key file. Each encryption key in the file decrypts what it has
+//!   encrypted.
+//! * Arbitrary bytes decode to an error, or to a stored secret that round-trips.
 
 use bytes::Bytes;
 use domain::model::{NamespaceId, SecretPins};
@@ -14,7 +17,7 @@ use engine::secret_keys::KeyRing;
 /// Runs each parser on the input.
 pub fn check(data: &[u8]) {
     check_references(data);
-    // Random bytes rarely contain the prefix.
+    // Random bytes rarely contain the prefix of a secret reference, so replace each `$` with it.
     check_references(
         &data
             .split(|byte| *byte == b'$')
@@ -69,7 +72,7 @@ fn check_references(content: &[u8]) {
     );
 }
 
-/// Seed inputs: valid and invalid references, a key file, and pins.
+/// Seed inputs: valid and invalid secret references, an encryption key file, and pinned secret versions.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let seeds = [
         (

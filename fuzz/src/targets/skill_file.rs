@@ -1,7 +1,7 @@
 //! `domain::ai::skill`: untrusted skill uploads.
 //!
-//! * For any bytes, unpacking yields files or an error. The files are within the limits and inside their directory, and
-//!   memory usage stays near the total size limit.
+//! * For any bytes, unpacking yields files or an error. The files are within the size limits, their paths stay inside
+//!   the skill's directory, and memory usage stays near the total size limit.
 //! * A stored skill round-trips with the same files, and packing it again gives the same bytes.
 
 use domain::ai::skill::{self, FILES_MAX, File, Files, SKILL_MD_FILE_NAME, Skill, UNPACKED_BYTES_MAX};

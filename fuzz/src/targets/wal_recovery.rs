@@ -2,8 +2,8 @@
 //!
 //! * The directory is opened, or rejected with an explanation. Nothing panics.
 //! * The log and the rows after opening are a prefix of what was written, and never other data.
-//! * If the node is healthy (not suspected of data loss), everything up to the mark (the recorded fsync position)
-//!   exists, no intact batch was dropped, and term and vote are those that were written last.
+//! * If the node is healthy (not suspected of data loss), every log entry up to the recorded fsync position exists, no
+//!   intact batch was dropped, and term and vote are those that were written last.
 //! * A directory that is rejected or suspected of data loss stays so after the next start. A healthy directory stays
 //!   healthy.
 //!
@@ -362,7 +362,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
     if is_closed {
         writer.handle.take().expect("running").close();
     }
-    // Files copied at this point look as they would after a crash: they contain everything written, synced or not.
+    // Files copied at this point look as they would after a crash: they contain all writes, synced or not.
     let (directories, files) = read_files(dir.path());
     let mark = readable_checkpoint(&files).expect("a mark");
     if let Some(handle) = writer.handle.take() {

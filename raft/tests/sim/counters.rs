@@ -1,4 +1,4 @@
-//! Event counters of a run. A batch in which one of these events never occurred has a coverage gap, and fails.
+//! Event counters of a run. A batch of runs in which one of these events never occurred has a coverage gap, and fails.
 
 macro_rules! counters {
     ($($(#[$doc:meta])* $name:ident),+ $(,)?) => {
@@ -99,7 +99,7 @@ counters! {
     duplicates_suppressed,
     /// Writes that were definitively rejected.
     refusals,
-    /// Writes whose outcome is unknown because their node crashed.
+    /// Writes whose outcome is unknown to the client because their node crashed.
     unknowns,
     /// Reads served.
     reads_served,

@@ -518,8 +518,8 @@ impl Disk {
 
     // ---- crashes and corruption --------------------------------------------------------------------
 
-    /// Crashes the process. With `power`, unsynced data is lost too. Returns whether a write was in progress, and
-    /// whether the crash happened between syncing the log and recording the fsync position.
+    /// Crashes the process. If `power` is true, simulates a power cut: unsynced data is lost too. Returns whether a
+    /// write was in progress, and whether the crash happened between syncing the log and recording the fsync position.
     pub(crate) fn crash(&mut self, power: bool, rng: &mut SeededRng) -> (bool, bool) {
         let in_flight = self.inflight_write.is_some() || !self.queue.is_empty();
         let mut between = false;
@@ -581,9 +581,9 @@ impl Disk {
         }
     }
 
-    /// Destroys part of the log. If `seen`, the WAL scan at startup detects the gap. Otherwise the log is cleanly
-    /// truncated below the recorded fsync position, so that only this position reveals the loss (a loss above it is
-    /// undetectable, which is a known limitation).
+    /// Destroys part of the log. If `seen` is true, the WAL scan at startup detects the gap. Otherwise the log is
+    /// cleanly truncated below the recorded fsync position, so that only this position reveals the loss (a loss above
+    /// it is undetectable, which is a known limitation).
     pub(crate) fn inject_bit_rot(&mut self, rng: &mut SeededRng) -> bool {
         let base = self.log.base.id.index.0;
         let last = self.log.last().id.index.0;
@@ -611,7 +611,7 @@ impl Disk {
     /// Truncates the log and rolls back the recorded fsync position with it, as if the last batch had been corrupted,
     /// so that the loss is locally undetectable. Applied entries are kept, because log and state would otherwise be
     /// inconsistent. The newest membership is kept too: with an older one in which it is the only voter, a node would
-    /// elect itself, and no core could prevent that. Returns whether any entries could be removed.
+    /// elect itself, and no Raft implementation could prevent that. Returns whether any entries could be removed.
     pub(crate) fn truncate_log_undetectably(&mut self, rng: &mut SeededRng) -> bool {
         let last = self.log.last().id;
         let mut entries = self.log.entries.iter().rev();
@@ -715,7 +715,7 @@ impl Disk {
 
     /// Completes a log reset that was recorded as pending but interrupted by a crash. Only in this case may a snapshot
     /// substitute for the last fsynced entry. A locally created snapshot that happens to cover the entry may not,
-    /// because a log that has lost this entry may also have lost everything acknowledged since.
+    /// because a log that has lost this entry may also have lost all entries acknowledged since.
     fn finish_interrupted_log_reset(&mut self) {
         let Some(announced) = self
             .mark

@@ -1,5 +1,5 @@
 //! Fault injection, within the limits that the cluster must tolerate: at all times, a majority of the voters in every
-//! membership that a node may use has lost no data. Greater losses require the recovery command.
+//! membership that a node may use has lost no data. Greater losses require manual recovery with `rnacos recover`.
 
 use raft::DiskSpaceLevel;
 

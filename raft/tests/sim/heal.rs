@@ -47,7 +47,7 @@ impl World {
         self.check_log_conflicts_reported()
     }
 
-    /// Returns whether no member needs a snapshot, although writes continue.
+    /// Returns whether every member can catch up from the leader's log, without a snapshot.
     fn no_member_needs_snapshot(&self) -> bool {
         let status = self
             .leader()

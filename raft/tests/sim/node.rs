@@ -83,7 +83,7 @@ pub(crate) struct PendingRead {
 /// State of the session that deduplicates a node's writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SessionState {
-    /// The session is not open yet; the open request was sent at this time.
+    /// The session is not open yet. Contains the time at which the request to open it was sent.
     Opening {
         requested_us: Option<u64>,
     },

@@ -44,7 +44,7 @@ pub(crate) struct OperationWeights {
 pub(crate) struct SimParameters {
     /// Initial number of voters: 1..=5, including even numbers.
     pub(crate) voters: usize,
-    /// Empty nodes that may be added.
+    /// Number of spare nodes, which have empty data directories and may be added as members.
     pub(crate) spares: usize,
     pub(crate) config: Config,
     /// Tick length of each node's clock, in µs. The clocks run at different rates.

@@ -12,7 +12,7 @@ use raft::{Checksum, Configuration, Entry, EntryId, EntryKind, LogPosition};
 use super::bug::SimBug;
 
 /// Number of results that a session keeps for deduplication. The proposer uses the same window, so a pending operation
-/// never falls out of it.
+/// is never older than the window.
 pub(crate) const SESSION_WINDOW_SIZE: u64 = 16;
 
 /// Maximum number of keys.

@@ -483,7 +483,7 @@ impl World {
         self.drain_effects(at)
     }
 
-    /// Stops the process and schedules a restart. With `power`, unsynced data is lost.
+    /// Stops the process and schedules a restart. If `power` is true, simulates a power cut: unsynced data is lost.
     pub(crate) fn stop(&mut self, at: usize, power: bool) -> CheckResult {
         if self.nodes[at].is_up() {
             self.kill_process(at, power);

@@ -17,8 +17,9 @@ use crate::hard_state::CompactionRecord;
 use crate::space::{DiskBudget, statvfs};
 use crate::{ClusterId, Table, Watermark, WatermarkFile};
 
-/// Margin for the timestamps of instance lists. Clients of the old cluster ignore lists with a lower timestamp than
-/// they have seen, and those timestamps were ahead of the wall clock by up to one minute per node crash.
+/// Margin that a restored node adds to the timestamps of the service instance lists that it sends to clients. Clients
+/// of the old cluster ignore lists with a lower timestamp than they have seen, and those timestamps were ahead of the
+/// wall clock by up to one minute per node crash.
 const TIMESTAMP_MARGIN_MS: u64 = 5 * 60_000;
 
 /// The node that will own the new data directory.

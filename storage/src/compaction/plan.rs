@@ -15,12 +15,12 @@ pub(super) const LEVELED_TRIGGER_RUNS: u8 = 12;
 /// compactions cost more CPU.
 const COMPACTION_TRIGGER_BYTES: u64 = 256 << 20;
 
-/// If space or memory is tight, runs are compacted once they are as large as the rest of the tables, within these
-/// bounds. A scan keeps one block of each run in memory, and a block is as large as its largest row.
+/// If disk space or memory is scarce, sorted runs are compacted once they are as large as the rest of the tables,
+/// within these bounds. A scan keeps one block of each run in memory, and a block is as large as its largest row.
 const LOW_RESOURCE_COMPACTION_BYTES_MIN: u64 = 64 << 20;
 const LOW_RESOURCE_COMPACTION_BYTES_MAX: u64 = 192 << 20;
 
-/// Disk space counts as tight if less than this amount would remain after reserving space for the next compaction.
+/// Disk space counts as scarce if less than this amount would remain after reserving space for the next compaction.
 pub(super) const COMPACTION_HEADROOM_BYTES: u64 = 4 * COMPACTION_TRIGGER_BYTES;
 
 /// Maximum memory that a range scan may need. Above this, an idle node compacts its sorted runs to reduce the memory

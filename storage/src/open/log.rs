@@ -239,7 +239,7 @@ impl OpenContext {
         Ok(())
     }
 
-    /// Takes the memberships from the log, and checks that its checksum chain reaches its last key.
+    /// Takes the memberships from the log, and checks that its checksum chain reaches the last stored entry.
     pub(super) fn check_log_continuity(&mut self, log: &RecoveredLog) -> Result<(), OpenError> {
         let mut memberships: Memberships = log.base.membership.clone().into_iter().collect();
         memberships.extend(log.chain.memberships.iter().cloned());
@@ -293,7 +293,8 @@ impl OpenContext {
         }
     }
 
-    /// Copies the usable entries and `records` into a new database, and then quarantines the entire current one.
+    /// Copies the usable entries and `records` (the hard state and compaction point) into a new log database, and then
+    /// quarantines the entire current one.
     pub(super) fn rewrite_log(
         &mut self,
         mut log: RecoveredLog,

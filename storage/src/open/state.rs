@@ -16,8 +16,8 @@ use crate::{StateLayout, dir, membership};
 pub(super) type TablesOrCorruption = Result<Tables, String>;
 
 impl OpenContext {
-    /// Opens the tables. Corruption within a table only makes them unusable if they can be rebuilt, if a repair was
-    /// requested, or if they cannot be opened. Otherwise the node serves the readable rows.
+    /// Opens the state tables. With a corrupt SST file, they count as unusable only if they can be rebuilt, if a repair
+    /// was requested, or if they cannot be opened. Otherwise the node serves the readable rows.
     pub(super) fn open_state(
         &mut self,
         survey: DatabaseScan,
@@ -101,7 +101,7 @@ impl OpenContext {
     }
 
     /// Quarantines unusable tables and creates empty ones. If they cannot be rebuilt, the log is discarded as well, and
-    /// the leader must resend everything.
+    /// the leader must resend all data.
     fn replace_state(&mut self, log: &mut RecoveredLog, reason: String) -> Result<Tables, OpenError> {
         if !self.can_rebuild_state(log)? {
             let text = format!(
@@ -206,8 +206,8 @@ impl OpenContext {
             self.findings
                 .push(RecoveryFinding::StateInstalled(installed.id.index));
             if installed.id.index > log.last().id.index {
-                // This snapshot is complete and was sent by a leader, so everything in it is committed. The entries
-                // before it are not needed any more.
+                // This snapshot is complete and was sent by a leader, so all entries that it covers are committed. The
+                // entries before it are not needed any more.
                 self.reset_log(log, installed);
             }
             return Ok(tables);

@@ -17,8 +17,8 @@ const BLOCK_BYTES: u64 = 1_024;
 
 /// The quotas of this process on a volume.
 pub(crate) struct Quotas {
-    /// Block device of the volume. `None` if the device is hidden, or if the file system has none and
-    /// therefore no user or group quotas.
+    /// Block device of the volume. `None` if this process cannot see the device (for example in a sandbox), or if the
+    /// file system has none and therefore no user or group quotas.
     device: Option<PathBuf>,
 }
 

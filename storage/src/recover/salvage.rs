@@ -1,7 +1,7 @@
 //! Saves the readable rows of corrupt state tables into a snapshot, from which the next startup builds new tables.
 //!
-//! A corrupt block hides a range of keys in all runs: it may have overwritten or deleted any row in that range. So the
-//! entire range is discarded, and no stale row reappears.
+//! A corrupt block makes its key range unreliable in all sorted runs: it may have overwritten or deleted any row in
+//! that range. So the entire range is discarded, and no stale row reappears.
 
 use crate::error::{OpenError, StorageError};
 use crate::recovery_finding::RecoveryFinding;

@@ -100,8 +100,8 @@ pub fn unquarantine(
     })
 }
 
-/// Rejects a quarantined database that is corrupt, as most are. If the operator named the database explicitly, it only
-/// has to be openable.
+/// Rejects a quarantined database that is corrupt, which is the usual reason for a quarantine. If the operator named
+/// the database explicitly, it only has to be openable.
 fn reject_if_corrupt(source: &Path, database: DatabaseKind, is_named: bool) -> Result<(), OpenError> {
     let survey = DatabaseScan::scan_with_quick_checks(source, database)?;
     let (damage, hint) = match survey.damage.is_empty() {

@@ -25,7 +25,7 @@ pub(super) struct CoalescedWrites {
     pub(super) memberships: Option<Memberships>,
     /// Whether the data loss flag is set (`true`) or cleared (`false`); `None` if unchanged.
     pub(super) is_suspect: Option<bool>,
-    /// Whether the change includes more than the term and vote.
+    /// Whether the log itself changes (by an append, truncation, reset or compaction), and not only the hard state.
     pub(super) changes_log: bool,
 }
 

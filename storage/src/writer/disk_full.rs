@@ -2,7 +2,7 @@
 //!
 //! The Raft core accepts no entries once it has been notified that space is low. But another program can fill the
 //! volume between two checks, and then a write fails. That only blocks writes: the log is reopened, and the writer
-//! waits until the same batch fits. Meanwhile the node serves reads.
+//! waits until there is space to retry the batch. Meanwhile the node serves reads.
 
 use std::path::Path;
 use std::sync::atomic::Ordering::{Relaxed, Release};

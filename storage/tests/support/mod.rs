@@ -250,7 +250,7 @@ impl Node {
         })
     }
 
-    /// Applies everything up to `index`: a row per entry in table 1.
+    /// Applies all entries up to `index`, writing one row per entry to table 1.
     pub(crate) fn apply_through_index(&self, index: u64) {
         let (batch, point) = self.build_apply_batch(index);
         batch.commit(point).expect("applied");

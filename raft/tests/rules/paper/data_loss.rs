@@ -83,7 +83,7 @@ fn conflict_persists_until_logs_match() {
     assert_eq!(node.status().last, Index(3));
 }
 
-/// Truncates a log so that the storage cannot detect it: the recorded fsync position is rolled back too.
+/// Truncates a log in a way that the storage cannot detect: the recorded fsync position is rolled back too.
 fn restart_with_truncated_log(cluster: &mut Cluster, id: u64, last: usize) {
     cluster.crash(id);
     cluster.restart(id, |disk, _| {

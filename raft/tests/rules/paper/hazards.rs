@@ -62,9 +62,9 @@ fn wiped_node_with_same_id_does_not_count_as_member() {
     );
 }
 
-/// A voter that has missed the removal and re-addition of a node knows only its earlier incarnation. It must
-/// still judge that node's candidacy by its log. Otherwise, with the third voter down, neither could ever be
-/// elected: one would be rejected as unknown, the other for its shorter log. See `Bug::R30`.
+/// A voter that has missed the removal and re-addition of a node knows only its earlier incarnation. It must still
+/// judge that node's candidacy by its log. Otherwise, with the third voter down, neither could ever be elected: the
+/// rejoined node would be rejected as a non-member, and the voter for its shorter log. See `Bug::R30`.
 #[test]
 fn rejoined_candidate_gets_vote_if_its_log_is_current() {
     let mut node = NodeUnderTest::new();
@@ -544,9 +544,8 @@ fn byte_limits_must_fit_two_maximum_size_entries() {
     assert!(Raft::new(config, identity, raft::RecoveredState::default(), 1).is_ok());
 }
 
-/// If a quorum responds to heartbeats but its disks accept no writes, the leader keeps its role but never
-/// commits its no-op, so it cannot return a read index (see `Bug::R4`). Reads must then fail in time instead
-/// of filling up the queue.
+/// If a quorum responds to heartbeats but its disks accept no writes, the leader keeps its role but never commits its
+/// no-op, so it cannot return a read index (see `Bug::R4`). Reads must then time out instead of filling up the queue.
 #[test]
 fn reads_fail_when_no_op_cannot_commit() {
     let mut node = NodeUnderTest::new();

@@ -153,7 +153,7 @@ fn slow_install_is_not_repeated() {
     assert_eq!(leader.base, leader.last, "nobody needs the log any more");
 }
 
-/// Free disk space limits how much log is retained for a member.
+/// `Input::KeepMax`, which depends on the free disk space, limits how much log is retained for a lagging member.
 #[test]
 fn oversized_log_is_compacted_despite_lagging_member() {
     let mut cluster = Cluster::new(&[1, 2, 3], config_with_small_limits());

@@ -15,7 +15,7 @@ pub(crate) struct MonotonicCounters {
 }
 
 impl MonotonicCounters {
-    /// Initializes the tracked values at startup, with the term recovered from disk.
+    /// Initializes the counters at startup, with the term recovered from disk.
     pub(crate) fn at_startup(term: Term) -> MonotonicCounters {
         MonotonicCounters {
             term,
@@ -30,7 +30,7 @@ impl MonotonicCounters {
         Ok(())
     }
 
-    /// Checks that the sequence numbers of disk writes do not decrease.
+    /// Checks that the sequence numbers of disk writes strictly increase.
     pub(crate) fn check_write_token(&mut self, token: Token) -> CheckResult {
         check_monotonic("token", self.token.0 + 1, token.0)?;
         self.token = token;

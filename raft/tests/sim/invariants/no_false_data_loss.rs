@@ -8,7 +8,7 @@ use super::super::disk::Disk;
 use super::{CheckResult, Violation};
 
 /// Checks that a node reports data loss only if it has lost data, after startup or leader contact. `newly_suspect` is
-/// true if the node then detected possible data loss.
+/// true if the node has just detected possible data loss.
 pub(crate) fn check(id: NodeId, disk: &Disk, newly_suspect: bool) -> CheckResult {
     if newly_suspect && !disk.has_lost_data() {
         let text = format!(
