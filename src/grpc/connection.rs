@@ -39,8 +39,8 @@ pub struct Client {
     pub(super) has_withheld_pushes: AtomicBool,
     /// True once this node has asked the client to reconnect elsewhere because the node is lagging.
     pub(super) is_evacuated: AtomicBool,
-    /// Until when the client is expected to leave because this node is missing a key for secrets, as Unix time in
-    /// seconds.
+    /// Expiry of the request that the client reconnect elsewhere because this node is missing an encryption key for
+    /// secrets, as Unix time in seconds.
     pub(super) missing_key_until_s: AtomicU32,
     /// True if the client is queued for a permission recheck in [`Connections::to_review`].
     needs_review: AtomicBool,

@@ -94,8 +94,8 @@ impl Call {
     }
 
     /// Fails if the client is still connected although it was asked to leave this node, which is lagging or is missing
-    /// a key. The Go SDK obeys a `ConnectResetRequest` only if its next health check fails, and the Python SDK cannot
-    /// parse one.
+    /// an encryption key for secrets. The Go SDK obeys a `ConnectResetRequest` only if its next health check fails, and
+    /// the Python SDK cannot parse one.
     pub(super) fn reject_if_redirected(&self) -> Result<(), Failure> {
         if self.client.is_evacuated.load(Relaxed) {
             self.gateway.readiness.check_not_lagging()?;

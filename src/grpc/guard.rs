@@ -77,7 +77,7 @@ async fn authenticate_and_authorize<R: RequiresPermissions>(
 ) -> Result<(Identity, bool), Failure> {
     let is_observed = access.is_recording_unauthorized_requests();
     if !is_observed && !access.requires_auth(ApiArea::Applications) {
-        // No login is required, but the values of secrets are served only to clients that have one.
+        // Authentication is not required, but the values of secrets are served only to authenticated clients.
         let who = match call.services().configs.releases.resolver.is_enabled() {
             true => authenticate(call, access, &request_credentials(&call.payload))
                 .await
@@ -146,7 +146,7 @@ async fn authenticate(
     Ok(who)
 }
 
-/// Records that a part of the request was omitted because the client lacks permission for it.
+/// Records that a part of the request was omitted because the client does not have permission for it.
 pub(super) fn record_omitted_resource(call: &Call) {
     let who = call.identity.get().map(Identity::name).unwrap_or_default();
     if let Some(access) = call.gateway.access_control() {
@@ -199,8 +199,8 @@ pub(super) fn request_credentials(payload: &Payload) -> Credentials<'_> {
     }
 }
 
-/// Checks access to a config, parsing the config name in the same way as the handler. An invalid name requires
-/// permission for all configs, and is then rejected by the handler.
+/// Checks access to a config, parsing the config key in the same way as the handler. An invalid key requires permission
+/// for all configs, and is then rejected by the handler.
 fn check_config_access(
     tenant: &str,
     group: &str,

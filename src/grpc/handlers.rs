@@ -71,8 +71,8 @@ pub(super) fn recheck_permissions(
         + fuzzy::recheck_watch_permissions(client, permissions)
 }
 
-/// Returns the request types behind those of the client's listeners, subscriptions, watches and instances that its
-/// current permissions would deny. Does not cancel any of them.
+/// Finds the client's listeners, subscriptions, watches and instances that its current permissions would deny, and
+/// returns the request types that create them. Does not cancel any of them.
 pub(super) fn forbidden_request_types(client: &Client, check: &mut PermissionCheck<'_>) -> Vec<&'static str> {
     let (watches_configs, watches_services) = fuzzy::has_forbidden_patterns(client, check);
     let found = [

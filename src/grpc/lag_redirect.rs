@@ -1,4 +1,4 @@
-//! Asks clients to move to another node while this one is lagging, or is missing a key for secrets.
+//! Asks clients to move to another node while this one is lagging, or is missing an encryption key for secrets.
 //!
 //! A 503 does not make an SDK switch nodes, and closing the connection would remove the instances of a client that
 //! knows only this node. Such a client returns on a new connection after each request, so the backoff is tracked per
@@ -23,7 +23,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// request.
 const BACKOFF_MIN: Duration = Duration::from_secs(5);
 const BACKOFF_MAX: Duration = Duration::from_secs(300);
-/// Lifetime of a redirect for a missing key, in seconds. Each check renews it.
+/// How long a client stays marked as redirected because of a missing encryption key, in seconds. Each periodic check
+/// renews the mark.
 const MISSING_KEY_MARK_S: i64 = 3;
 
 /// Remote address, reported address and application name.
@@ -101,13 +102,15 @@ pub(super) async fn redirect_clients_without_secret_key(gateway: Arc<Gateway>) {
 }
 
 impl Client {
-    /// Whether the client was asked to reconnect because of a missing key, and the reason still applies.
+    /// Whether the client was asked to reconnect because this node is missing an encryption key, and that request has
+    /// not expired.
     pub(super) fn is_redirected_for_key(&self) -> bool {
         let until_s = self.missing_key_until_s.load(Relaxed);
         until_s != 0 && i64::from(until_s) > clock::wall_ms() / 1_000
     }
 
-    /// Makes health checks and listen requests fail for the next seconds. Some SDKs reconnect only then.
+    /// Makes the client's health checks and listen requests fail for a few seconds. Some SDKs reconnect only after such
+    /// a failure.
     pub(super) fn mark_redirected_for_key(&self) {
         let until_s = u32::try_from(clock::wall_ms() / 1_000 + MISSING_KEY_MARK_S);
         self.missing_key_until_s.store(until_s.unwrap_or(0), Relaxed);

@@ -120,7 +120,7 @@ impl MessageQueue {
         Ok(StreamOffset(state.sent_bytes + state.waiting_bytes as u64))
     }
 
-    /// Completes when everything up to this position has been passed to HTTP/2, or when the stream has ended.
+    /// Completes when all bytes up to this stream offset have been passed to HTTP/2, or when the stream has ended.
     ///
     /// # Cancel safety
     /// Cancel safe.

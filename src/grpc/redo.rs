@@ -57,8 +57,8 @@ struct RedoState {
     last_id: u64,
     /// The ID of the newest request for each key, and the request itself once it has been rejected.
     requests: HashMap<RedoKey, (u64, Option<RejectedRequest>)>,
-    /// A request that began while no other was tracked, which is the usual case. Its key costs a second parse of the
-    /// message, so it enters `requests` only if it is rejected or another request begins.
+    /// A request that began while no other was tracked, which is the usual case. Computing its `RedoKey` requires
+    /// parsing the message again, so it enters `requests` only if it is rejected or another request begins.
     unparsed: Option<(u64, RedoRequestKind, Payload)>,
     /// Whether a rejected request exceeded the memory budget.
     has_overflowed: bool,

@@ -12,7 +12,8 @@ use domain::config::Client;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey, reserved_names, validate};
 use engine::error::{Error, Result};
 
-/// The unvalidated name of a config. A handler that needs a valid one calls [`Call::config_key`].
+/// The unvalidated namespace, group and Data ID of a config. A handler that needs a valid one calls
+/// [`Call::config_key`].
 pub(super) fn raw_config_name<'a>(params: &'a Params<'_>) -> RawConfigName<'a> {
     RawConfigName {
         namespace: params.namespace().or_else(|| {

@@ -175,7 +175,7 @@ pub(super) const PAGINATION_PARAMETERS: &[Parameter] = parameters! {
     Optional "pageSize": u32, "Number of items per page. The default is 100.";
 };
 
-/// The namespace parameter, for routes that parse it as part of a config name.
+/// The namespace parameter, for routes that parse it as part of a config key.
 #[rustfmt::skip]
 pub(super) const NAMESPACE_PARAMETERS: &[Parameter] = parameters! {
     Optional "namespaceId": String, "The namespace. The default is `public`.";

@@ -28,7 +28,7 @@ pub(super) fn parse_page(params: &Params<'_>, default: Option<PageRequest>) -> R
     );
     let request = PageRequest::new(page, size);
     request.ok_or_else(|| {
-        // The error message of the Java server includes the name of the requested config.
+        // The error message of the Java server includes the Data ID and group of the requested config.
         let text = |name: &str| params.get(name).unwrap_or_default();
         Error::Invalid(format!(
             "serialize page error, dataId={}, group={};caused: pageNo and pageSize must be greater than zero",

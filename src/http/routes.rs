@@ -24,7 +24,7 @@ pub struct Route {
     pub path: &'static str,
     /// Permission that a client needs.
     pub access: RouteAccess,
-    /// Data that the node must have before it can serve the route.
+    /// State that the node must have loaded (replicated state or service registry) before it can serve the route.
     pub(super) required_data: RequiredData,
     /// Format of responses and errors, and names of parameters.
     pub(super) dialect: Dialect,
@@ -58,8 +58,8 @@ pub(super) enum RequiredData {
     /// This node must first apply all entries that the leader has committed. Used for writes that compare their input
     /// with the stored data.
     Leader,
-    /// The route needs the service registry. A starting node rejects reads. Operators can limit these
-    /// requests.
+    /// The route needs the service registry. A starting node rejects reads. Operators can block these requests with the
+    /// naming switches.
     Registry,
     /// The route needs no data.
     Nothing,
@@ -219,7 +219,7 @@ impl Call<'_> {
 /// A handler parses the parameters, calls the service layer and renders the response.
 pub(super) type Handler = fn(Call<'_>) -> Result<HandlerOutput>;
 
-/// Defines routes, one per line: method, path, required permission, required data, API version, and handler.
+/// Defines routes, one per line: method, path, required permission, `RequiredData` variant, API version, and handler.
 macro_rules! route_table {
     ($($verb:ident $path:literal $access:ident $needs:ident $dialect:ident $handler:path;)*) => {
         &[$($crate::http::routes::Route {

@@ -100,7 +100,7 @@ fn read_value(name: &str) -> Result<String, Failure> {
         rpassword::prompt_password(text)
             .map_err(|error| Failure::Failed(format!("failed to read the value: {error}")))
     };
-    // A typing error would reach all applications, and nobody could see it.
+    // Prompt twice: the input is not echoed, so a mistyped value would reach all applications unnoticed.
     let value = prompt(format!("Value of secret {name}: "))?;
     match value == prompt("Repeat the value: ".to_owned())? {
         true => Ok(value),

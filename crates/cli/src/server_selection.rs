@@ -14,7 +14,7 @@ use engine::settings::{self, CLI_VARIABLES, Settings};
 const DATA_DIR_SETTINGS: [&str; 2] = ["RNACOS_DATA_DIR", "RNACOS_CONFIG_DB_DIR"];
 const HTTP_PORT_SETTINGS: [&str; 1] = ["RNACOS_HTTP_PORT"];
 
-/// Everything on the command line and in the environment that can select a server.
+/// The flags, environment variables and settings file values that can select a server.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ServerSelection {
     /// The value of `--url`, or of `RNACOS_URL` if the command supports that flag.
@@ -120,7 +120,8 @@ impl ServerSelection {
         }
     }
 
-    /// Checks the selection for a command that talks to a node through its data directory.
+    /// Checks that the port settings select the same node as the data directory, for a command that reaches the node
+    /// through that directory.
     ///
     /// # Errors
     /// `--http-port` selects another node.

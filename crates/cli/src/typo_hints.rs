@@ -139,7 +139,8 @@ pub(crate) async fn warn_if_rule_matches_nothing(
     }
 }
 
-/// Warns about a probably mistyped group. `existing` are the groups and names in the namespace.
+/// Warns about a probably mistyped group. `existing` are the pairs of group and Data ID (or service name) in the
+/// namespace.
 pub(crate) fn warn_about_new_group<'a>(
     group: &str,
     name: &str,

@@ -393,7 +393,7 @@ fn unsupported_error() -> ClientError {
 const UNSUPPORTED_ERROR_PREFIX: &str = "the server does not support this operation";
 
 impl ClientError {
-    /// Whether the server does not have the route, because it is another product or an older version.
+    /// Whether the server does not support the route, because it is another product or an older version.
     pub fn is_unsupported(&self) -> bool {
         matches!(self, ClientError::Refused(why) | ClientError::NotFound(why) if why.starts_with(UNSUPPORTED_ERROR_PREFIX))
     }

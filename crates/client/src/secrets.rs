@@ -22,7 +22,7 @@ pub struct SecretRelease {
     pub version: Option<u64>,
     /// Number of config versions that the release changes.
     pub configs: usize,
-    /// The release that pins the new version.
+    /// The release that updates those configs to the new secret version.
     #[serde(flatten)]
     pub released: ReleaseResult,
 }
@@ -125,7 +125,7 @@ impl Client {
                 "the content refers to secrets, which this server does not support".to_owned(),
             )),
             Err(error @ ClientError::Unreachable(_)) => Err(error),
-            // A server that denies the list has the route.
+            // A server that denies permission to list secrets still supports them.
             _ => Ok(()),
         }
     }

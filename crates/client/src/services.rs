@@ -325,7 +325,7 @@ impl Client {
             .unwrap_or_default())
     }
 
-    /// Enables or disables instances; with a duration, they are only disabled for that time. Returns the number of
+    /// Enables or disables instances; with a duration, they are re-enabled when it expires. Returns the number of
     /// instances.
     ///
     /// # Errors

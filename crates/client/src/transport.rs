@@ -125,7 +125,7 @@ pub struct Transport {
     pub(super) token: Option<String>,
     /// Time of the last login.
     logged_in: Instant,
-    /// Callback for the server's warnings.
+    /// Callback for warnings in the server's responses.
     on_warning: fn(&str),
     read_consistency: ReadConsistency,
 }

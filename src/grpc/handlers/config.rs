@@ -76,7 +76,7 @@ async fn response_with_content(
     {
         return EncodedResponse::from_result(Ok(not_modified_response(response)), id);
     }
-    // Resolved content is built for each request, and must not stay in a cache.
+    // Content with secret values is built for each request, and must not be cached.
     if !reading.uses_secrets()
         && let Some(json) = call
             .services()
@@ -128,7 +128,8 @@ async fn read_config(
     Ok(reading)
 }
 
-/// Resolves the secrets of a config. If only another node can, asks the client to retry there.
+/// Replaces the secret references in a config with their values. If only another node can decrypt them, asks the client
+/// to reconnect.
 async fn resolve_secrets(
     call: &Call,
     key: &ConfigKey,

@@ -80,8 +80,8 @@ async fn ack_without_result_fails_and_missing_ack_times_out() {
     );
 }
 
-/// In addition to the usual acknowledgement timeout, the client gets one second per 32 KiB after everything
-/// has been sent.
+/// In addition to the usual acknowledgement timeout, the client gets one second per 32 KiB after the last byte has been
+/// sent.
 #[tokio::test(start_paused = true)]
 async fn large_push_does_not_time_out_while_client_reads() {
     const LARGE_PUSH_BYTES: usize = 3 << 20;

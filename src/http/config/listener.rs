@@ -62,7 +62,7 @@ fn long_poll(mut call: Call<'_>) -> Result<HandlerOutput> {
         return Err(invalid_listen_request_error());
     }
     // The parameter is already URL-decoded, but the Java server decodes it a second time. This has no effect on valid
-    // config names.
+    // Data IDs, groups and namespace IDs.
     let text = form::decode(text.as_bytes()).map_err(|_| invalid_listen_request_error())?;
     let Some(entries) = parse_listen_entries(&text)? else {
         // Use the same error format as the Java server, which returns this error from a servlet filter.
@@ -113,7 +113,8 @@ fn long_poll(mut call: Call<'_>) -> Result<HandlerOutput> {
     }))
 }
 
-/// Records the configs of a client that disconnects during a long poll, as evidence for the cause of an outage.
+/// Guard that records which configs a client listened to if it disconnects during a long poll. This helps to diagnose a
+/// service outage.
 struct PendingPoll<'a> {
     listen: ListenRequest,
     clients: &'a Clients,
@@ -215,7 +216,7 @@ fn poll_reply(changed: &[ListenedConfig], is_short: bool) -> Reply {
 }
 
 /// Headers for clients before 2.0.4: one lists the changed configs without namespaces, and the other repeats the
-/// response body. Both are valid header values, because valid config names are ASCII.
+/// response body. Both are valid header values, because valid Data IDs and groups are ASCII.
 fn legacy_poll_headers(changed: &[ListenedConfig], result: &str) -> [(HeaderName, String); 2] {
     let names = changed
         .iter()

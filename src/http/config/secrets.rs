@@ -108,7 +108,7 @@ fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     call.await_and_reply_success(async move { configs.secrets().remove(&caller, &id).await }, true)
 }
 
-/// Returns the stored row of a secret, for a read-only replica.
+/// Returns the encrypted versions of a secret as they are stored, for a read-only replica.
 fn ciphertext(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(STANDARD.encode(call.services.configs.secrets().stored_row(&secret_id(&call)?)?))
 }

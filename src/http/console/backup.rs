@@ -17,7 +17,7 @@ use domain::model::format_date_time;
 use engine::clock;
 use engine::error::Result;
 
-/// Header with the maximum size of the response, so that the client can check for free space first.
+/// Header with the maximum size of the response, so that the client can check for free disk space first.
 const MAX_BACKUP_SIZE_HEADER: HeaderName = HeaderName::from_static("x-rnacos-bytes-max");
 
 #[rustfmt::skip]

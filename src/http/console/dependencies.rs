@@ -29,7 +29,7 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 fn service_dependencies(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key()?;
     let naming = call.visibility_filter(Kind::Naming, None)?;
-    // A user who may not read any config still sees the services.
+    // A user without read permission for any config still sees the service dependencies.
     let config = call
         .visibility_filter(Kind::Config, None)
         .unwrap_or_else(|_| VisibilityFilter::deny_all());

@@ -24,7 +24,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Changes the settings of a namespace. `colour` sets the colour, or removes it if empty. `allow` and `forbid` are JSON
-/// lists of config keys to add to or remove from the expected differences between namespaces.
+/// lists of property keys to add to or remove from those whose values may differ between namespaces.
 fn update_namespace_settings(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let name = names::raw_config_name(params);

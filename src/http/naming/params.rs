@@ -5,7 +5,7 @@ use crate::service::naming::NewInstance;
 use crate::service::naming::switches::parse_bool;
 use engine::error::{Error, Result};
 
-/// Address and cluster of the instance in a request, with defaults for everything else.
+/// Address and cluster of the instance in a request, with defaults for its other fields.
 pub(super) fn instance_address<'a>(params: &'a Params<'_>) -> Result<NewInstance<'a>> {
     // The format of the port is checked first, as in the Java server.
     let port = instance_port(params)?;

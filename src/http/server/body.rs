@@ -1,4 +1,4 @@
-//! Reads the body of a request, within the limits.
+//! Reads the body of a request, enforcing its size limits and idle timeout.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -53,7 +53,7 @@ impl BodyRejection {
     }
 }
 
-/// Reads a complete body into memory, within the limits.
+/// Reads a complete body into memory, enforcing the size limit, the memory budget and the idle timeout.
 pub(super) async fn read_body(
     mut body: Incoming,
     headers: &HeaderMap,

@@ -160,7 +160,7 @@ async fn handle_one_request(
     reply
 }
 
-/// Logs each request at level debug, without the query, which may contain contents or secrets.
+/// Logs each request at level debug, without the query, which may contain config contents or secrets.
 fn log_request(request: &Option<(http::Method, String)>, peer: SocketAddr, reply: &Reply, took: Duration) {
     if let Some((method, path)) = request {
         tracing::debug!(
@@ -255,7 +255,8 @@ fn handler_error_reply(
     guard::denied_reply(route, path, denied)
 }
 
-/// Calls the handler of a route, unless the registry currently rejects such requests.
+/// Calls the handler of a route, unless it is a naming request that an operator has blocked, or a naming read while the
+/// service registry is loading.
 fn call_handler(call: Call<'_>) -> Result<HandlerOutput> {
     let route = call.route;
     if route.required_data == RequiredData::Registry

@@ -42,7 +42,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Serves HTTP on a listener, and also HTTPS if `tls` is given, until `shutdown` is triggered. After that, no
 /// connections are accepted, and each open one closes after its current request ([`Shutdown::wait_for_tasks`] waits for
-/// them). All ports share `files`.
+/// them). All ports share the file descriptor budget `files`.
 ///
 /// # Cancel safety
 /// If the future is dropped, no more connections are accepted; open ones continue.

@@ -1,5 +1,5 @@
 //! Parses the input file of `rnacos mcp put`: Nacos request parameters, the output of `mcp get`, or a `server.json` of
-//! the MCP Registry. The server stores any JSON object without validation, so mistakes are rejected here.
+//! the MCP Registry. The server stores any JSON object without validation, so invalid input is rejected here.
 
 use serde_json::{Value, json};
 

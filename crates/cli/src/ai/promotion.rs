@@ -25,8 +25,8 @@ pub(crate) struct Promotion {
     unchanged_count: usize,
     /// Prompts and skills that are not promoted, with the reasons.
     skipped: Vec<String>,
-    /// Environment-specific config keys. The console preserves their values in the target namespace, but this command
-    /// overwrites them.
+    /// Environment-specific property keys in config contents. The console preserves their values in the target
+    /// namespace, but this command overwrites them.
     replaced_keys: Vec<String>,
 }
 

@@ -87,7 +87,7 @@ pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> 
     ]
 }
 
-/// Whether a node has discarded its state and its log for a repair.
+/// Whether a node has discarded its state machine and its Raft log for a repair.
 fn is_wiped_for_repair(report: &StatusReport) -> bool {
     report.status.suspicion.is_some() && report.status.last == Index(0)
 }

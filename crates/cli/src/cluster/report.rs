@@ -291,8 +291,8 @@ pub(super) fn build_cluster_view(
     }
 }
 
-/// Returns the notices of all members, sorted and deduplicated, followed by a notice if the cluster lacks the capacity
-/// to lose a node.
+/// Returns the notices of all members, sorted and deduplicated, followed by a notice if the cluster does not have the
+/// capacity to lose a node.
 fn cluster_notices(reports: &MemberReports, members: &[MemberView]) -> Vec<String> {
     let heard = reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     let notices: BTreeSet<&String> = heard.flat_map(|report| &report.notices).collect();
@@ -444,7 +444,7 @@ fn member_state_summary(
 }
 
 impl ClusterView {
-    /// Returns whether there is a leader and no problem.
+    /// Returns whether the cluster has a leader and no problem that needs attention.
     pub fn is_healthy(&self) -> bool {
         self.leader.is_some() && self.attention.is_empty()
     }

@@ -64,8 +64,8 @@ pub(super) async fn push(
         let attributes = listed
             .as_ref()
             .map(|listed| attributes_from_metadata(&listed.attributes));
-        // An export renames a file if the config's group or Data ID is not valid in a path, so prefer the names in the
-        // metadata file.
+        // An export renames a file if the config's group or Data ID is not valid in a path, so prefer the group and
+        // Data ID in the metadata file.
         let (group, data_id) = listed.map_or((group, data_id), |listed| (listed.group, listed.data_id));
         wanted.push(DesiredConfig {
             attributes: attributes.unwrap_or_default(),

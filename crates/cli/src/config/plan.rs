@@ -270,7 +270,8 @@ impl PublishPlan {
                 .iter()
                 .map(|(group, data_id)| format!("{group}/{data_id}: no write permission")),
         );
-        // Naming rules differ between servers, so unusual names are checked with the server.
+        // Validation rules differ between servers, so a group or Data ID that is invalid locally is checked with the
+        // server.
         for one in &self.new {
             if validate::group(&one.group).is_ok() && validate::data_id(&one.data_id).is_ok() {
                 continue;

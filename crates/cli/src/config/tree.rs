@@ -130,7 +130,8 @@ impl CaseInsensitiveNames {
         Ok(Some(spellings))
     }
 
-    /// Reserves the names for a config. If one is already used with different case, returns the existing spelling.
+    /// Reserves the directory and file names for a config. If one is already used with different case, returns the
+    /// existing spelling.
     pub(super) fn reserve_names(&mut self, group: &str, data_id: &str) -> Option<String> {
         [group.to_owned(), format!("{group}/{data_id}")]
             .into_iter()

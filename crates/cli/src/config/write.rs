@@ -344,7 +344,8 @@ async fn try_put(
     Ok(release::release_output(context, done, &released))
 }
 
-/// For a publish of the current content: the end of the message if it changes nothing, and `None` if it is needed.
+/// Checks whether republishing the current content is a no-op. If so, returns a suffix for the result message; `None`
+/// means that the publish is needed.
 async fn unchanged_hint(
     context: &mut Context,
     name: &ConfigName,
@@ -357,7 +358,8 @@ async fn unchanged_hint(
         return None;
     }
     if pins.is_empty() && reference::is_in(there.content.as_bytes()) {
-        // References that are older than their secret stay literal until the config is published again.
+        // A reference that was published before its secret was created stays unresolved until the config is published
+        // again.
         let list = context.client.list_secrets(&name.place.namespace).await;
         return (!list.is_ok_and(|list| !list.secrets.is_empty())).then_some("");
     }

@@ -1,5 +1,5 @@
-//! Reads export items from a backup of the server. No API exposes everything needed, namely the history of all configs
-//! and the password hashes.
+//! Reads export items from a backup of the server. No other API exposes both the history of all configs and the
+//! password hashes.
 //!
 //! Services and instances are omitted, because their operator overrides are stored in separate rows.
 

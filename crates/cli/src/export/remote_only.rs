@@ -40,7 +40,8 @@ pub(super) struct RemoteOnlyScan<'a> {
 impl LocalItems {
     pub(super) fn add(&mut self, item: &Item) {
         self.names.extend(canonical_item_names(item));
-        // The target has the resolved content, whose MD5 must not be stored.
+        // For a config that uses secrets, the target has the content with their values, so its MD5 must not be stored
+        // in the last-synced state.
         if !matches!(item, Item::Config(config) if !config.attributes.secret_versions.is_empty()) {
             self.subjects
                 .extend(sync_key_and_md5(item).map(|subject| (item.label(), subject)));
@@ -58,7 +59,7 @@ impl LocalItems {
     }
 }
 
-/// Returns the registry-independent names of an item. A permission has one for each action.
+/// Returns the registry-independent names of an item. A permission has one name for each action.
 fn canonical_item_names(item: &Item) -> Vec<String> {
     let Item::Permission(it) = item else {
         return vec![item.label()];

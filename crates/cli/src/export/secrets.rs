@@ -22,7 +22,8 @@ pub(super) struct SecretFilter {
 }
 
 impl SecretFilter {
-    /// Returns an item without references to secrets, or `None` if it is skipped. Adds what is skipped to the report.
+    /// Returns the item with its secret references resolved, or `None` if it is skipped. History entries that use
+    /// secrets are dropped. Skipped items and dropped history are added to the report.
     pub(super) async fn apply(
         &mut self,
         mut item: Item,

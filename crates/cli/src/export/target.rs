@@ -58,7 +58,7 @@ fn rejected_result(reason: &str) -> WriteResult {
     Ok(ItemImportResult::new(Outcome::Refused, reason))
 }
 
-/// Decides what to do with an item that may exist in the target. `differs` is `None` if it does not exist.
+/// Decides the export outcome of an item that may exist in the target. `differs` is `None` if it does not exist.
 pub(super) fn decide_export_outcome(
     differs: Option<bool>,
     overwrites: bool,

@@ -117,7 +117,7 @@ impl ImportOrigin {
         })
     }
 
-    /// Checks the namespaces that the user selected from a running registry.
+    /// Checks that the selected namespaces exist, if the source is a running registry.
     pub(super) async fn check_namespaces(&self, wanted: &ImportFilter) -> Result<(), Failure> {
         let ImportOrigin::LiveServer(route, login, _) = self else {
             return Ok(());

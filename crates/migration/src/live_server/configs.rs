@@ -43,7 +43,7 @@ impl ServerReader<'_> {
             Ok(Some(read)) => read,
             // The config was deleted after it was listed.
             Ok(None) => return Ok(0),
-            // Nacos lists configs whose names it rejects on read, such as names with spaces.
+            // Nacos lists configs whose group or Data ID it rejects on read, for example because it contains spaces.
             Err(ClientError::Refused(reason) | ClientError::Conflict(reason)) => {
                 if is_cipher_data_id(&name.name) {
                     self.emit_notice(Topic::LeftEncrypted, &name).await?;

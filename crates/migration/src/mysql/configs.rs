@@ -1,8 +1,8 @@
 //! Reads configs and their history from a Nacos MySQL database.
 //!
 //! Nacos indexes the history only by Data ID. With Spring Cloud, thousands of configs in different groups share a Data
-//! ID, and a query for some of them would scan the changes of all. The names of all changes are therefore read once,
-//! and everything else is read by row ID.
+//! ID, and a query for some of them would scan the changes of all. The ID and config key of every history row are
+//! therefore read once, and the other columns are read by row ID.
 
 use std::collections::BTreeMap;
 

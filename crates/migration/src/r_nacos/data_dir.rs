@@ -64,7 +64,7 @@ pub(super) fn read_data_dir_unlocked(dir: &Path, each: ItemCallback<'_>) -> Resu
     records.finish(each)
 }
 
-/// Takes the lock that a running r-nacos holds.
+/// Takes a shared lock on the `db_lock` file, which fails while r-nacos is running.
 fn lock_data_dir(dir: &Path) -> Result<File> {
     let path = dir.join("db_lock");
     let file = File::open(&path).map_err(|error| {

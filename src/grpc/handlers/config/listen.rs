@@ -296,8 +296,8 @@ struct ConfigStreamPusher {
 
 impl ConfigPusher for ConfigStreamPusher {
     /// NOTE: the client may not have presented its credentials yet. Some SDKs send their first authenticated request up
-    /// to a minute after a reconnect, and are notified of changes until then. A notification contains only the name of
-    /// a config.
+    /// to a minute after a reconnect, and are notified of changes until then. A notification contains only the
+    /// namespace, group and Data ID of a config.
     fn may_notify(&self, key: &ConfigKey) -> bool {
         let permissions = ClientPermissions::for_client(Some(&self.services.access), &self.client);
         !permissions.is_authenticated() || permissions.has_permission(&config_read_permission(key))

@@ -146,8 +146,8 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
         if self.subscribe {
             let connected = NamingClientState::get_or_create(call)?;
             if ready.is_err() {
-                // The service is pushed to the client as soon as it is known. SDKs continue immediately after the
-                // error, so they can register their own instances in the meantime.
+                // The service is pushed to the client as soon as this node has loaded its instances. SDKs continue
+                // immediately after the error, so they can register their own instances in the meantime.
                 connected.client.subscribe_deferred(&key, &filter)?;
             }
             ready?;

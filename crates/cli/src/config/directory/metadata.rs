@@ -1,7 +1,7 @@
 //! `.metadata.yml` in a config directory: the attributes of the configs. It has the same format as in exported
 //! archives, so an unpacked export can be pushed, and a zipped directory can be imported.
 //!
-//! Configs that have only content and the type implied by their name are omitted.
+//! Configs that have only content and the type implied by their Data ID are omitted.
 
 use std::collections::BTreeMap;
 use std::fs;

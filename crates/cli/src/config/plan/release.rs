@@ -9,7 +9,7 @@ use client::{
 
 /// Maximum number of configs that a server changes atomically.
 const BATCH_CONFIGS_MAX: usize = 1_000;
-/// Maximum total content size of one request, in bytes. A log entry is limited to 12 MiB, and a request to 32 MiB.
+/// Maximum total content size of one request, in bytes. A Raft log entry is limited to 12 MiB, and a request to 32 MiB.
 const BATCH_CONTENT_BYTES_MAX: usize = 8 << 20;
 
 /// A batch of changes that fits in one request.
