@@ -11,7 +11,7 @@ pub const PREFIX_BYTES: usize = 5;
 /// Maximum size of a message in both directions (Nacos: 10 MiB). A longer one is rejected before any of it is buffered.
 pub const MESSAGE_BYTES_MAX: usize = 10_485_760;
 
-/// Maximum memory reserved for a message before its bytes arrive. The length comes from the peer: if it were trusted,
+/// Maximum memory reserved for a message before its bytes arrive. The length comes from the sender: if it were trusted,
 /// five bytes would be enough to make the server reserve 10 MiB.
 const PREALLOCATION_BYTES_MAX: usize = 64 * 1024;
 

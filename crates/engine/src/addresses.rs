@@ -25,7 +25,7 @@ pub struct CountedConnection {
 }
 
 impl ConnectionsByAddress {
-    /// Counts a new connection.
+    /// Counts a new connection from this client address until the returned guard is dropped.
     pub fn track(self: &Arc<Self>, address: IpAddr) -> CountedConnection {
         let address = address.to_canonical();
         let mut counts = self.lock_counts();

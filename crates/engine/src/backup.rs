@@ -35,7 +35,7 @@ pub struct Manifest {
     pub node: u64,
     /// ID of the cluster.
     pub cluster: String,
-    /// Version of the server.
+    /// Version of the server that created the backup.
     pub version: String,
     /// Feature level of the cluster.
     pub feature_level: u32,
@@ -69,8 +69,8 @@ pub struct BackupItemCounts {
     pub instances: u64,
     /// Number of users.
     pub users: u64,
-    /// Number of rows that contain a secret. Counted instead of taken from the manifest, because version 0.3 left
-    /// secrets in backups created without users.
+    /// Number of rows that contain a credential, such as a password hash. Counted instead of taken from the manifest,
+    /// because version 0.3 left secrets in backups created without users.
     #[serde(skip)]
     pub secrets: u64,
     /// The encrypted secrets that configs refer to.
@@ -84,7 +84,7 @@ pub struct BackupItemCounts {
 pub struct BackupSecrets {
     /// Number of secrets in the backup.
     pub count: u64,
-    /// Fingerprints of the keys that decrypt the released and the pinned versions.
+    /// Fingerprints of the encryption keys needed for the released and the pinned versions of the secrets.
     pub required_keys: BTreeSet<String>,
     /// The secrets that configs pin and that the backup does not contain, as `namespace/name`.
     pub missing: Vec<String>,
@@ -184,7 +184,7 @@ impl Backup {
                     add_pins(&gray.key, &gray.attributes);
                     &mut counts.variants
                 }
-                // The table of secrets follows those of configs and gray versions.
+                // In the file, the secrets table comes after the tables of configs and gray versions.
                 BackupRow::Secret(id, secret) => {
                     let numbers = pinned.remove(&id).into_iter().flatten().chain([secret.released]);
                     let keys =

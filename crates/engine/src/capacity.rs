@@ -1,4 +1,4 @@
-//! Divides the memory of a node among connections, instances, listeners and cached responses.
+//! Divides the memory of a node among connections, service instances, config listeners and cached responses.
 //!
 //! Each budget is a percentage of the memory that remains after the configs and `BASELINE_MEMORY_BYTES`, so budgets
 //! shrink as configs are added. 10% is left unassigned for requests, imports and the allocator. Each budget has a
@@ -74,8 +74,8 @@ impl Default for Capacity {
 }
 
 impl Capacity {
-    /// Creates the limits. A `connections_max` that differs from [`connections_max_for_memory`] was configured by the
-    /// operator, and overrides the connection budget.
+    /// Creates the resource limits. A `connections_max` that differs from [`connections_max_for_memory`] was configured
+    /// by the operator, and overrides the connection budget.
     pub fn new(memory_bytes: usize, connections_max: usize, connections_by_files: usize) -> Capacity {
         Capacity {
             memory_bytes,
@@ -143,7 +143,7 @@ impl Capacity {
         self.watch_bytes_counter(of).fetch_add(bytes, Relaxed);
     }
 
-    /// Releases the memory that was charged to removed watches.
+    /// Returns the memory of removed listeners or subscriptions to their budget.
     pub fn release_watch_bytes(&self, of: WatchKind, bytes: usize) {
         self.watch_bytes_counter(of).fetch_sub(bytes, Relaxed);
     }

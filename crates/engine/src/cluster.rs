@@ -11,9 +11,9 @@
 //! - [`PeerServer`]: the server side. It parses no request on a connection until the caller has proved that it has the
 //!   cluster token (`handshake`).
 //! - [`Transport`]: sends raft messages without blocking. Its queues are bounded; it drops excess messages and reports
-//!   this to the core, which resends them. Each class of messages has its own connection, so that a heartbeat never
-//!   waits behind a snapshot.
-//! - `wire`: the encoding of raft messages. Log entries are transferred as the records that their leader created.
+//!   this to the raft core, which resends them. Each class of messages has its own connection, so that a heartbeat
+//!   never waits behind a snapshot.
+//! - `wire`: the encoding of raft messages. Log entries are transferred as the WAL records that their leader encoded.
 //! - [`Links`]: bidirectional streams between members, for data that does not go through the log.
 //! - [`KnownBoots`]: detects processes that run on a copy of a node's data directory.
 //! - [`PeerClient`]: calls from non-members (joining nodes, `rnacos cluster …`).

@@ -1,8 +1,8 @@
 //! Runs the raft core. One task owns the core (`node`); one thread each owns the state machine (`applier`) and the
 //! log (in `storage`); another thread reads old entries from the disk (`loader`).
 //!
-//! A leader batches writes into rounds (`batching`). A write that arrives when no others are in flight is proposed
-//! immediately.
+//! A leader batches writes into replication rounds (`batching`). A write that arrives when no others are in flight is
+//! proposed immediately.
 //!
 //! To this module a command is opaque bytes with an operation ID. Only `state` interprets commands.
 

@@ -1,7 +1,7 @@
 //! Runs the service registry of this node.
 //!
 //! [`domain::naming`] (the registry) and [`domain::distro`] (its replication) are pure logic without clock or I/O. This
-//! module supplies the time, a lock and the connections to peers.
+//! module supplies the clock, a lock and the connections to peers.
 //!
 //! ```text
 //!   http, grpc ──▶ service::naming ──writes, queries──▶ Discovery ◀──── links to peers (replication, forwarded writes)
@@ -16,9 +16,9 @@
 //!
 //! **Writes.** A write over gRPC is executed on the node that the client is connected to. A write over HTTP
 //! ([`InstanceOperation`]) is forwarded to the node that is responsible for the service (`forward`). If that node does
-//! not respond within two seconds, this node executes the write locally. If both have executed it, their records are
-//! equivalent. The responsible node rejects a write that arrives after that timeout or after a newer write (`network`),
-//! so a delayed registration cannot undo a deregistration.
+//! not respond within two seconds, this node executes the write locally. If both have executed it, their instance
+//! records are equivalent. The responsible node rejects a write that arrives after that timeout or after a newer write
+//! (`network`), so a delayed registration cannot undo a deregistration.
 //!
 //! This module does not handle request parameters (`service`, `http`, `grpc`), subscriptions (`push`), or the choice
 //! among several records of an instance (`naming`).

@@ -88,7 +88,7 @@ pub enum Error {
         /// The human-readable error message.
         text: String,
     },
-    /// The request exceeds a limit.
+    /// The request exceeds a size or count limit.
     #[error("{0}")]
     TooLarge(String),
     /// Temporarily unavailable. Nothing was changed, so a retry is safe.

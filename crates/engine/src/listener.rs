@@ -484,7 +484,7 @@ impl ListenerState {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Serves a connection in a task of its own, if the limit allows it.
+    /// Serves a connection in a task of its own, if the connection limit allows it.
     pub fn spawn_connection(
         self: &Arc<ListenerState>,
         remote: SocketAddr,
@@ -496,7 +496,7 @@ impl ListenerState {
         }
     }
 
-    /// Admits a connection, or closes it if the limit is reached.
+    /// Admits a connection, or closes it if the connection limit is reached.
     fn admit(
         &self,
         remote: SocketAddr,
@@ -609,7 +609,7 @@ impl ListenerState {
         }
     }
 
-    /// Counts and logs a connection that exceeds the limit.
+    /// Counts and logs a connection that was rejected at the connection limit.
     fn reject_over_limit(&self, remote: SocketAddr) {
         self.metrics.rejected_over_limit.fetch_add(1, Ordering::Relaxed);
         let reason = if self.regular_connection_count() >= self.connections_max() {
@@ -667,7 +667,8 @@ pub fn maximize_backlog(listener: &TcpListener) -> io::Result<()> {
     socket2::SockRef::from(listener).listen(BACKLOG.into())
 }
 
-/// Guard that keeps a connection in the list while it is open. Removes it on drop, regardless of how its task ends.
+/// Guard that keeps a connection in the listener's map of open connections. Removes it on drop, regardless of how its
+/// task ends.
 struct OpenConnectionGuard {
     server: Arc<ListenerState>,
     connection: Arc<ConnectionHandle>,

@@ -15,8 +15,8 @@
 //! ([`AddressGuard`]), follow no redirects and read only one line of a response. A node runs at most 64 checks
 //! concurrently.
 //!
-//! This module does not know which node is responsible or how the log is written (the caller provides both), nor what
-//! readers see.
+//! This module does not know which node is responsible or how the log is written (the caller provides both), nor which
+//! health status clients see.
 
 mod address_guard;
 mod prober;

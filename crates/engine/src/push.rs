@@ -7,15 +7,16 @@
 //! ```
 //!
 //! **Writers never wait for readers.** The applier only records *which* config has changed. Later changes of that
-//! config are coalesced until the pusher task has taken the record. The pusher sets a mark in each watcher (a waiting
-//! poll or a connection) that watches the config, and wakes it. A watcher has a set of marks, not a queue: however slow
-//! it is, it reads the current state when it runs. Nothing overflows or is dropped, and no client delays another.
+//! config are coalesced until the pusher task has dequeued it. The pusher sets a dirty flag in each watcher (a long
+//! poll or a connection) that watches the config, and wakes it. A watcher has a set of dirty flags, not a queue:
+//! however slow it is, it reads the current state when it runs. Nothing overflows or is dropped, and no client delays
+//! another.
 //!
-//! **A client never receives an old state after a newer one.** A mark means "check again" and has no content. Events
-//! are sent only after readers can see the change, so the woken watcher reads that change or a later one.
+//! **A client never receives an old state after a newer one.** A dirty flag means "check again" and has no content.
+//! Events are sent only after readers can see the change, so the woken watcher reads that change or a later one.
 //!
-//! **No change is lost** if a client first registers and then compares. The comparison sees every earlier change, and
-//! every later change finds the client registered.
+//! **No change is lost** if a client first registers its listeners and then compares MD5s. The comparison sees every
+//! earlier change, and every later change finds the client registered.
 //!
 //! Clients with a persistent connection acknowledge each push. [`Outbox`] stores the pushes that are unsent or
 //! unacknowledged, [`InFlightPushes`] those in progress, and [`RenotifySchedule`] those that were acknowledged but

@@ -13,12 +13,12 @@ use zeroize::Zeroizing;
 use crate::tls::Reloadable;
 use domain::secret::{EncryptedValue, KeyFingerprint, SecretId, TAG_BYTES};
 
-/// Size of a key, in bytes.
+/// Size of an encryption key, in bytes.
 const KEY_BYTES: usize = 32;
 /// Maximum size of a key file, in bytes. This is enough for more than 1,000 keys.
 const FILE_BYTES_MAX: usize = 64 << 10;
 
-/// The keys of a node, in the order of the key file. It is empty without a key file.
+/// The encryption keys of a node, in the order of the key file. It is empty without a key file.
 #[derive(Debug, Default)]
 pub struct KeyRing(Vec<(KeyFingerprint, LessSafeKey)>);
 
@@ -44,7 +44,7 @@ pub enum KeyFileError {
     InDataDir,
 }
 
-/// Returns a random key as a line of a key file.
+/// Returns a random encryption key as a line of a key file.
 pub fn generate_key() -> String {
     STANDARD.encode(rand::random::<[u8; KEY_BYTES]>())
 }
@@ -99,17 +99,17 @@ impl KeyRing {
             .ok_or(KeyFileError::Empty)
     }
 
-    /// The fingerprints of the keys, in the order of the file.
+    /// The fingerprints of the encryption keys, in the order of the file.
     pub fn fingerprints(&self) -> Vec<KeyFingerprint> {
         self.0.iter().map(|(fingerprint, _)| *fingerprint).collect()
     }
 
-    /// Whether there is no key.
+    /// Whether the node has no encryption key.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Whether this key is available.
+    /// Whether the node has the encryption key with this fingerprint.
     pub fn contains(&self, fingerprint: KeyFingerprint) -> bool {
         self.key(fingerprint).is_some()
     }
@@ -121,7 +121,7 @@ impl KeyRing {
             .map(|(_, key)| key)
     }
 
-    /// Encrypts a value of a secret. `None` if the key is not available.
+    /// Encrypts a value of a secret. `None` if this node does not have the encryption key.
     pub fn encrypt(&self, key: KeyFingerprint, id: &SecretId, value: &[u8]) -> Option<EncryptedValue> {
         let (cipher, nonce) = (self.key(key)?, rand::random());
         let mut buffer = Vec::with_capacity(value.len() + TAG_BYTES);
@@ -140,7 +140,8 @@ impl KeyRing {
         })
     }
 
-    /// Decrypts a value. `None` if its key is not available, or if the value was altered or belongs to another secret.
+    /// Decrypts a value of a secret. `None` if this node does not have its encryption key, or if the value was altered
+    /// or belongs to another secret.
     pub fn decrypt(&self, id: &SecretId, value: &EncryptedValue) -> Option<Zeroizing<Vec<u8>>> {
         let mut buffer = Zeroizing::new(value.ciphertext.to_vec());
         let nonce = Nonce::assume_unique_for_key(value.nonce);

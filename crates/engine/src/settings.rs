@@ -101,7 +101,7 @@ pub struct Network {
     pub compress: bool,
     /// Proxies and NAT gateways that are trusted to report the client's address in a request header.
     pub trusted_proxies: Vec<Subnet>,
-    /// Cross-site origins whose pages may write without authentication.
+    /// Origins whose web pages may send cross-site write requests without authentication.
     pub allowed_origins: Vec<String>,
     /// Host names that the HTTP server accepts; empty for all.
     pub allowed_hosts: Vec<String>,

@@ -92,7 +92,7 @@ impl SharedJson {
         self.large.as_ref().map(|large| &large.plain)
     }
 
-    /// Everything after the shared prefix.
+    /// The bytes after the shared prefix.
     pub fn suffix(&self) -> &Bytes {
         &self.rest
     }

@@ -73,7 +73,7 @@ type FilterReloadFn = dyn Fn(EnvFilter) -> Result<(), tracing_subscriber::reload
 
 /// Log levels changed while the server runs.
 struct LogLevels {
-    /// The filter from the settings.
+    /// The log filter from the settings.
     text: String,
     /// Changed levels by module.
     set: BTreeMap<String, String>,

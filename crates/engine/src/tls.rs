@@ -46,12 +46,12 @@ pub enum Protocol {
     Http1,
 }
 
-/// Paths of certificate and key.
+/// Paths of the certificate and its private key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Files {
     /// PEM file with the certificate chain, beginning with the server's own certificate.
     pub certificates: PathBuf,
-    /// PEM file with the key: PKCS#8, PKCS#1 or SEC1.
+    /// PEM file with the private key: PKCS#8, PKCS#1 or SEC1.
     pub key: PathBuf,
     /// PEM file with CA certificates. Each client must have a certificate signed by one of them; `None` if clients need
     /// no certificate.
@@ -125,7 +125,7 @@ pub struct AcceptedTls {
 }
 
 impl Tls {
-    /// Reads the files. Blocks on disk I/O.
+    /// Reads the certificate, private key and client CA files. Blocks on disk I/O.
     ///
     /// # Errors
     /// [`TlsError`], which says what to do.
@@ -259,7 +259,8 @@ impl Tls {
         self.clients.as_ref()
     }
 
-    /// Reloads the files. Open connections keep the previous certificate. Blocks on disk I/O.
+    /// Reloads the certificate, private key and client CA files. Open connections keep the previous certificate. Blocks
+    /// on disk I/O.
     ///
     /// # Errors
     /// Describes the invalid files. The previous certificate, or the previous CA certificates, remain in use.

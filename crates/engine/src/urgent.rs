@@ -1,4 +1,4 @@
-//! Keeps the cluster alive while clients saturate the worker queues.
+//! Keeps raft heartbeats flowing while client tasks saturate the tokio worker threads.
 //!
 //! A heartbeat passes through several tasks: the node loop, the sending task for the peer, and the peer's
 //! connection. Under overload, each of them waits behind thousands of client tasks, and the followers start

@@ -81,9 +81,9 @@ impl LdapAuthenticator {
         })
     }
 
-    /// Verifies a user name and password. If the directory accepts them now, `enter` receives the login and stores any
-    /// changes. A login that `enter` rejects is not cached. `id` is the ID of the account that had this name at an
-    /// earlier login.
+    /// Verifies a user name and password. If the LDAP server is queried and accepts them, the `enter` callback receives
+    /// the login and stores any changes to the account. A login that `enter` rejects is not cached. `id` is the ID of
+    /// the account that had this name at an earlier login.
     ///
     /// # Errors
     /// Any error from `enter`.
@@ -153,7 +153,7 @@ impl LdapAuthenticator {
         password.is_empty() || !is_valid_user_name(user) || self.cached_outcome(user, password).is_some()
     }
 
-    /// Evicts credentials from the cache. Used when their account is no longer known to the server.
+    /// Evicts credentials from the cache. Used when this server no longer has their account.
     pub fn evict_credentials(&self, user: &str, password: &str) {
         self.lock_cache().evict_credentials(user, password);
     }

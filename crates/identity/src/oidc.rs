@@ -38,7 +38,7 @@ use engine::settings::{self, Oidc, Proxy};
 /// Maximum number of cached application tokens. Beyond it the cache is cleared.
 const CACHED_TOKENS_MAX: usize = 10_000;
 
-/// Time after which a cached token is verified again, in seconds. The provider may have revoked its key.
+/// Time after which a cached token is verified again, in seconds. The provider may have revoked its signing key.
 const TOKEN_CACHE_TTL_S: u64 = 3_600;
 
 /// Maximum length of an account ID or name, in bytes.
@@ -238,7 +238,7 @@ impl OidcAuthenticator {
         ) {
             return Ok(checked);
         }
-        // The provider may have replaced a key and kept its ID.
+        // The provider may have replaced a signing key and kept its key ID.
         let keys = self.track_availability(self.provider.refresh_keys().await)?;
         Ok(token.verify(&keys, issuer, now_s()))
     }
@@ -291,7 +291,7 @@ impl OidcAuthenticator {
             Value::Number(number) => Some(number.to_string()),
             _ => None,
         });
-        // An ID is required, because a name can later be reassigned to another user.
+        // An account ID is required, because a user name can later be reassigned to another user.
         let id =
             id.ok_or_else(|| invalid_response_error("the UserInfo response has neither `id` nor `sub`"))?;
         self.build_login(&id, &[&info])
@@ -432,8 +432,8 @@ impl OidcAuthenticator {
                 .as_str()
                 .filter(|text| !text.trim().is_empty())
         };
-        // Access tokens often have different claims from ID tokens. The ID is the last resort, because it is not
-        // human-readable.
+        // Access tokens often have different claims from ID tokens. The account ID is the last resort for the name,
+        // because it is not human-readable.
         let names = self.settings.user_claims.iter().map(|name| &**name);
         let names = names.filter(|name| *name != "sub");
         let mut names = names.chain(["preferred_username", "upn", "username", "email", "sub"]);

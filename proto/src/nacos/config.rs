@@ -157,7 +157,7 @@ responses! {
 
     /// Response to [`ClientConfigMetricRequest`].
     ClientConfigMetricResponse {
-        /// Values by config key, as the client reports them.
+        /// Cached values by config key, as the client reports them.
         metrics: BTreeMap<Text<'a>, serde_json::Value> = "metrics",
     }
 }

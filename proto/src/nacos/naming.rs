@@ -1,8 +1,8 @@
 //! Messages of the service registry.
 //!
 //! Every request names its service by `namespace` (blank: `public`), `groupName` (blank: `DEFAULT_GROUP`) and
-//! `serviceName`. Some clients send `group@@service` as `serviceName`. The reader of a message has to apply these
-//! defaults and split the name.
+//! `serviceName`. Some clients send `group@@service` as `serviceName`. The request handler has to apply these defaults
+//! and split the name.
 
 use super::message::{object, requests, responses};
 use super::{Text, TextMap};

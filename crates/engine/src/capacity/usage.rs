@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Fraction of a limit at which operators are warned.
+/// Fraction of a capacity limit at which operators are warned.
 const WARNING_THRESHOLD: f64 = 0.8;
 
-/// Usage of one limit.
+/// A node's usage of one capacity limit, such as connections or registry memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(default)]

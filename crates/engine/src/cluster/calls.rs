@@ -39,7 +39,7 @@ pub enum Call {
 }
 
 impl Call {
-    /// Returns whether this kind of client may send the request. A joining node may only query the node's identity and
+    /// Returns whether this kind of caller may send the request. A joining node may only query the node's identity and
     /// join. A CLI command may send any request except joins and service-layer queries.
     pub fn is_allowed_for_caller(&self, kind: CallerKind) -> bool {
         match kind {

@@ -30,7 +30,7 @@ use crate::clock;
 /// handshake timeout of the connecting node.
 pub(super) const LIVENESS_PING_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Identifies one start of a node by its boot number (restart counter) and a random process ID.
+/// Identifies one start of a node by its boot number (restart counter) and a random per-process nonce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BootRecord {
     /// ID of the node.
@@ -39,7 +39,7 @@ pub struct BootRecord {
     pub incarnation: Incarnation,
     /// Boot number: a counter that is incremented on each start of the node.
     pub boot: Boot,
-    /// Random ID chosen by the process at startup; 0 for server versions that do not send it.
+    /// Random nonce chosen by the process at startup; 0 for server versions that do not send it.
     pub process: u64,
 }
 
@@ -54,7 +54,7 @@ impl BootRecord {
     }
 }
 
-/// The latest accepted boot record (restart counter and process ID) of each member. Clones share the list.
+/// The latest accepted boot record (restart counter and per-process nonce) of each member. Clones share the list.
 #[derive(Clone, Debug)]
 pub struct KnownBoots(Arc<BootRecordTable>);
 
@@ -66,10 +66,10 @@ struct BootRecordTable {
 
 struct KnownBoot {
     record: BootRecord,
-    /// Time of the process's most recent connection.
+    /// When the peer process last connected to this node.
     last_seen: Instant,
-    /// The process's advertised address, and its connections to this node. Both are empty if the entry was loaded from
-    /// an earlier run of this node.
+    /// The peer process's advertised address, and its connections to this node. Both are empty if the entry was loaded
+    /// from an earlier run of this node.
     address: String,
     connections: Vec<Weak<InboundConnection>>,
 }
@@ -103,7 +103,7 @@ impl KnownBoots {
         self.lock().values().map(|known| known.record).collect()
     }
 
-    /// Restart counter and random process ID of a member's latest known start.
+    /// Restart counter and per-process nonce of a member's latest known start.
     pub(super) fn newest_boot(&self, node: NodeId, incarnation: Incarnation) -> Option<(Boot, u64)> {
         let known = self.lock();
         let start = known.get(&(node, incarnation))?.record;

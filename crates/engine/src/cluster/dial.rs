@@ -30,7 +30,7 @@ use crate::tls::peer::Connector;
 pub struct Credentials {
     /// The cluster token.
     pub token: ClusterToken,
-    /// Role of this client: member, joining node or CLI command.
+    /// Role of this caller: member, joining node or CLI command.
     pub kind: CallerKind,
     /// Identity presented to the peer.
     pub identity: Identity,
@@ -59,7 +59,7 @@ impl Credentials {
         self
     }
 
-    /// Overrides the check for local addresses. For tests, in which all addresses are local.
+    /// Overrides the check whether an address belongs to this machine. For tests, which run on loopback.
     #[must_use]
     pub fn with_local_address_check(mut self, is_local: LocalAddressCheck) -> Credentials {
         self.is_local = is_local;
@@ -458,8 +458,8 @@ async fn run_client_handshake(
     Ok((send, version, server))
 }
 
-/// Returns whether the response comes from a peer protocol handler. A server without a peer port responds to
-/// unknown paths as gRPC does: status 200 with an error in the headers.
+/// Returns whether the response comes from a peer protocol handler. A server that does not support the peer protocol
+/// responds to unknown paths as gRPC does: status 200 with an error in the headers.
 pub(super) fn is_peer_response(status: StatusCode, headers: &http::HeaderMap) -> bool {
     status == StatusCode::OK && !headers.contains_key("grpc-status")
 }

@@ -19,7 +19,7 @@ pub(super) struct DialHints(Arc<Mutex<HashMap<String, DialHint>>>);
 /// Cached connection parameters for one peer address, learned from earlier connections.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct DialHint {
-    /// Index of the most recently accepted secret, in the order of the settings.
+    /// Index of the cluster token that the peer accepted most recently, in the order of the settings.
     pub(super) secret_index: usize,
     /// Whether the peer has used TLS before.
     pub(super) uses_tls: bool,

@@ -121,18 +121,18 @@ fn encode_frame(tag: u8, first: &[u8], second: &[u8]) -> Bytes {
 /// Result of a handshake on the server side.
 #[derive(Debug)]
 pub(super) struct HandshakeResult {
-    /// The handshake response frame to send to the client.
+    /// The handshake response frame to send to the caller.
     pub(super) reply: Frame,
-    /// Identity of the client. `None` unless its proof of the cluster token was valid and its hello message could be
+    /// Identity of the caller. `None` unless its proof of the cluster token was valid and its hello message could be
     /// parsed.
     pub(super) caller: Option<(CallerKind, Identity, ExpectedPeer)>,
-    /// Index of the cluster token with which the client authenticated; 0 if its proof was invalid.
+    /// Index of the cluster token with which the caller authenticated; 0 if its proof was invalid.
     pub(super) secret_index: usize,
     /// The negotiated protocol version, or the reason for the rejection.
     pub(super) result: Result<u32, HandshakeRejection>,
 }
 
-/// Verifies the client's hello message. The HMAC proof is verified before any byte of `hello` is parsed.
+/// Verifies the hello message of a connecting peer. The HMAC proof is verified before any byte of `hello` is parsed.
 pub(super) fn verify_hello(
     token: &ClusterToken,
     server: &Identity,
@@ -164,7 +164,7 @@ pub(super) fn verify_hello(
     }
 }
 
-/// Creates the handshake response for an authenticated client. `token` contains only the secret with which the client
+/// Creates the handshake response for an authenticated caller. `token` contains only the secret with which the caller
 /// authenticated.
 pub(super) fn build_reply(
     token: &ClusterToken,
@@ -214,8 +214,8 @@ fn diagnose_invalid_proof(
     }
 }
 
-/// Accepts a client only if both nodes agree on each other's identity. A mismatch occurs when an address was reused, a
-/// data directory was restored elsewhere, or a node has lost its data.
+/// Accepts a connecting peer only if both nodes agree on each other's identity. A mismatch occurs when an address was
+/// reused, a data directory was restored elsewhere, or a node has lost its data.
 fn check_caller_identity(
     kind: CallerKind,
     hello: &Hello,
@@ -254,7 +254,7 @@ fn check_caller_identity(
     Ok(hello.version.min(PEER_PROTOCOL_VERSION))
 }
 
-/// Checks that this node is the one that the client intended to reach.
+/// Checks that this node is the one that the connecting peer intended to reach.
 fn check_expected_peer(target: &ExpectedPeer, server: &Identity) -> Result<(), HandshakeRejection> {
     if let Some(expected) = target.node_id.filter(|expected| *expected != server.node_id) {
         return Err(HandshakeRejection::OtherNode {
@@ -293,7 +293,7 @@ pub enum HandshakeError {
     /// The remote node rejected this node.
     #[error("the remote node rejected the connection: {0}")]
     Refused(#[source] HandshakeRejection),
-    /// The server does not know the token, or does not speak the peer protocol.
+    /// The server could not prove that it has the cluster token, or does not speak the peer protocol.
     #[error("the remote server did not prove that it has the same cluster token")]
     ServerUnauthenticated,
     /// The server does not support the peer protocol.
@@ -304,7 +304,8 @@ pub enum HandshakeError {
 }
 
 impl ClientHandshake {
-    /// Responds to a challenge. Returns the frame to send and the state needed to verify the reply.
+    /// Responds to the server's handshake challenge. Returns the frame to send and the state needed to verify the
+    /// reply.
     pub(super) fn respond(
         token: &ClusterToken,
         challenge: Nonce,

@@ -32,7 +32,7 @@ pub struct Identity {
     pub process: u64,
 }
 
-/// Role of a client on the peer port. It determines which requests are allowed ([`super::Call`]).
+/// Role of a caller on the peer port. It determines which requests are allowed ([`super::Call`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CallerKind {
     /// A member of this cluster: may send raft messages and any request.
@@ -69,7 +69,7 @@ pub struct PeerIdentity {
     pub kind: CallerKind,
     /// The negotiated protocol version.
     pub version: u32,
-    /// The identity that the peer claims. Any holder of the token could claim it.
+    /// The identity that the peer claims. Any holder of the cluster token could claim it.
     pub identity: Identity,
     /// Remote address of the connection.
     pub remote: SocketAddr,
@@ -99,22 +99,22 @@ impl LocalIdentity {
     }
 }
 
-/// The client's first handshake message. It follows the client's proof of the cluster token.
+/// The first handshake message of a connecting peer. It follows the peer's proof of the cluster token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Hello {
-    /// Peer protocol version of the client.
+    /// Peer protocol version of the caller.
     pub(super) version: u32,
-    /// Role of the client; `None` for a role that this version does not know.
+    /// Role of the caller; `None` for a role that this version does not know.
     pub(super) kind: Option<CallerKind>,
-    /// Whether the client's nonce has the correct length. Its bytes are only used in the HMAC.
+    /// Whether the caller's nonce has the correct length. Its bytes are only used in the HMAC.
     pub(super) has_nonce: bool,
-    /// Identity of the client.
+    /// Identity of the caller.
     pub(super) caller: Identity,
-    /// The node that the client expects to reach.
+    /// The node that the caller expects to reach.
     pub(super) target: ExpectedPeer,
 }
 
-/// The node that a client expects to reach at an address. A field that is `None` matches any node.
+/// The node that a connecting peer expects to reach at an address. A field that is `None` matches any node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ExpectedPeer {
     /// The expected cluster ID.
@@ -123,7 +123,7 @@ pub struct ExpectedPeer {
     pub node_id: Option<NodeId>,
     /// The expected incarnation of the node.
     pub incarnation: Option<Incarnation>,
-    /// Restart counter and random process ID of the expected node, as last seen by the client.
+    /// Restart counter and per-process nonce of the expected node, as last seen by the caller.
     pub newest: Option<(Boot, u64)>,
 }
 
@@ -217,7 +217,7 @@ impl Identity {
     }
 }
 
-/// The 16 bytes of the ID; empty for `None`.
+/// The 16 bytes of the cluster ID; empty for `None`.
 pub(super) fn cluster_id_bytes(id: Option<ClusterId>) -> Bytes {
     id.map(|id| Bytes::copy_from_slice(&id.0.to_be_bytes()))
         .unwrap_or_default()

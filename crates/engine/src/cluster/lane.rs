@@ -80,7 +80,7 @@ pub(super) struct Lane {
     pub(super) connected: AtomicBool,
     /// The reason why TLS is not used. Set while the connection is plaintext although the peer has a certificate.
     pub(super) plaintext_reason: Mutex<Option<String>>,
-    /// Number of connections established.
+    /// Number of connections that this lane has established.
     pub(super) connects: AtomicU64,
     /// Messages written to a connection.
     pub(super) messages: AtomicU64,
@@ -300,7 +300,7 @@ impl Lane {
             if !self.wait_for_message(peer).await {
                 return Ok(());
             }
-            // Messages stay in the queue until the stream has capacity, because the queue enforces the limit.
+            // Messages stay in the queue until the stream has capacity, because only the queue bounds their memory.
             wait_for_send_capacity(stream, SEND_BATCH_BYTES_MAX).await?;
             self.queue
                 .take_batch(&mut batch, SEND_BATCH_BYTES_MAX, SEND_BATCH_MESSAGES_MAX);

@@ -5,7 +5,7 @@ use std::time::Duration;
 const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
 
-/// Protocol version of this binary.
+/// Peer protocol version of this binary.
 pub const PEER_PROTOCOL_VERSION: u32 = 1;
 /// Oldest protocol version that this binary supports. See [`PEER_PROTOCOL_VERSION`].
 pub const PEER_PROTOCOL_VERSION_MIN: u32 = 1;
@@ -24,7 +24,7 @@ pub const FRAME_BYTES_MAX: usize = 16 * MIB;
 pub(super) const FORWARD_BYTES_MAX: usize = 4 * MIB;
 /// Number of bytes that a peer connection dequeues and sends at a time. A single larger message is sent alone.
 pub(super) const SEND_BATCH_BYTES_MAX: usize = 128 * KIB;
-/// Messages taken from a queue at a time, so that its lock is held only briefly.
+/// Maximum number of messages taken from a send queue at a time, so that its lock is held only briefly.
 pub(super) const SEND_BATCH_MESSAGES_MAX: usize = 4096;
 
 /// Maximum size of the queue of control messages (heartbeats, votes) for one peer. When a queue is full, the message is
@@ -49,7 +49,7 @@ pub(super) const FORWARD_QUEUE_BYTES: usize = 8 * MIB;
 pub(super) const CALL_BYTES_MAX: usize = MIB;
 /// Maximum size of the response to a unary peer request. A larger response is treated as no response.
 pub const CALL_REPLY_BYTES_MAX: usize = 8 * MIB;
-/// Server-side timeout for a unary peer request. The client may time out earlier.
+/// Server-side timeout for a unary peer request. The caller may time out earlier.
 pub(super) const PEER_CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Total timeout for name resolution, connecting and the handshake. A healthy node responds within milliseconds, and an

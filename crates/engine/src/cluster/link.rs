@@ -1,5 +1,5 @@
-//! Links: bidirectional frame streams between two members, for data that is not in the log. Each [`LinkKind`] has its
-//! own links: one carries service registry records, the other forwarded client requests.
+//! Links: bidirectional frame streams between two members, for data that is not in the raft log. Each [`LinkKind`] has
+//! its own links: one carries the instance records of the service registry, the other forwarded client requests.
 //!
 //! ```text
 //!   node 1 (the lower id connects)                                      node 2 (accepts connections of members)
@@ -57,7 +57,7 @@ pub(super) const FORWARD_PATH: &str = "/rnacos.cluster.Peer/Forward";
 /// The kind of traffic on a link (a bidirectional stream between two members). Each kind has its own link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum LinkKind {
-    /// Records of the service registry, which each node sends to all others.
+    /// Instance records of the service registry, which each node sends to all others.
     Distro,
     /// Client requests forwarded to the responsible node, and their responses. These small frames must not be queued
     /// behind replicated instance records.
@@ -129,7 +129,7 @@ pub trait LinkService: Send + Sync + fmt::Debug + 'static {
     /// Returns true if this node was suspended for so long that buffered frames on links of this kind must not be
     /// processed. Checked immediately before each frame is delivered or sent; true closes the link instead.
     ///
-    /// The check should be a cheap comparison of the clock with the owner's last tick. The process may also be
+    /// The check should be a cheap comparison of the clock with the service's last timer tick. The process may also be
     /// suspended between this check and the handling of the frame. Code that depends on the time (a deadline, a
     /// timestamp) must therefore read the clock once, pass *that* reading to the same comparison, and use it for its
     /// action.

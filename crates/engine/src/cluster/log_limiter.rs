@@ -8,7 +8,8 @@ use tokio::time::Instant;
 
 use super::limits::{FAILURE_LOG_INTERVAL, FAILURE_LOG_SOURCES_MAX};
 
-/// Rate-limits failure logs per source, such as an address. The key `None` represents all sources beyond the limit.
+/// Rate-limits failure logs per source, such as an address. The key `None` represents all sources beyond
+/// `FAILURE_LOG_SOURCES_MAX`.
 #[derive(Debug)]
 pub struct FailureLogLimiter<K>(Mutex<HashMap<Option<K>, RecentFailures>>);
 

@@ -115,7 +115,7 @@ impl Queue {
         }
     }
 
-    /// Counts messages that were in flight on a failed connection.
+    /// Counts messages as dropped because they were in flight on a failed connection.
     pub(super) fn record_lost_messages(&self, messages: u64) {
         self.dropped.fetch_add(messages, Ordering::Relaxed);
         self.lost.notify_one();

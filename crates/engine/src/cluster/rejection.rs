@@ -38,7 +38,7 @@ pub enum HandshakeRejection {
     /// The connecting node did not use TLS, which the remote node requires.
     #[error("the remote node requires TLS: set RNACOS_PEER_TLS=prefer or require on this node")]
     TlsNeeded,
-    /// A reason that this version does not know.
+    /// A rejection code added by a newer version.
     #[error("unknown rejection code {0}: check that the node versions are compatible")]
     Unknown(u32),
 
@@ -188,7 +188,7 @@ impl HandshakeRejection {
         )
     }
 
-    /// The numeric code sent to unauthenticated clients. `None` for reasons that are only sent after authentication.
+    /// The numeric code sent to unauthenticated callers. `None` for reasons that are only sent after authentication.
     pub(super) fn code_for_unauthenticated_caller(&self) -> Option<u8> {
         match self {
             HandshakeRejection::LoopbackOnly => Some(1),

@@ -116,7 +116,7 @@ impl PeerServer {
         }
     }
 
-    /// Overrides the check for local addresses. For tests, in which all addresses are local.
+    /// Overrides the check whether an address belongs to this machine. For tests, which run on loopback.
     #[must_use]
     pub fn with_local_address_check(mut self, is_local: LocalAddressCheck) -> PeerServer {
         self.is_local = is_local;
@@ -300,7 +300,7 @@ impl InboundConnection {
         self.auth_state.send_replace(standing);
     }
 
-    /// Runs the server side of the handshake. Returns `None` if the client was rejected, after sending it the reason
+    /// Runs the server side of the handshake. Returns `None` if the caller was rejected, after sending it the reason
     /// and logging the failure.
     async fn try_handshake(
         self: &Arc<InboundConnection>,
@@ -360,7 +360,7 @@ impl InboundConnection {
         let frame = verdict.reply.to_bytes();
         let peer = self.report_handshake_result(verdict);
         if let Some(peer) = &peer {
-            // Set the authentication state before responding, so that the client's next request is accepted.
+            // Set the authentication state before responding, so that the caller's next request is accepted.
             self.auth_state
                 .send_replace(PeerAuthState::Authenticated(peer.clone()));
         }

@@ -1,8 +1,8 @@
 //! The cluster token and the handshake proofs derived from it.
 //!
-//! A proof is an HMAC-SHA256 keyed with the token. It covers a role label, the nonce of the called node and all bytes
-//! exchanged. The caller and the called node use different labels, so that a node's own proof cannot be reflected back
-//! to it. Both sides use fresh nonces, so that recorded proofs cannot be replayed.
+//! A proof is an HMAC-SHA256 keyed with the cluster token. It covers a role label, the nonce of the called node and all
+//! bytes exchanged. The caller and the called node use different labels, so that a node's own proof cannot be reflected
+//! back to it. Both sides use fresh nonces, so that recorded proofs cannot be replayed.
 //!
 //! # Two tokens
 //! During token rotation, nodes know both the new and the old token: `new,old`. A node authenticates with its first
@@ -26,9 +26,9 @@ use crate::settings;
 use crate::tls::peer::{ChannelBinding, Connector};
 use crate::tls::{CertificateKeyPair, Reloadable};
 
-/// Random number that the client or the server generates for a single handshake.
+/// Random number that each of the two nodes generates for a single handshake.
 pub(super) type Nonce = [u8; 32];
-/// An HMAC that proves knowledge of the token.
+/// An HMAC that proves knowledge of the cluster token.
 pub(super) type Proof = [u8; 32];
 
 /// Minimum length of each cluster token in a comma-separated list. A string with a shorter part is treated as a
@@ -112,7 +112,7 @@ impl ClusterToken {
         ClusterToken::default()
     }
 
-    /// Returns whether there is a token.
+    /// Returns whether a cluster token is configured.
     pub fn is_set(&self) -> bool {
         !self.secrets.is_empty()
     }
@@ -178,7 +178,7 @@ impl ClusterToken {
         }
     }
 
-    /// Computes the client's HMAC proof of the cluster token, using the first secret.
+    /// Computes the caller's HMAC proof of the cluster token, using the first secret.
     pub(super) fn caller_proof(&self, challenge: &Nonce, hello: &[u8]) -> Proof {
         handshake_hmac(self.first_secret(), CALLER_HMAC_LABEL, challenge, hello, &[])
             .finalize()
@@ -186,7 +186,7 @@ impl ClusterToken {
             .into()
     }
 
-    /// Verifies a client's HMAC proof against each secret in constant time. Returns the index of the matching secret.
+    /// Verifies a caller's HMAC proof against each secret in constant time. Returns the index of the matching secret.
     pub(super) fn verify_caller_proof(
         &self,
         challenge: &Nonce,
@@ -204,7 +204,7 @@ impl ClusterToken {
         self.secrets.iter().position(|secret| is_proved(secret))
     }
 
-    /// Computes the server's HMAC proof of the cluster token, using the first secret. `hello` contains the client's
+    /// Computes the server's HMAC proof of the cluster token, using the first secret. `hello` contains the caller's
     /// nonce.
     pub(super) fn server_proof(&self, challenge: &Nonce, hello: &[u8], response: &[u8]) -> Proof {
         handshake_hmac(self.first_secret(), SERVER_HMAC_LABEL, challenge, hello, response)
@@ -213,8 +213,8 @@ impl ClusterToken {
             .into()
     }
 
-    /// Verifies the server's HMAC proof in constant time. The server must have used the same secret as this client,
-    /// which is the first one.
+    /// Verifies the server's HMAC proof in constant time. The server must have used the same secret as this node, which
+    /// is the first one.
     pub(super) fn verify_server_proof(
         &self,
         challenge: &Nonce,

@@ -34,14 +34,14 @@ struct TransportState {
     routes: ArcSwap<Routes>,
     /// Locked while the routes are replaced.
     change: Mutex<()>,
-    /// Number of messages to unknown nodes.
+    /// Number of messages dropped because this node has no route to the receiver.
     unknown: AtomicU64,
     /// Manager of the bidirectional peer streams, notified of membership changes. Weak, because it owns this transport.
     links: OnceLock<Weak<LinkManager>>,
     shutdown: Shutdown,
 }
 
-/// The known nodes. Replaced atomically, so that sending needs no lock.
+/// The nodes to which messages can be sent. Replaced atomically, so that sending needs no lock.
 #[derive(Clone, Default)]
 struct Routes {
     /// The members, excluding this node.
@@ -176,7 +176,7 @@ impl Transport {
             .collect()
     }
 
-    /// Number of messages dropped because the receiver was unknown.
+    /// Number of messages dropped because this node had no route to the receiver.
     pub fn unroutable_message_count(&self) -> u64 {
         self.0.unknown.load(Ordering::Relaxed)
     }

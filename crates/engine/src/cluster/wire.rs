@@ -136,7 +136,7 @@ pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
 /// need 590 MB.
 const REPEATED_VALUES_MAX: usize = 65_536;
 
-/// Maximum size of the protobuf header of a message without proposals. The largest header sent (65,536 reader
+/// Maximum size of the protobuf header of a message without proposals. The largest header sent (65,536 read request
 /// IDs) is 0.7 MiB.
 const MESSAGE_HEADER_BYTES_MAX: usize = 4 << 20;
 

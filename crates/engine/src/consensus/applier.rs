@@ -1,5 +1,5 @@
-//! The thread that owns the state machine. It applies committed ranges and reports their outcomes, installs and creates
-//! snapshots, and syncs the state before the log is compacted.
+//! The thread that owns the state machine. It applies ranges of committed log entries and reports their outcomes,
+//! installs and creates snapshots, and syncs the state before the log is compacted.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -15,8 +15,8 @@ use super::node::{NodeEvent, panic_reason, send_event};
 use domain::model::OperationId;
 use domain::state::{self, ApplyError, State};
 
-/// Maximum number of queued ranges of committed entries. The core hands out at most `unapplied_bytes_max` (32 MiB) of
-/// entries of at least 64 bytes each, so the queue cannot fill up.
+/// Maximum number of queued ranges of committed entries. The raft core hands out at most `unapplied_bytes_max` (32 MiB)
+/// of entries of at least 64 bytes each, so the queue cannot fill up.
 const APPLIER_QUEUE_MAX: usize = (32 << 20) / Entry::OVERHEAD_BYTES;
 
 /// A task for the thread that applies committed entries to the state machine.
@@ -45,7 +45,7 @@ pub(super) struct ApplierParams {
     pub(super) events: mpsc::Sender<NodeEvent>,
     /// Number of applied bytes after which the state is synced and the log may be compacted.
     pub(super) compact_every_bytes: usize,
-    /// Called with all changes in log order. It runs on the applier thread, so it must not block.
+    /// Called with all changes of the state machine, in log order. It runs on the applier thread, so it must not block.
     pub(super) on_change: Box<dyn FnMut(Vec<state::Event>) + Send>,
 }
 
@@ -301,8 +301,8 @@ impl ApplierWorker {
 
     /// Writes a snapshot of the current state on another thread.
     ///
-    /// The core repeats its request after a few seconds, but a large state takes longer. Repeated requests are ignored
-    /// until the first one has completed.
+    /// The raft core repeats its snapshot request after a few seconds, but a large snapshot takes longer. Repeated
+    /// requests are ignored until the first one has completed.
     fn create_snapshot(&mut self) {
         if self.snapshotting.swap(true, Ordering::AcqRel) {
             return;

@@ -18,9 +18,9 @@ use domain::state::{Author, Command, Outcome};
 /// ones are rejected.
 pub(crate) const QUEUED_REQUESTS_MAX: usize = 65_536;
 
-/// Timeout of a reader's first ReadIndex round, after which it retries under a new ID. If the queried leader dies, the
-/// round is lost silently (Raft thesis §6.4). The timeout doubles with each round, because on a busy machine the
-/// response may just be slow.
+/// Timeout of a linearizable read's first ReadIndex round, after which it retries under a new ID. If the queried leader
+/// dies, the round is lost silently (Raft thesis §6.4). The timeout doubles with each round, because on a busy machine
+/// the response may just be slow.
 const READ_INDEX_ROUND_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(400);
 
 /// Error of a write that failed or whose outcome is unknown.
@@ -41,7 +41,7 @@ pub enum ProposeError {
     /// The node is stopping. Nothing was written; the write can be retried on another node.
     #[error("the node is stopping: nothing was written, try another node")]
     Stopping,
-    /// The log failed with a disk error. Nothing was written by this attempt.
+    /// The raft log failed with a disk error. Nothing was written by this attempt.
     #[error("the raft log of this node has failed ({0}): writes are rejected")]
     Failed(String),
     /// The write may or may not have happened.
@@ -58,7 +58,7 @@ pub enum ReadError {
     /// A leader is known, but this node had not applied the necessary entries before the deadline.
     #[error("this node is overloaded and did not catch up in time: try again, or try another node")]
     Late,
-    /// Too many readers are waiting.
+    /// Too many linearizable reads are pending.
     #[error("too many pending reads")]
     Overloaded,
     /// The node is stopping or has failed.
@@ -122,7 +122,8 @@ impl Handle {
         self.propose_by(None, command, deadline).await
     }
 
-    /// Like [`Handle::propose`], and records the author in the log. Authors need [`domain::state::Feature::AuditLog`].
+    /// Like [`Handle::propose`], and records the author in the log. Recording an author requires
+    /// [`domain::state::Feature::AuditLog`].
     ///
     /// # Errors
     /// Same as [`Handle::propose`].
@@ -245,7 +246,7 @@ impl Handle {
         }
     }
 
-    /// Requests a membership change from the core. `Ok` contains the ID of the entry with the new membership. This
+    /// Requests a membership change from the raft core. `Ok` contains the ID of the entry with the new membership. This
     /// leader already uses that membership, though the entry is not committed yet.
     ///
     /// # Errors
@@ -330,7 +331,7 @@ impl Handle {
             || bytes >= super::pending::PENDING_BYTES_MAX / 4 * 3
     }
 
-    /// Lengths of the node's queues.
+    /// Lengths of the queues of the raft event loop and its worker threads.
     pub fn queues(&self) -> QueueLengths {
         QueueLengths {
             requests: queued_count(&self.shared.requests),

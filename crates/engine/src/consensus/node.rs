@@ -1,7 +1,7 @@
 //! The loop that owns the raft core.
 //!
-//! In each iteration the loop waits for one input, takes more queued inputs up to a limit, and passes all of them to
-//! the core. Then it executes the effects that the core returns:
+//! In each iteration the loop waits for one input, takes up to `INPUTS_PER_ITERATION_MAX` more from each queue, and
+//! passes all of them to the core. Then it executes the effects that the core returns:
 //! - It first sends the messages that do not depend on a write, so that peers and the local disk work in parallel.
 //! - It passes new entries to the log writer, and committed ones to the applier.
 //! - It requests from the loader the data that the core needs from disk: old log entries and snapshot chunks.
@@ -79,7 +79,7 @@ pub(super) enum NodeEvent {
         meta: SnapshotMeta,
         reason: SnapshotRejection,
     },
-    /// The log or the state has failed. The node cannot recover from this without a restart.
+    /// The raft log or the state machine has failed. The node cannot recover from this without a restart.
     Failed(String),
 }
 
@@ -93,9 +93,9 @@ pub struct NodeParams {
     pub recovered: raft::RecoveredState,
     /// Random seed for the election timeouts.
     pub seed: u64,
-    /// Reads the log.
+    /// Reads the raft log.
     pub reader: LogReader,
-    /// Writes the log.
+    /// Writes the raft log.
     pub writer: LogWriter,
     /// Snapshot files.
     pub snapshots: Snapshots,
@@ -403,8 +403,8 @@ impl Node {
         self.ticks.defer(spare);
     }
 
-    /// Limits the log retained for lagging members to half of the free disk space, so that it uses at most a third of
-    /// the space available to it.
+    /// Limits the log retained for lagging members to half of the free disk space, which is a third of the retained log
+    /// and the free space combined.
     fn limit_retained_log(&mut self) {
         let free = self.log.metrics().free_bytes.load(Relaxed);
         // 0 means that the free space has not been measured yet.
@@ -413,7 +413,8 @@ impl Node {
         }
     }
 
-    /// Takes the remaining queued inputs, up to a limit, so that one iteration handles all of them.
+    /// Takes the remaining queued inputs, up to `INPUTS_PER_ITERATION_MAX` per queue, so that one iteration handles all
+    /// of them.
     fn drain_inputs(&mut self, turn: &mut InputBatch) {
         while turn.events.len() < INPUTS_PER_ITERATION_MAX
             && let Ok(event) = self.events.try_recv()
@@ -669,7 +670,7 @@ impl Node {
         }
         for read in reads {
             if let Some(response) = self.reads.remove(&read.id) {
-                // The send fails if the reader has stopped waiting.
+                // The send fails if the caller of the linearizable read has stopped waiting.
                 let _gone = response.send(read.result);
             }
         }
@@ -730,7 +731,7 @@ impl Node {
         self.control.retain(|_, control| !control.is_closed());
         let raft = match &self.failure {
             None => self.raft.status(),
-            // After a failure the core may be inconsistent, so its last status is kept.
+            // After a failure the raft core may be inconsistent, so its last status is kept.
             Some(_) => self.status.borrow().raft.clone(),
         };
         status::log_data_loss_changes(&self.status.borrow().raft, &raft);

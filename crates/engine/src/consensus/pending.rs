@@ -1,7 +1,7 @@
 //! Pending operations: writers that are waiting for this node to apply their command.
 //!
 //! A writer receives the outcome of its command, or `Unknown`. The outcome is unknown if any attempt to propose the
-//! command may still be in a leader's log. An attempt is open from the moment it is passed to the core until a leader
+//! command may still be in a leader's log. An attempt is open from when it is passed to the raft core until a leader
 //! rejects it.
 
 use std::collections::{BTreeMap, HashMap};

@@ -69,7 +69,7 @@ impl Inbox {
 
     /// Reports that messages to a member may have been lost.
     pub fn report_unreachable(&self, peer: NodeId) {
-        // If the queue is full, the report may be dropped: the core detects missing responses on its own.
+        // If the queue is full, the report may be dropped: the raft core detects missing responses on its own.
         let _full = self.unreachable.try_send(peer);
     }
 }
@@ -179,8 +179,8 @@ mod tests {
         }]
     }
 
-    /// Peers must not exhaust memory while the loop is blocked, for example by a stalled disk or a debugger. The batch
-    /// limit alone would allow 4,096 batches of 1 MiB each.
+    /// Peers must not exhaust memory while the raft event loop is blocked, for example by a stalled disk or a debugger.
+    /// The batch limit alone would allow 4,096 batches of 1 MiB each.
     #[tokio::test]
     async fn inbox_is_bounded_by_bytes_and_dequeue_frees_capacity() {
         let (messages, mut queue) = mpsc::channel(INBOX_BATCHES_MAX);

@@ -38,8 +38,8 @@ impl TickTimer {
 
     /// Returns the number of ticks to deliver now.
     ///
-    /// After the process was suspended, only the expected ticks are delivered. The missed ticks would arrive
-    /// in a burst, and depose a healthy leader before its messages are read.
+    /// After the process was suspended, only the ticks up to the planned wake-up are delivered. The missed ticks would
+    /// arrive in a burst, and depose a healthy leader before its messages are read.
     pub(super) fn take_due_ticks(&mut self, now: Instant) -> u32 {
         let passed = now.saturating_duration_since(self.last).as_millis() / TICK.as_millis();
         let expected = self.deferrable + 1;

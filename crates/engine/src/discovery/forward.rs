@@ -49,11 +49,11 @@ pub enum OperationResult {
         /// Time until the client should send its next heartbeat, in milliseconds.
         interval_ms: u64,
     },
-    /// The instance is unknown and the heartbeat carries no instance data. The client must register.
+    /// The instance is not registered and the heartbeat carries no instance data. The client must register.
     UnknownBeat,
     /// The service contains instances of the other kind (ephemeral or persistent).
     WrongKind(InstanceKind),
-    /// The registry is full; nothing was changed.
+    /// The registry has reached its memory limit; nothing was changed.
     Full,
     /// The receiving node cannot currently execute the operation, because it is starting or its process was paused.
     /// Nothing was changed.

@@ -25,7 +25,7 @@ const BUFFERED_NAMING_CHANGES_MAX: usize = 10_000;
 /// Whether the registry has loaded the persistent naming data from the raft state machine.
 #[derive(Debug)]
 pub(super) enum NamingLoadState {
-    /// The replicated state is loaded.
+    /// The naming data is loaded from the state machine.
     Loaded,
     /// All naming data still has to be loaded from the state machine.
     NotLoaded,
@@ -56,7 +56,7 @@ pub(super) struct NamingDataLoader {
 }
 
 impl Discovery {
-    /// Applies changes of the replicated state. They must come in log order, from one thread.
+    /// Applies changes of the persistent naming data to the registry. They must come in log order, from one thread.
     pub fn apply_replicated_changes(&self, changes: &[ReplicatedNamingValue]) {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
@@ -67,8 +67,8 @@ impl Discovery {
         self.publish_events(&mut shared);
     }
 
-    /// Reloads the replicated state after it was replaced entirely. Blocks. Must be called from the thread that calls
-    /// [`Discovery::apply_replicated_changes`].
+    /// Reloads the naming data after a snapshot has replaced the replicated state. Blocks. Must be called from the
+    /// thread that calls [`Discovery::apply_replicated_changes`].
     ///
     /// # Errors
     /// The state cannot be read. Readers still see the previous content, and the read is retried.

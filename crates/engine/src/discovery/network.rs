@@ -149,8 +149,8 @@ impl Discovery {
         }
     }
 
-    /// Sends the queued protocol messages in order. A stream whose queue is full is closed. The next stream resumes
-    /// from what the peer has acknowledged.
+    /// Sends the queued Distro messages in order. A stream whose queue is full is closed. The next stream resumes from
+    /// what the peer has acknowledged.
     pub(super) fn flush_messages(&self, shared: &mut DiscoveryState) {
         // Peers that need the same changes share one batch, which is encoded once.
         let mut encoded: Vec<(Arc<Batch>, Bytes)> = Vec::new();

@@ -47,7 +47,8 @@ const SWEEP_BUCKETS_MAX: u64 = 16;
 /// Length of a process pause after which other nodes may have dropped this node's instances, in milliseconds.
 const PROCESS_PAUSE_MAX_MS: u64 = GRACE_PERIOD_MS - 5_000;
 
-/// Called with the events of each change, in order. It is called under the lock, so it must not block.
+/// Called with the events of each registry change, in order. It is called under the registry lock, so it must not
+/// block.
 pub type RegistryEventCallback = Box<dyn Fn(Vec<RegistryEvent>) + Send + Sync>;
 
 /// Reads all naming data from the replicated state. Blocks.
@@ -79,8 +80,8 @@ pub enum Readiness {
     Loading,
     /// The node has restarted and is waiting for its clients to register again.
     AwaitingClients,
-    /// Like [`Readiness::AwaitingClients`], but the saved records of the previous run have been restored. Services with
-    /// instances can be served. An empty service may have instances that have not registered again yet
+    /// Like [`Readiness::AwaitingClients`], but the saved instance records of the previous run have been restored.
+    /// Services with instances can be served. An empty service may have instances that have not registered again yet
     /// ([`Discovery::service_readiness`]).
     Provisional,
 }
@@ -146,7 +147,8 @@ impl DiscoveryState {
         if !self.distro.is_waiting_for_clients(now_ms) {
             return Readiness::Ready;
         }
-        // Only a standalone node can serve from its restored records: a cluster member lacks those of the other nodes.
+        // Only a standalone node can serve from its restored instance records: a cluster member does not have those of
+        // the other nodes.
         if self.records_restored && self.is_single_node() {
             return Readiness::Provisional;
         }
@@ -154,9 +156,9 @@ impl DiscoveryState {
     }
 
     /// True if this node's record of an instance may be older than that of another node. This happens after all nodes
-    /// were restarted together and have restored their saved records. A light heartbeat would then make the old record
-    /// override the newer one. The instance is treated as unknown instead, and the client registers again with complete
-    /// data.
+    /// were restarted together and have restored their saved instance records. A light heartbeat would then make the
+    /// old record override the newer one. The instance is reported as not registered instead, and the client registers
+    /// again with complete data.
     fn record_may_be_outdated(&self, now_ms: u64, operation: &InstanceOperation) -> bool {
         let outdated = |origin: Origin| {
             origin != self.registry.local_origin() && !self.distro.is_origin_connected(origin)
@@ -319,7 +321,7 @@ impl Discovery {
         done
     }
 
-    /// Calls `read` with the locked registry and the time in milliseconds.
+    /// Calls `read` with the locked registry and its monotonic time in milliseconds.
     pub fn with_registry<T>(&self, read: impl FnOnce(&Registry, u64) -> T) -> T {
         let shared = self.lock();
         read(&shared.registry, self.now_ms())
@@ -353,8 +355,8 @@ impl Discovery {
         let done = execute_on_registry(&mut shared.registry, now_ms, operation, above);
         self.publish_events(shared);
         match done {
-            // The registry is still loading, so another node may know the instance. Reporting it as unknown would make
-            // the client register again unnecessarily.
+            // The registry is still loading, so another node may know the instance. Reporting it as not registered
+            // would make the client register again unnecessarily.
             OperationResult::UnknownBeat if shared.distro.is_loading() => OperationResult::NotExecuted,
             done => done,
         }
@@ -390,14 +392,14 @@ impl Discovery {
             let (result, record) = (OperationResult::NotExecuted, None);
             return Some(Reply { id, result, record });
         }
-        // The response can carry only one record. The rare operations that change several, such as a move to
+        // The response can carry only one instance record. The rare operations that change several, such as a move to
         // another cluster, return the new record; the other records arrive by replication.
         let place = places.into_iter().next();
         let (service, endpoint) = (
             operation.service.clone(),
             place.unwrap_or_else(|| operation.endpoint.clone()),
         );
-        // Most heartbeats change nothing, so no record has to be returned.
+        // Most heartbeats change nothing, so no instance record has to be returned.
         let known = match operation.kind {
             OperationKind::Beat { .. } => Some(registry.newest_revision()),
             OperationKind::Register { .. }
@@ -414,8 +416,8 @@ impl Discovery {
         Some(Reply { id, result, record })
     }
 
-    /// Applies a record returned by the node that executed an operation. Readers on this node then see the change
-    /// before the client gets its response.
+    /// Applies an instance record returned by the node that executed an operation. Readers on this node then see the
+    /// change before the client gets its response.
     pub(super) fn apply_record(&self, origin: Origin, record: RecordDelta) {
         let mut shared = self.lock();
         shared.registry.apply_record(self.now_ms(), origin, record);
@@ -535,7 +537,7 @@ impl Discovery {
     }
 
     /// Sets whether instances without heartbeats become unhealthy and are removed on this node. Enabling expiry resets
-    /// all deadlines.
+    /// all heartbeat deadlines.
     pub fn set_expiry_enabled(&self, expires: bool) {
         let before = self.expiry_enabled.swap(expires, Ordering::AcqRel);
         if expires && !before {
@@ -593,7 +595,7 @@ impl Discovery {
         let this = &mut *shared;
         this.registry.set_memory_limit(self.capacity.registry_bytes_max());
         if !self.expiry_enabled.load(Ordering::Acquire) || seeded::is_enabled(Bug::DeadStay) {
-            // Instances do not expire, but tombstones and data retained for returning clients expire as usual.
+            // Instances do not expire, but tombstones and instances retained for reconnecting clients expire as usual.
             this.registry.renew_heartbeat_deadlines(now_ms);
         }
         let more_rings = this.registry.tick(now_ms);
@@ -619,7 +621,7 @@ impl Discovery {
     }
 
     /// Handles a pause of this process (such as SIGSTOP or a frozen VM). Forwarded operations that arrived in the
-    /// meantime are dropped. If other nodes may have dropped this node's records, restarts the registry and returns
+    /// meantime are dropped. If other nodes may have dropped this node's instances, restarts the registry and returns
     /// true; clients then register again as after a server restart.
     fn handle_suspension(&self, shared: &mut DiscoveryState, now_ms: u64, late_ms: u64) -> bool {
         tracing::warn!(

@@ -3,9 +3,9 @@
 //! After a single node restarts, only its clients know the instances, and they take seconds to notice and register
 //! again (nacos-protocol.md, "Failure handling"; up to 30 s for the Python SDK). This node therefore appends its
 //! changes to a file shortly after making them, in the format that a peer would receive. After a restart they are
-//! treated as replicas of a failed node's records: they are retained for the grace period, and anything that a client
-//! reports overrides them. In a cluster they are not served until clients have had time to register again, because
-//! other nodes have newer data.
+//! treated like replicas of a failed node's instance records: they are retained for the grace period, and anything that
+//! a client reports overrides them. In a cluster they are not served until clients have had time to register again,
+//! because other nodes have newer data.
 //!
 //! Correctness does not depend on this file. It is not synced, and a corrupt tail is truncated. If a write fails, one
 //! error is logged and the write is retried later.
@@ -29,11 +29,11 @@ const SINGLE_NODE_SAVE_INTERVAL: Duration = Duration::from_millis(100);
 /// stop at the same time. A longer interval combines more changes of the same record, which saves a tenth of a
 /// registration's CPU.
 const CLUSTER_SAVE_INTERVAL: Duration = Duration::from_secs(1);
-/// Polling interval while there are no known changes.
+/// Interval at which the registry is polled for unsaved instance changes while none was signalled.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum number of changes per frame of the file. Each frame is read from the registry in one lock acquisition.
 const CHANGES_PER_FRAME_MAX: usize = 256;
-/// Maximum number of batches restored per lock acquisition; this takes about 8 ms.
+/// Maximum number of batches of instance records restored per acquisition of the registry lock; this takes about 8 ms.
 const RESTORE_BATCHES_PER_LOCK: usize = 16;
 /// The file is rewritten when it exceeds twice its size after the last rewrite, plus this many bytes. It is not
 /// rewritten while at least half of its changes are still valid, for example when instances are only added: that would
@@ -103,8 +103,8 @@ impl RecordFileWriter {
             );
             None
         });
-        // Keep the old records in the file for now: they are needed if the node restarts again before its clients have
-        // re-registered.
+        // Keep the old instance records in the file for now: they are needed if the node restarts again before its
+        // clients have re-registered.
         let file = opened.filter(|_| away_ms <= SAVED_RECORD_AGE_MAX_MS);
         if file.is_none() {
             found.clear();
@@ -176,8 +176,7 @@ impl RecordFileWriter {
             let Some(batch) =
                 node.with_registry(|registry, _| registry.change_batch(known, CHANGES_PER_FRAME_MAX))
             else {
-                // The file is missing removals that the registry has already discarded, so it must be
-                // rewritten.
+                // The file is missing instance removals that the registry no longer remembers, so it must be rewritten.
                 file = self.rewrite(node)?;
                 break;
             };

@@ -19,7 +19,7 @@ use domain::naming::{
 
 /// How long clients may cache a response, in milliseconds: `cacheMillis`.
 pub const CLIENT_CACHE_TTL_MS: u64 = 10_000;
-/// A response that has not been requested for this many sweeps is evicted.
+/// A response that has not been requested for this many cache sweeps is evicted.
 const IDLE_SWEEPS_BEFORE_EVICTION: u8 = 3;
 /// Maximum number of cached responses per service. Clients can choose any filter, so there may be many.
 const RESPONSES_PER_SERVICE_MAX: usize = 16;
@@ -28,8 +28,8 @@ const EVICTION_SCAN_SERVICES: usize = 10_000;
 /// Minimum instance count at which a service's instance snapshot is cached along with its responses. Copying a snapshot
 /// costs about 50 ns per instance.
 const LARGE_SERVICE_INSTANCES_MIN: usize = 256;
-/// Rendering this many instances takes about a millisecond. Such lists are rendered outside the registry lock: under
-/// it, they would delay responses for small services by up to 20 ms.
+/// Rendering this many instances takes about a millisecond. Such lists are rendered one at a time in `block_in_place`:
+/// on a worker thread, they would delay responses for small services by up to 20 ms.
 const SLOW_RENDER_INSTANCES_MIN: usize = 1_000;
 
 /// Response format. The protocols differ in a few fields.
@@ -139,7 +139,7 @@ struct CachedResponse {
     /// The timestamp (`lastRefTime`) contained in `json`.
     stamp: Timestamp,
     json: SharedJson,
-    /// Number of sweeps since the last read.
+    /// Number of cache sweeps since the response was last read.
     idle: u8,
     /// Value of [`ResponseCache::read_sequence`] at the last read.
     last_read: u64,
@@ -181,8 +181,8 @@ impl RenderJob {
         }
     }
 
-    /// Renders the response. Each new subscriber raises the timestamp (`lastRefTime`), so gRPC responses
-    /// share all bytes before that field.
+    /// Renders the response. Each new subscriber needs a higher timestamp (`lastRefTime`), so gRPC responses share only
+    /// the bytes before that field.
     pub(super) fn render_response(&self) -> SharedJson {
         match &self.from {
             RenderSource::PreviousResponse(json) => {
@@ -276,8 +276,8 @@ impl ResponseCache {
         format: ResponseFormat,
     ) -> ResponseLookup {
         let Some((content_timestamp, stamp)) = registry.service_timestamps(service) else {
-            // The service is unknown. Give the empty list a timestamp below that of any registration in the same
-            // millisecond, so that the client accepts the next list.
+            // The service is not in the registry. Give the empty list a timestamp below that of any registration in the
+            // same millisecond, so that the client accepts the next list.
             let Timestamp(now) = registry.logical_times(now_ms).lists;
             let view = View {
                 stamp: Timestamp(now.saturating_sub(1)),

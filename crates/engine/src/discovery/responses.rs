@@ -1,5 +1,5 @@
-//! Instance list responses for queries and subscribers. Only the lookup of a response, or of its source data, needs
-//! the lock. Rendering takes milliseconds for a large service and is done without the lock, so that it delays only
+//! Instance list responses for queries and subscribers. Only the lookup of a response, or of its source data, needs the
+//! registry lock. Rendering takes milliseconds for a large service and is done without the lock, so that it delays only
 //! its own reader.
 
 use std::sync::PoisonError;
@@ -79,7 +79,8 @@ impl Discovery {
         (state, self.get_or_render(found))
     }
 
-    /// Returns the update for a subscriber that has received the state `known`; `None` if nothing has changed since.
+    /// Returns the instance list for a subscriber whose last list had the logical timestamp `known`; `None` if the
+    /// service has not changed since.
     pub fn response_if_changed(
         &self,
         service: &ServiceKey,

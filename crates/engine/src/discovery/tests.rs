@@ -360,7 +360,7 @@ fn registered_clusters(node: &Discovery) -> Vec<String> {
     })
 }
 
-/// Over HTTP, a client is identified by its address and has one instance in a service.
+/// Over HTTP, a client is identified by its address and has only one instance in a service, across all its clusters.
 #[tokio::test(start_paused = true)]
 async fn heartbeat_instance_belongs_to_one_cluster() {
     let dir = tempfile::tempdir().unwrap();

@@ -235,7 +235,7 @@ fn bucket_from_wire(bucket: u32) -> Result<usize, WireError> {
 }
 
 fn buckets_from_wire(asked: Vec<u32>) -> Result<Vec<usize>, WireError> {
-    // Limit the number of requested hash buckets, because the response contains all records of each.
+    // Limit the number of requested hash buckets, because the response contains all instance records of each.
     if asked.len() > BUCKET_COUNT {
         return Err(WireError::InvalidValue("too many buckets"));
     }
@@ -381,7 +381,7 @@ fn record_key_from_wire(name: pb::RecordName) -> Result<RecordKey, WireError> {
     })
 }
 
-/// Returns the connection ID; empty for a record that is kept alive by heartbeats.
+/// Returns the connection ID; empty for an instance that is kept alive by heartbeats.
 fn owner_to_wire(owner: &Owner) -> String {
     match owner {
         Owner::Heartbeats => String::new(),

@@ -1,9 +1,9 @@
 //! The task for one connection on the gRPC port. It drives HTTP/2 and dispatches requests to the peer protocol or to
 //! the client handler.
 //!
-//! It is a single hand-written future that polls everything in a fixed order. A `select!` over a stop signal, the
-//! authentication state, a timer and `accept` would be simpler, but would lock each of them again for every request.
-//! Here a poll without events costs one atomic load.
+//! It is a single hand-written future that polls its event sources in a fixed order. A `select!` over a stop signal,
+//! the authentication state, a timer and `accept` would be simpler, but would lock each of them again for every
+//! request. Here a poll without events costs one atomic load.
 
 use std::future::{Future, poll_fn};
 use std::io;
@@ -54,7 +54,7 @@ pub(super) struct ConnectionTask {
     server: Arc<ListenerState>,
     connection: Arc<ConnectionHandle>,
     http: Http2Connection,
-    /// The waker passed to everything that this task polls.
+    /// The waker passed to all futures that this task polls.
     waker: Arc<CoalescingWaker>,
     /// Counts in-flight requests: each holds a clone of this `Arc`. A semaphore would need a lock twice per request.
     tasks: Arc<()>,

@@ -10,7 +10,7 @@ use super::render::MetricsWriter;
 /// Counters of the gRPC port.
 #[derive(Debug)]
 pub struct GrpcMetrics {
-    /// One element per known request type, then one for all unknown types.
+    /// One element per known request type, then one for all unsupported types.
     requests: Box<[RequestTypeMetrics]>,
     /// Connections accepted since the start.
     pub accepted: AtomicU64,

@@ -12,7 +12,7 @@ use super::render::MetricsWriter;
 pub struct ConfigPushMetrics {
     /// Number of config changes reported to listeners, including those found by the MD5 comparison of a listen request.
     pub notifications: AtomicU64,
-    /// Listeners rejected because a limit was reached.
+    /// Listen requests rejected because there were too many listeners.
     pub refused: AtomicU64,
     /// Time from applying a change to the response that reports it, for clients that were already waiting.
     pub delay: Histogram,
@@ -34,7 +34,7 @@ pub struct NamingPushMetrics {
     pub succeeded: AtomicU64,
     /// Pushes that could not be sent, or were not acknowledged in time. Each is retried.
     pub failed: AtomicU64,
-    /// Subscriptions rejected because a limit was reached.
+    /// Subscribe requests rejected because there were too many subscriptions.
     pub refused: AtomicU64,
     /// Time from the change on this node to the push that contains it. This includes the delay for batching it with
     /// later changes.
@@ -71,7 +71,7 @@ impl NamingPushMetrics {
         self.cost_max_us.fetch_max(us, Relaxed);
     }
 
-    /// Returns the statistics of pushes. `reset` clears the average and the longest time afterwards.
+    /// Returns the statistics of pushes. `reset` clears the average and the maximum latency afterwards.
     pub fn statistics(&self, reset: bool) -> PushStatistics {
         let read = |count: &AtomicU64| match reset {
             true => count.swap(0, Relaxed),

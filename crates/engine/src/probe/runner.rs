@@ -38,8 +38,8 @@ pub enum AllowedChecks {
     All,
 }
 
-/// Writes health changes to the log, at most as many as fit in one command. The future also completes on failure: the
-/// next checks detect the same changes again.
+/// Writes health changes to the raft log, at most as many as fit in one command. The future also completes on failure:
+/// the next checks detect the same changes again.
 pub type HealthChangeCallback =
     Box<dyn Fn(Vec<(ServiceKey, Endpoint, bool)>) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
@@ -153,7 +153,7 @@ impl ProbeRunner {
         last.collect()
     }
 
-    /// Runs checks; never returns.
+    /// Runs health checks as they become due; never returns.
     ///
     /// # Cancel safety
     /// Dropping the future cancels the checks in progress. Later checks produce the same results.

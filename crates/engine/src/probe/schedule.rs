@@ -92,7 +92,7 @@ pub struct ProbeSchedule {
     due: BTreeMap<(u64, u64), InstanceKey>,
     /// The last sequence number assigned to a health check.
     newest: u64,
-    /// Number of clusters seen so far with a checker of type MYSQL, which is not supported.
+    /// Number of service clusters seen so far with a checker of type MYSQL, which is not supported.
     pub mysql_seen: u64,
 }
 
@@ -376,12 +376,12 @@ impl ProbeSchedule {
         self.instances.get(place)?.last
     }
 
-    /// Number of known instances.
+    /// Number of persistent instances in the schedule.
     pub fn len(&self) -> usize {
         self.instances.len()
     }
 
-    /// True if no instance is known.
+    /// True if the schedule has no instances.
     pub fn is_empty(&self) -> bool {
         self.instances.is_empty()
     }

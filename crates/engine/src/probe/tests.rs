@@ -43,7 +43,7 @@ fn cluster_change(checker: &str) -> ReplicatedNamingValue {
 
 type HealthReports = mpsc::Receiver<(u16, bool)>;
 
-/// Starts health checks whose reports are applied to the schedule, as the log would apply them.
+/// Starts health checks whose reports are applied to the schedule, as if they were committed through raft.
 fn start_probes(
     allowed: AllowedChecks,
     networks: &[&str],

@@ -56,7 +56,8 @@ pub(super) struct ConfigListeners {
     /// Watched configs that have changed and whose clients have not been notified yet. There is at most one entry
     /// for each watched config.
     due: HashMap<ConfigKey, PendingConfigChange>,
-    /// Set if a snapshot has replaced the state machine, so that every client has to compare all its configs.
+    /// Set if a snapshot has replaced the state machine, so that every client has to compare the MD5s of all its
+    /// configs.
     reloaded: Option<Instant>,
 }
 
@@ -205,7 +206,7 @@ impl ConfigPush {
     ///
     /// The watches of a config are visited from last to first, a few per lock acquisition. The list may change in
     /// between, but no client is missed. A removed watch is replaced by the last one in the list, which was already
-    /// visited. A new watch was added after the change, so its client sees the change when it compares.
+    /// visited. A new watch was added after the change, so its client sees the change when it compares MD5s.
     async fn notify_watchers(&self, key: &ConfigKey, change: &PendingConfigChange, marked: &mut usize) {
         let mut below = usize::MAX;
         while below > 0 {
@@ -257,9 +258,9 @@ impl ConfigPush {
         )
     }
 
-    /// Registers a client with all its watches. After this returns, no change of any of `keys` is missed. Slots are
-    /// numbered from 0 in the order of `keys`. Each key is replaced by an equal one that shares memory with those of
-    /// other clients.
+    /// Registers a client with all its watches. After this returns, no change of any of `keys` is missed. The watch
+    /// slots are numbered from 0 in the order of `keys`. Each key is replaced by an equal one that shares memory with
+    /// those of other clients.
     ///
     /// # Errors
     /// There are too many watches on this node or by this client; nothing is registered.

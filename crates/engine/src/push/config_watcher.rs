@@ -23,7 +23,8 @@ pub struct ConfigWatcher {
     tag: Mutex<Option<Box<str>>>,
     /// Labels that the client has sent for its connection.
     labels: Option<Arc<ClientLabels>>,
-    /// The login of the client. Not set for tools that read only the stored content of configs.
+    /// Checks the client's permission to read secrets. Not set for tools that read configs without resolving their
+    /// secrets.
     secret_reader: OnceLock<Arc<dyn SecretReader>>,
     /// MD5s of the configs that the client has fetched but not yet sent in a listen request.
     received: Mutex<BTreeMap<Slot, Md5>>,
@@ -59,12 +60,13 @@ impl ConfigWatcher {
         &self.ip
     }
 
-    /// Sets the login of the client. Later calls have no effect.
+    /// Sets the check of the client's permission to read secrets. Later calls have no effect.
     pub fn set_secret_reader(&self, reader: Arc<dyn SecretReader>) {
         self.secret_reader.get_or_init(|| reader);
     }
 
-    /// The login of the client; `None` for a tool that reads only the stored content of configs.
+    /// The check of the client's permission to read secrets; `None` for a tool that reads configs without resolving
+    /// them.
     pub fn secret_reader(&self) -> Option<&dyn SecretReader> {
         self.secret_reader.get().map(Arc::as_ref)
     }

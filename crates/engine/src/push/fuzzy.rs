@@ -42,7 +42,7 @@ pub struct FuzzyWatcher<K> {
 pub struct FuzzyWatcherChanges<K> {
     /// Configs or services that were created or deleted.
     pub keys: BTreeSet<K>,
-    /// True if all pattern matches must be recomputed, because the entire state was replaced.
+    /// True if all pattern matches must be recomputed, because all configs or services were reloaded.
     pub everything: bool,
     /// True if the client has sent a new request that has to be processed.
     pub has_request: bool,
@@ -130,7 +130,7 @@ impl<K: GroupedKey> FuzzyPush<K> {
         self.changed.notify_one();
     }
 
-    /// Records that the entire state was replaced, so that all pattern matches must be recomputed.
+    /// Records that all configs or services were reloaded, so that all pattern matches must be recomputed.
     pub(super) fn on_reload(&self) {
         lock(&self.due).everything = true;
         self.changed.notify_one();
@@ -168,7 +168,8 @@ impl<K: GroupedKey> FuzzyPush<K> {
         self.watchers.fetch_add(1, Relaxed) + 1
     }
 
-    /// Adds a pattern for a client. True if matching names must be searched for, see [`FuzzyIndex`].
+    /// Adds a pattern for a client. True if the caller must search for matching configs or services, see
+    /// [`FuzzyIndex`].
     ///
     /// # Errors
     /// There are too many patterns on this node.
@@ -187,7 +188,8 @@ impl<K: GroupedKey> FuzzyPush<K> {
         self.lock_index().unwatch(text, id);
     }
 
-    /// Must be called before searching for matching names; `None` if no search is needed, see [`FuzzyIndex`].
+    /// Must be called before searching for the configs or services that match a pattern; `None` if no search is needed,
+    /// see [`FuzzyIndex`].
     pub fn begin_search(&self, text: &str) -> Option<SearchId> {
         self.lock_index().begin_search(text)
     }
@@ -197,7 +199,8 @@ impl<K: GroupedKey> FuzzyPush<K> {
         self.lock_index().finish_search(text, started, keys);
     }
 
-    /// The names that match a pattern, and whether the list is truncated; `None` if a search must run first.
+    /// The configs or services that match a pattern, and whether the list is truncated; `None` if a search must run
+    /// first.
     pub fn matching_names(&self, text: &str) -> Option<(BTreeSet<K>, bool)> {
         let index = self.lock_index();
         let (keys, is_over) = index.matching_names(text)?;

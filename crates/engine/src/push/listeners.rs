@@ -1,7 +1,7 @@
-//! Index of watched names. It finds the watchers of a name, and the watches of a watcher, without a search.
+//! Index of watched configs or services. It finds the watchers of each, and the watches of a watcher, without a search.
 //!
-//! A watcher is a long poll or a gRPC connection. A watch is its interest in one config or service name. `keys` has one
-//! element for each watched name; `owner` is the caller's data for a watcher.
+//! A watcher is a long poll or a gRPC connection. A watch is its interest in one config or service, whose key is called
+//! its name here. `keys` has one element for each watched name; `owner` is the caller's data for a watcher.
 //!
 //! ```text
 //!  by_name ──▶ keys[k]     { name,  watches[position] = (w, slot) }
@@ -61,9 +61,9 @@ pub struct WatcherId(usize);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot(pub usize);
 
-/// Bidirectional index of watchers and watched names. `K` is the watched name, `S` the data of a watch (such as the
-/// version that the client has, or the clusters that it wants), and `T` the data of a watcher (such as its address and
-/// its wake-up handle).
+/// Bidirectional index of watchers and the configs or services that they watch. `K` is the key of a config or service,
+/// `S` the data of a watch (such as the version that the client has, or the clusters that it wants), and `T` the data
+/// of a watcher (such as its address and its wake-up handle).
 #[derive(Debug)]
 pub struct WatchIndex<K, S, T> {
     keys: Slab<WatchedKey<K>>,
@@ -152,8 +152,8 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
         }))
     }
 
-    /// Adds a watch. A name may be watched several times. Returns the watch, and the name in memory shared by all its
-    /// watchers.
+    /// Adds a watch. A config or service may be watched several times. Returns the watch, and a copy of the key whose
+    /// memory all its watchers share.
     ///
     /// # Panics
     /// The watcher is not registered.
@@ -322,8 +322,8 @@ impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
         self.capacity.watch_bytes(K::WATCH_KIND)
     }
 
-    /// True if a watcher may add watches, which is the case while it uses less than a quarter of the remaining budget.
-    /// A few watchers can therefore never exhaust the budget, and a single one gets a fifth of the total.
+    /// True if a watcher may add watches, which is the case while it uses less than a quarter of the remaining memory
+    /// budget. A few watchers can therefore never exhaust the budget, and a single one gets a fifth of the total.
     ///
     /// (A fixed limit for each watcher would stop a few greedy ones, but not a larger number.)
     pub fn has_capacity(&self, watcher: WatcherId) -> bool {

@@ -129,8 +129,8 @@ impl NamingPush {
         self.fuzzy.on_reload();
     }
 
-    /// Notifies subscribers of changes; never returns. `bytes_of` renders the list of a service in advance and returns
-    /// its size.
+    /// Notifies subscribers of changes; never returns. `bytes_of` renders the instance list of a service in advance and
+    /// returns its size.
     ///
     /// # Cancel safety
     /// Changes that were dequeued but not delivered are lost. Drop the future only when no client is waiting any more.
@@ -278,8 +278,8 @@ impl ClientSubscriptions {
         &self.push
     }
 
-    /// Subscribes to a service. After this returns, no change of it is missed. Also returns the name of the service in
-    /// memory shared by all subscribers.
+    /// Subscribes to a service. After this returns, no change of it is missed. Also returns a copy of the service key
+    /// whose memory all subscribers share.
     ///
     /// # Errors
     /// There are too many subscriptions on this node or by this client.

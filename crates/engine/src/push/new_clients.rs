@@ -1,7 +1,7 @@
 //! Notifies clients that have connected but not yet registered their listeners. Until they do, they are notified of
 //! every config in their namespace that changes or has changed shortly before.
 //!
-//! This is needed for the Rust SDK (0.8.3): after a lost connection it sends its list of configs only with its next
+//! This is needed for the Rust SDK (0.8.3): after a lost connection it sends its list of configs only with its next MD5
 //! comparison, a minute later. The node that knew the list may be down. The SDK ignores notifications for configs that
 //! it does not listen to.
 

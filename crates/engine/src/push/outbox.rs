@@ -9,9 +9,10 @@
 //!                                    failed         └ a mark while sent is remembered
 //! ```
 //!
-//! - Each subject has at most one unacknowledged push. A change in the meantime is sent as soon as that push is
-//!   acknowledged. The last of a burst of changes therefore always arrives.
-//! - Subjects do not wait for each other, except for the limit on unacknowledged pushes.
+//! - Each config or service has at most one unacknowledged push. A change in the meantime is sent as soon as that push
+//!   is acknowledged. The last of a burst of changes therefore always arrives.
+//! - Pushes for different configs or services do not wait for each other, except for the limit on unacknowledged
+//!   pushes.
 //! - A failed push is retried after a delay, as often as [`PushRetryPolicy`] allows; then the client is considered
 //!   dead. A retry sends the current state, so it includes later changes.
 

@@ -109,7 +109,7 @@ impl<K: Clone + Eq + Hash + Ord> PushPacer<K> {
         due
     }
 
-    /// Records that the service was pushed; later changes wait until the given time.
+    /// Records that the service was pushed; later changes wait until its coalescing window ends.
     pub fn record_sent(&mut self, subject: K, until: Instant) {
         if self.subjects.contains_key(&subject) {
             self.timers.insert((until, subject));

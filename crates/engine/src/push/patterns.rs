@@ -1,8 +1,8 @@
-//! Index of watched patterns and of the config or service names that match them. It does not read the clock and never
+//! Index of watched patterns and of the configs or services that match them. It does not read the clock and never
 //! blocks.
 //!
-//! When a pattern is first watched, all names in its namespace are searched once for matches. After that, each created
-//! or deleted name is compared with the patterns of its namespace and group. Content changes cost nothing here.
+//! When a pattern is first watched, its namespace is searched once for matches. After that, each created or deleted
+//! config or service is compared with the patterns of its namespace and group. Content changes cost nothing here.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
@@ -143,7 +143,7 @@ enum MatchState<K> {
     /// One or more searches are in progress. Results of a search with a different ID are stale.
     Searching {
         search: SearchId,
-        /// Names created or deleted since the search began. They override its result.
+        /// Configs or services created or deleted since the search began. They override its result.
         touched: HashMap<K, bool>,
     },
     /// `matched` is complete, unless `is_truncated` is true.
@@ -249,7 +249,7 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
         if *search != started {
             return;
         }
-        // The match list is truncated if the search returned more results than the limit.
+        // The match list is truncated if the search returned more than `MATCHES_PER_PATTERN_MAX` results.
         watched.is_truncated = keys.len() > MATCHES_PER_PATTERN_MAX;
         watched.matched = keys.into_iter().collect();
         for (key, exists) in std::mem::take(touched) {
@@ -266,7 +266,7 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
         watched.match_state = MatchState::Found;
     }
 
-    /// Discards all matches, because the state was replaced.
+    /// Discards all matches, because all configs or services were reloaded.
     pub fn clear_matches(&mut self) {
         for watched in self.patterns.values_mut() {
             watched.match_state = MatchState::None;
@@ -287,7 +287,8 @@ impl<K: GroupedKey, T: Clone> FuzzyIndex<K, T> {
         watchers
     }
 
-    /// The names that match a pattern, and whether the list is truncated; `None` if a search must run first.
+    /// The configs or services that match a pattern, and whether the list is truncated; `None` if a search must run
+    /// first.
     pub fn matching_names(&self, text: &str) -> Option<(&BTreeSet<K>, bool)> {
         let watched = self
             .patterns
@@ -329,8 +330,8 @@ impl<K: GroupedKey, T: Clone> WatchedPattern<K, T> {
             }
             MatchState::Found if !exists => {
                 self.matched.remove(key);
-                // A match that was omitted because of the limit may now fit, so the next watcher of this
-                // pattern must search again.
+                // A match that was omitted because of `MATCHES_PER_PATTERN_MAX` may now fit, so the next watcher of
+                // this pattern must search again.
                 if self.is_truncated {
                     self.match_state = MatchState::None;
                 }

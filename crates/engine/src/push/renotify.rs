@@ -2,7 +2,7 @@
 //!
 //! This is needed because an SDK may lose a notification after acknowledging it. While the Go SDK (2.3.5) handles the
 //! response to a listen request, it marks all its configs as up to date, including those that it was notified of in the
-//! meantime. It would then not compare them for five minutes. The number of reminders is limited.
+//! meantime. It would then not compare their MD5s for five minutes. The number of reminders is limited.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::Hash;

@@ -1,7 +1,7 @@
 //! Detects a subscription storm: a fleet of clients starts, or fails over from another node.
 //!
-//! In a storm, most instance lists are superseded within milliseconds, and each client is due many lists. Batching a
-//! client's pushes then saves more time than it adds. At all other times, pushes are sent immediately.
+//! In a storm, most instance lists are superseded within milliseconds, and each client has many pushes pending.
+//! Batching a client's pushes then saves more time than it adds. At all other times, pushes are sent immediately.
 
 use std::time::Duration;
 

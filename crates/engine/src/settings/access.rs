@@ -33,11 +33,11 @@ pub struct Access {
     pub open_access_refused: bool,
     /// Name and password of the first administrator, which is created if none exists.
     pub first_administrator: Option<(String, Secret)>,
-    /// Token signing keys; with `None`, the cluster generates and stores a secret.
+    /// Signing keys for login tokens; with `None`, the cluster generates and stores a secret.
     pub token_keys: Option<Arc<TokenKeys>>,
     /// Path of the file with the keys that encrypt secrets; see [`crate::secret_keys::load`].
     pub secrets_key_file: Option<String>,
-    /// Token lifetime in seconds.
+    /// Lifetime of login tokens in seconds.
     pub token_ttl_s: u32,
     /// Lifetime of web console tokens in seconds.
     pub console_ttl_s: u32,

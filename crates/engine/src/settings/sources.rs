@@ -97,7 +97,7 @@ pub struct Sources {
     path: PathBuf,
     /// Warnings about probably unintended values in the file.
     file_warnings: Vec<String>,
-    /// Kubernetes service link variables that have the name of a setting.
+    /// Warnings about Kubernetes service link variables that have the name of a setting.
     links: Vec<String>,
     /// Existing data of an earlier server version, which affects how quoted values are interpreted.
     stored: ExistingData,
@@ -403,8 +403,8 @@ impl Sources {
         }
     }
 
-    /// Unknown names that were meant for this server: those that begin with RNACOS_, in any spelling, and those in the
-    /// file that closely resemble a setting.
+    /// Variable names that match no setting but were meant for this server: those that begin with RNACOS_, in any
+    /// spelling, and those in the file that closely resemble a setting.
     fn unknown_names(&self) -> BTreeSet<&str> {
         let is_ours = |name: &str| normalize_name(name).starts_with("RNACOS_");
         let environment = self.environment.keys().filter(|name| is_ours(name));

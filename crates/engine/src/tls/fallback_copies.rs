@@ -1,8 +1,9 @@
 //! Last known good copies of the certificates and keys, saved in the data directory.
 //!
-//! A renewal can leave files that do not match. A running server then keeps the previous ones. With these copies it
-//! also does so after a restart, so that a faulty renewal cannot prevent a cluster from starting. A copy is only valid
-//! for the file names from which it was read, so an operator who changes the settings sees an error immediately.
+//! A renewal can leave a certificate and a private key that do not match. A running server then keeps the previous
+//! ones. With these copies it also does so after a restart, so that a faulty renewal cannot prevent a cluster from
+//! starting. A copy is only valid for the file names from which it was read, so an operator who changes the settings
+//! sees an error immediately.
 //!
 //! ```text
 //! rnacos certificate 1

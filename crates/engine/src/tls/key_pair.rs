@@ -50,7 +50,7 @@ pub enum TlsError {
     Mismatch {
         /// The file with the certificates.
         certificates: PathBuf,
-        /// The file with the key.
+        /// The file with the private key.
         key: PathBuf,
     },
     /// The TLS library rejects the configuration.
@@ -88,7 +88,7 @@ impl Certificate {
     }
 }
 
-/// A certificate chain with its key.
+/// A certificate chain with its private key.
 pub struct CertificateKeyPair {
     /// The chain and key in the form that the TLS library needs.
     pub(super) certified: Arc<CertifiedKey>,
@@ -99,7 +99,7 @@ pub struct CertificateKeyPair {
 }
 
 impl CertificateKeyPair {
-    /// Reads a pair and checks that the certificate and the key match. Blocks on disk I/O.
+    /// Reads a certificate chain and its private key, and checks that they match. Blocks on disk I/O.
     ///
     /// # Errors
     /// [`TlsError`] names the file.
@@ -242,7 +242,7 @@ fn parse_private_key(path: &Path, pem: &[u8]) -> Result<PrivateKeyDer<'static>, 
     })
 }
 
-/// Returns whether the key is encrypted. PKCS#8 indicates this in the PEM label, older formats in a header.
+/// Returns whether the private key is encrypted. PKCS#8 indicates this in the PEM label, older formats in a header.
 fn is_encrypted(pem: &[u8]) -> bool {
     let has = |text: &[u8]| pem.windows(text.len()).any(|part| part == text);
     has(b"-----BEGIN ENCRYPTED PRIVATE KEY-----") || has(b"Proc-Type: 4,ENCRYPTED")

@@ -65,8 +65,8 @@ impl Connector {
         }
     }
 
-    /// Creates the connector for a CLI command. The command may run as a user who cannot read the key, and does not
-    /// need it to reach nodes of this version. Blocks on disk I/O.
+    /// Creates the connector for a CLI command. The command may run as a user who cannot read the private key, and does
+    /// not need it to reach nodes of this version. Blocks on disk I/O.
     pub fn for_command(settings: &PeerTls) -> Connector {
         let own = settings.certificate.clone().and_then(|(certificates, key)| {
             let files = vec![certificates.clone(), key.clone()];

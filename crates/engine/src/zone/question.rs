@@ -61,8 +61,8 @@ impl Question {
     }
 }
 
-/// Skips a record, and returns its fields if it is an OPT record. No response depends on the data of any record. The
-/// library's parsers for them would allocate, and write to the log for each malformed option.
+/// Skips a DNS record, and returns its fields if it is an OPT record. No response depends on the data of any record.
+/// The library's parsers for them would allocate, and write to the log for each malformed option.
 fn read_record(decoder: &mut BinDecoder<'_>) -> Option<Option<Edns>> {
     // Nearly all records in queries are OPT records, whose name is one byte. Parsing it with `hickory-proto` would
     // build a large `Name` value.

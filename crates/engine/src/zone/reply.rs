@@ -144,8 +144,8 @@ impl<'a> Reply<'a> {
         self.write_soa_record();
     }
 
-    /// Writes the address of a target into the additional section. Its name is a pointer to `name_at`, or is written
-    /// uncompressed.
+    /// Writes the address of an SRV target into the additional section. Its name is a pointer to `name_at`, or is
+    /// written uncompressed.
     pub(super) fn write_additional_address(&mut self, name_at: Option<usize>, address: IpAddr, ttl_s: u32) {
         self.header.counts.additionals += 1;
         if name_at.is_none() {

@@ -29,7 +29,7 @@ pub(super) type CacheKey = [u8; 32];
 
 /// Cached results of LDAP authentication.
 pub(super) struct Cache {
-    /// Random key of this process. Without it, the hashes are useless for guessing passwords.
+    /// Random HMAC key of this process. Without it, the hashes are useless for guessing passwords.
     secret: [u8; 32],
     /// Valid credentials, by name and password.
     valid: HashMap<CacheKey, ValidCredentials>,

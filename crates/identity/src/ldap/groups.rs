@@ -264,8 +264,8 @@ async fn search_distinguished_names(
     let result = found.finish().await;
     match result.rc {
         0 | 10 | 32 | 34 => Ok(names),
-        // The LDAP server hit a limit and omitted some groups. Log a warning, because the user loses the roles of those
-        // groups.
+        // The LDAP server hit a time, size or administrative limit and omitted some groups. Log a warning, because the
+        // user loses the roles of those groups.
         3 | 4 | 11 => {
             tracing::warn!(
                 "LDAP server returned an incomplete group list (count: {}; {})",

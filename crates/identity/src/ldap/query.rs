@@ -4,7 +4,7 @@
 //! 2. Bind as this entry with the password.
 //! 3. Bind with the service account again, and read the groups.
 //!
-//! Without a service account, the server builds the DN of the entry, and binds and reads as the user.
+//! Without a service account, this server builds the DN of the entry, and binds and reads as the user.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -72,7 +72,7 @@ pub(super) struct LdapClient {
     tls: Option<Tls>,
     groups: ConfiguredGroups,
     permits: Arc<Semaphore>,
-    /// The server that responded last, which is tried first.
+    /// The LDAP server that responded last, which is tried first.
     preferred_server: AtomicUsize,
 }
 

@@ -1,8 +1,8 @@
 //! State of the authorization code flow, from the redirect to the provider until the callback.
 //!
-//! The browser keeps a cookie with a random number, the time, and the page to return to. The values that the provider
-//! sees and returns (`state`, `nonce`, and the PKCE verifier) are derived from the cookie with a key that all nodes
-//! know. So any node can complete a login that another node started, and the server stores no state.
+//! The browser keeps a cookie with a random number, the start time of the login, and the page to return to. The values
+//! that the provider sees and returns (`state`, `nonce`, and the PKCE verifier) are derived from the cookie with a key
+//! that all nodes know. So any node can complete a login that another node started, and the server stores no state.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -54,7 +54,7 @@ impl LoginFlow {
         }
     }
 
-    /// Parses the cookie of a returning browser. `None` if it was modified or has expired.
+    /// Parses the cookie of a returning browser. `None` if it is malformed or has expired.
     pub(super) fn from_cookie(cookie: &str, now_s: u64) -> Option<LoginFlow> {
         let (number, page) = cookie.split_once('.')?;
         let number = URL_SAFE_NO_PAD.decode(number).ok()?;

@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 use domain::access::Jwt;
 
-/// Maximum number of keys of a provider.
+/// Maximum number of signing keys of a provider.
 const KEYS_MAX: usize = 100;
 
 /// Length of the shortest RSA key that `ring` accepts, in bytes.
@@ -51,7 +51,7 @@ pub(super) fn is_supported_algorithm(algorithm: &str) -> bool {
     SignatureScheme::from_algorithm(algorithm).is_some()
 }
 
-/// The keys of a provider.
+/// The signing keys of a provider.
 #[derive(Debug, Default)]
 pub(super) struct SigningKeys(Vec<SigningKey>);
 
@@ -73,7 +73,7 @@ enum PublicKey {
     Ed25519(Vec<u8>),
 }
 
-/// A key as the provider publishes it.
+/// A signing key as the provider publishes it (JWK).
 #[derive(Deserialize)]
 struct Jwk {
     kty: String,

@@ -113,14 +113,14 @@ impl Provider {
         Ok(description)
     }
 
-    /// The provider's keys. They are fetched again if none has this ID.
+    /// The provider's signing keys. They are fetched again if none has this ID.
     pub(super) async fn keys_containing_id(&self, id: Option<&str>) -> ProviderResult<Arc<SigningKeys>> {
         self.keys
             .get(|keys| keys.contains_key_id(id), || self.fetch_keys())
             .await
     }
 
-    /// Fetches the keys again for a token that no known key has signed, at most once a minute.
+    /// Fetches the signing keys again for a token that no known key has signed, at most once a minute.
     pub(super) async fn refresh_keys(&self) -> ProviderResult<Arc<SigningKeys>> {
         self.keys.get(|_| false, || self.fetch_keys()).await
     }

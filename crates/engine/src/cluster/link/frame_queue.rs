@@ -62,7 +62,7 @@ impl FrameQueue {
     }
 
     /// Dequeues frames up to a total of `bytes`, or a single larger frame. Returns their size, which counts towards the
-    /// limit until [`FrameQueue::release_capacity`] is called.
+    /// queue's size limit until [`FrameQueue::release_capacity`] is called.
     pub(super) fn take_batch(&self, out: &mut Vec<Bytes>, bytes: usize) -> usize {
         let mut waiting = self.lock();
         let mut taken = 0;

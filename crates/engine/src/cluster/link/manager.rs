@@ -124,7 +124,7 @@ impl Links {
     /// [`LinkService::is_stale_after_process_pause`] returns false again. No stale frame is then processed, because a
     /// reader first checks `is_stale_after_process_pause` and then whether its link was closed:
     ///
-    /// - If `is_stale_after_process_pause` is false because the owner has detected the suspension, the reset has
+    /// - If `is_stale_after_process_pause` is false because the service has detected the suspension, the reset has
     ///   already happened, and the link is closed.
     /// - If `is_stale_after_process_pause` is false because there was no suspension yet, the frame is not stale.
     ///
@@ -373,8 +373,8 @@ impl LinkManager {
         let mut out = BytesMut::with_capacity(FRAME_COPY_THRESHOLD_BYTES);
         loop {
             queue.wait_non_empty().await;
-            // Frames stay in the queue until the stream has capacity: the queue enforces the limit, and queued frames
-            // can still be dropped.
+            // Frames stay in the queue until the stream has capacity: only the queue bounds their memory, and queued
+            // frames can still be dropped.
             if let Err(error) = wait_for_send_capacity(stream, SEND_BATCH_BYTES_MAX).await {
                 return error.into();
             }

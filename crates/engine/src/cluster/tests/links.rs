@@ -28,7 +28,8 @@ async fn each_member_pair_has_one_link_per_kind() {
     nodes
         .iter()
         .for_each(|linked| linked.set_members(&membership(&members)));
-    // Send nothing until all links are established: waiting for a link discards frames.
+    // Send nothing until all links are established: waiting for a link's open event discards the frame events before
+    // it.
     let mut links = Vec::new();
     for linked in &nodes {
         for _ in 0..4 {

@@ -1,7 +1,7 @@
 //! Estimates the memory that a frame needs before it is decoded.
 //!
-//! An empty change takes two bytes in the frame and about two hundred in memory. Without this check a frame of 64 MiB
-//! could take several GB. Real messages contain names and stay far below these limits.
+//! An empty instance change takes two bytes in the frame and about two hundred in memory. Without this check a frame of
+//! 64 MiB could take several GB. Real messages contain names and stay far below these limits.
 
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 
@@ -13,8 +13,8 @@ const BASE_DECODED_SIZE_UNITS: usize = 65_536;
 /// A frame is allowed one additional 64-byte unit of decoded size per this many encoded bytes. The smallest
 /// metadata pair takes eight bytes, and a change also contains an address.
 const ENCODED_BYTES_PER_SIZE_UNIT: usize = 8;
-/// Maximum size of [`Message::RequestBuckets`](domain::distro::Message::RequestBuckets): enough for all buckets, for a
-/// record with the longest names, and for some fields of newer versions.
+/// Maximum size of [`Message::RequestBuckets`](domain::distro::Message::RequestBuckets): enough for all buckets, for an
+/// instance key with the longest names, and for some fields of newer versions.
 const BUCKET_REQUEST_BYTES_MAX: usize = 64 * BUCKET_COUNT;
 
 /// Schema of a message: which of its nested messages are counted, by field number.

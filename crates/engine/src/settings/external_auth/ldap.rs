@@ -114,7 +114,7 @@ impl Ldap {
     }
 }
 
-/// The raw setting values. All are read on every start, so that `--print-settings` shows them.
+/// The unparsed values of the LDAP settings. All are read on every start, so that `--print-settings` shows them.
 struct RawLdapSettings {
     is_off: bool,
     url: Option<String>,

@@ -18,7 +18,7 @@ const NICKNAME_CLAIM_SETTING: &str = "RNACOS_OAUTH2_NICKNAME_CLAIM_NAME";
 const OAUTH2_DEFAULT_ROLE_SETTING: &str = "RNACOS_OAUTH2_USER_DEFAULT_ROLE";
 const BUTTON_LABEL_SETTING: &str = "RNACOS_OAUTH2_BUTTON";
 
-/// The raw setting values. All are read on every start, so that `--print-settings` shows them.
+/// The unparsed values of the OAuth 2 settings. All are read on every start, so that `--print-settings` shows them.
 struct RawOauth2Settings {
     client_id: Option<String>,
     client_secret: Option<Secret>,

@@ -101,7 +101,7 @@ impl Oidc {
     }
 }
 
-/// The raw setting values. All are read on every start, so that `--print-settings` shows them.
+/// The unparsed values of the OIDC settings. All are read on every start, so that `--print-settings` shows them.
 struct RawOidcSettings {
     issuer: Option<String>,
     client_id: Option<String>,

@@ -16,7 +16,7 @@ use super::super::token::{InvalidProviderToken, UnverifiedToken};
 use super::{AccessTokenError, test_authenticator};
 use support::mock_oidc::{MockProvider, sign, unix_time_secs};
 
-/// A key that only these tests use.
+/// An RSA signing key that only these tests use.
 const TEST_RSA_KEY_DER: &[u8] = include_bytes!("rsa.der");
 
 const ISSUER: &str = "https://login.example.com";
