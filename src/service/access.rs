@@ -351,7 +351,7 @@ impl Access {
         may_change && self.catch_up().await
     }
 
-    /// Waits until this node has applied every change that was acknowledged before this call. Returns false if there is
+    /// Waits until this node has applied every write that was acknowledged before this call. Returns false if there is
     /// no leader.
     async fn catch_up(&self) -> bool {
         let round = |ends| self.log.consensus().read_index(ends);
@@ -370,7 +370,7 @@ impl Access {
         })
     }
 
-    /// Name of the header with the server identity.
+    /// Name of the header that carries the Nacos server identity (`RNACOS_SERVER_IDENTITY_KEY`).
     pub fn identity_header(&self) -> Option<&str> {
         self.settings
             .server_identity

@@ -1,6 +1,6 @@
 //! The AI registry: MCP servers, agents, prompts and skills.
 //!
-//! MCP servers and agents are stored as configs, whose names and contents gateways depend on ([`domain::ai`]). A
+//! MCP servers and agents are stored as configs, whose Data IDs and contents gateways depend on ([`domain::ai`]). A
 //! release changes all configs of a server or agent in one log entry. Editing such a config manually changes the
 //! registry, because lookups by name use an index derived from the configs ([`index`]).
 //!

@@ -158,8 +158,8 @@ impl Backups {
     /// # Errors
     /// Writing to `out` fails, or reading from storage fails.
     pub fn write(&self, is_current: bool, scope: BackupScope, out: impl io::Write) -> io::Result<()> {
-        // With a token key, the reader of a backup could log in as an application and request the values of secrets. A
-        // restored cluster does not need the stored keys if its settings provide one.
+        // With a token signing key, anyone who can read a backup could impersonate an application and request the
+        // values of secrets. A restored cluster does not need the stored signing keys if its settings provide one.
         let omits_token_keys =
             self.resolver.is_enabled() && !self.state.access_directory().secrets().configured.is_empty();
         self.state

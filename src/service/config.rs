@@ -64,7 +64,7 @@ pub enum ServedVersion {
 }
 
 impl ServedVersion {
-    /// Name of the config.
+    /// Namespace, group and Data ID of the config.
     pub fn key(&self) -> &ConfigKey {
         match self {
             ServedVersion::Formal(entry) => &entry.key,
@@ -80,7 +80,8 @@ impl ServedVersion {
         }
     }
 
-    /// Whether the content refers to secrets. It must then pass [`Configs::resolve_secrets`] before it is served.
+    /// Whether the content refers to secrets. It must then be passed to [`Configs::resolve_secrets`] before it is
+    /// served.
     pub fn uses_secrets(&self) -> bool {
         let attributes = match self {
             ServedVersion::Formal(entry) => &entry.attributes,
@@ -251,7 +252,7 @@ impl Configs {
     fn validated_key(&self, new: &PublishRequest<'_>) -> Result<ConfigKey> {
         let name = new.name;
         let Some(content) = new.content.as_deref() else {
-            // As in Nacos, illegal characters and missing parts of the name are reported first.
+            // As in Nacos, illegal characters and missing parts of the config key are reported first.
             name.check_characters()?;
             if name.data_id.is_none() || name.group.is_none() {
                 name.key()?;
@@ -386,7 +387,7 @@ impl Configs {
         }
     }
 
-    /// Returns a copy of a version with the values of its secrets in the content, and the MD5 of that content.
+    /// Returns a copy of a config version with the values of its secrets in the content, and the MD5 of that content.
     ///
     /// # Errors
     /// Same as [`SecretResolver::resolve`](super::secret_resolver::SecretResolver::resolve).

@@ -25,7 +25,7 @@ const CALLERS_MAX: usize = 1_000;
 /// clients are omitted.
 const QUERIED_CLIENTS_MAX: usize = 2_000;
 
-/// Maximum size of the names in a node's response, in bytes. Additional names are omitted.
+/// Maximum total size of the service and config keys in a node's response, in bytes. Additional keys are omitted.
 const RESPONSE_BYTES_MAX: usize = 4 << 20;
 
 /// Maximum length of each list in a service dependency report.
@@ -34,7 +34,7 @@ const DEPENDENCY_LIST_LENGTH_MAX: usize = 200;
 /// Maximum number of addresses that are listed per application.
 const ADDRESSES_PER_APPLICATION_MAX: usize = 5;
 
-/// A name as sent between nodes: namespace, group, and name of the service or config.
+/// A service or config key as sent between nodes: namespace, group, and service name or Data ID.
 type QualifiedName = (String, String, String);
 
 /// A client of a node, and the services and configs that it uses.

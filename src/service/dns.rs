@@ -75,7 +75,7 @@ impl DnsResolver {
         self.settings.namespaces.is_none() && self.access.requires_auth(ApiArea::Applications)
     }
 
-    /// Resolves a name, which must be in lower case and without the suffix.
+    /// Resolves a DNS name, which must be in lower case and without the domain suffix.
     pub fn look_up(&self, name: &str) -> Lookup {
         if self.serves_no_namespace() {
             return Lookup::Closed;
@@ -147,7 +147,7 @@ impl DnsResolver {
             && !matches!(name, Ok(_) | Err(DnsNameError::Namespace | DnsNameError::Unknown))
     }
 
-    /// Maximum length of a name without the suffix and its dot.
+    /// Maximum length of a DNS name without the domain suffix and its dot.
     fn prefix_length_max(&self) -> usize {
         NAME_MAX - 1 - self.settings.suffix.len()
     }

@@ -277,7 +277,8 @@ impl RegistrySync {
         }
     }
 
-    /// Stores or deletes any number of last-synced records.
+    /// Stores or deletes any number of last-synced records, each describing an item as last seen equal in both
+    /// registries.
     async fn store_sync_records(&self, notes: Vec<(SyncKey, Option<SyncRecord>)>) -> Result<()> {
         for part in notes.chunks(NAMING_BATCH_MAX) {
             self.apply_sync_edit(SyncEdit::PutRecords(part.to_vec()), &Caller::registry_sync())

@@ -1,5 +1,6 @@
-//! Fuzzy watches (Nacos 3): watches on all configs or services whose names match a pattern. Clients are notified when a
-//! match is created or deleted, not when its content changes. A service exists as long as it has an instance.
+//! Fuzzy watches (Nacos 3): watches on all configs or services whose names (namespace, group, and Data ID or service
+//! name) match a pattern. Clients are notified when a match is created or deleted, not when its content changes. A
+//! service exists as long as it has an instance.
 //!
 //! With a watch, a client sends the names that it knows. It receives the diff against the existing names in batches of
 //! twenty, and then each change. Both work in the same way: for each pattern, the node stores the names that the client
@@ -10,7 +11,7 @@
 //! A client is only notified of names that it may read. When its permissions change, it is sent the diff for the names
 //! that it may now read. Names that it may no longer read are not reported as deleted.
 //!
-//! A node that lags behind first applies everything that was committed before the client's request, as for config
+//! A node that lags behind first applies every write that was committed before the client's request, as for config
 //! watches (`service::config::watch`).
 
 mod watchable;
@@ -79,7 +80,7 @@ struct PatternWatchRequest<K> {
     pattern: FuzzyPattern,
     known: BTreeSet<K>,
     initializing: bool,
-    /// A point in time before the watch request. The node catches up to it (ReadIndex) before it pushes anything.
+    /// A read point taken before the watch request. The node catches up to it (ReadIndex) before it pushes anything.
     read_point: ReadPoint,
 }
 
@@ -97,7 +98,7 @@ struct PatternUpdates<K> {
 pub enum PatternWatchResult {
     /// The client is notified of all matches.
     Complete,
-    /// The pattern has more matches than the limit; the client is not notified of the excess matches.
+    /// The pattern exceeds the maximum number of matches; the client is not notified of the excess matches.
     Truncated,
     /// The pattern is not watched, because the connection or the node has reached its pattern limit.
     TooMany,
@@ -336,7 +337,7 @@ impl<K: GroupedKey> FuzzyWatch<K> {
     }
 
     /// Applies changed permissions. `find` returns the names that the client may read for a pattern. Returns whether
-    /// any names may be hidden.
+    /// some matches may be unreadable for the client.
     pub fn recheck_permissions(&self, find: impl Fn(&str) -> VisibilityFilter) -> bool {
         let (mut is_changed, mut is_partial) = (false, false);
         for (text, wanted) in &mut self.lock_requests().patterns {
@@ -426,7 +427,7 @@ struct FuzzyNotifier<K> {
     outbox: Outbox<FuzzyPushKey<K>>,
     /// Number of diff syncs started so far; used to assign their IDs.
     syncs: u64,
-    /// No push is sent until this node has applied all writes that were visible at this point in time.
+    /// No push is sent until this node has applied all writes that were visible at this read point.
     read_point: Option<ReadPoint>,
 }
 

@@ -47,7 +47,7 @@ pub struct ServiceName<'a> {
 }
 
 impl ServiceName<'_> {
-    /// Validates the name and returns the key.
+    /// Validates the service name and returns the service key.
     ///
     /// # Errors
     /// A part is missing or invalid.

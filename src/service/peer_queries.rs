@@ -28,7 +28,7 @@ use engine::shutdown::Shutdown;
 /// has a shorter timeout (`grpc`).
 const PEER_QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Asks a node which listeners of a config may not read it with these secrets.
+/// Queries a node for the listeners of a config that do not have permission to read these secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ListenerCheck {
     pub(super) namespace: String,
@@ -186,9 +186,9 @@ pub(super) enum PeerQuery {
     ImportJob {},
     /// Cancels the running import of the node. Returns whether there was one.
     CancelImport {},
-    /// The fingerprints of the node's keys for secrets.
+    /// The fingerprints of the node's encryption keys for secrets.
     SecretKeys {},
-    /// The listeners of a config that may not read it with secrets.
+    /// The listeners of a config that do not have permission to read its secrets.
     SecretListeners(ListenerCheck),
     /// The clients that are connected over gRPC. Returns a list.
     Clients {

@@ -223,8 +223,8 @@ impl Proposals {
         } = edit
         {
             self.check_rules(wanted)?;
-            // Clear the flag: the state machine decides whether a rule covers prompts and skills, and older nodes would
-            // drop the flag.
+            // Clear `covers_resources`: the state machine decides whether an approval rule covers prompts and skills,
+            // and older nodes would drop the flag.
             wanted
                 .rules
                 .iter_mut()
@@ -399,7 +399,7 @@ impl Proposals {
     }
 }
 
-/// Checks the permission for everything that a proposal changes.
+/// Checks the permission for every resource that a proposal changes.
 fn check_proposal_permission(
     access: &Access,
     caller: &Caller,

@@ -1,7 +1,7 @@
 //! Resolves references to secrets for applications. This is the only module that decrypts.
 //!
-//! The MD5 of resolved content is as sensitive as the value, because it lets a reader verify a guess. It is therefore
-//! compared only for clients that may read the value, and never shown in lists of listeners (`listeners.rs`).
+//! The MD5 of resolved content is as sensitive as the secret's value, because it lets a reader verify a guess. It is
+//! therefore compared only for clients that may read the value, and never shown in lists of listeners (`listeners.rs`).
 
 mod keys;
 mod listeners;
@@ -30,7 +30,7 @@ use engine::tls::Reloadable;
 /// Maximum number of cached MD5s. A full cache is cleared.
 const CACHED_MD5S_MAX: usize = 100_000;
 
-/// The keys of this node, and the operations that need them.
+/// The encryption keys of this node, and the operations on secrets that need them.
 #[derive(Debug)]
 pub struct SecretResolver {
     keys: Arc<Reloadable<KeyRing>>,
@@ -41,10 +41,11 @@ pub struct SecretResolver {
     cache: Mutex<ResolvedMd5s>,
 }
 
-/// Resolved content is not cached. Only its MD5 is, because every listen request needs it.
+/// Cache of the MD5s of content with resolved secrets, which every listen request needs. The content itself is not
+/// cached.
 #[derive(Default)]
 struct ResolvedMd5s {
-    /// MD5s of resolved content, by a hash of the stored content and the nonces of its values.
+    /// MD5s of resolved content, by a hash of the stored content and the nonces of its encrypted secret values.
     by_source: HashMap<Md5, Md5>,
     /// The namespaces in which this node has resolved content since it started.
     namespaces: HashSet<NamespaceId>,
@@ -56,7 +57,7 @@ impl std::fmt::Debug for ResolvedMd5s {
     }
 }
 
-/// The encrypted values that a config version pins, by secret.
+/// The encrypted secret values that a config version pins, by secret.
 type PinnedValues = Vec<(SecretId, EncryptedValue)>;
 
 impl SecretResolver {
@@ -77,8 +78,8 @@ impl SecretResolver {
         }
     }
 
-    /// Whether this node has a key, or the cluster has a secret. Clients are then identified even where no login is
-    /// required.
+    /// Whether this node has an encryption key, or the cluster has a secret. Clients are then authenticated even where
+    /// no login is required.
     pub fn is_enabled(&self) -> bool {
         self.state.has_secrets() || (!self.keys.files().is_empty() && !self.keys.get().is_empty())
     }
@@ -137,7 +138,7 @@ impl SecretResolver {
         Ok(md5)
     }
 
-    /// Looks up the values that a config version pins, and checks that this node has their keys.
+    /// Looks up the secret values that a config version pins, and checks that this node has their encryption keys.
     fn pinned_values(&self, version: &SelectedVersion) -> Result<PinnedValues> {
         let (secrets, keys) = (self.state.secrets(), self.keys.get());
         let look_up = |(name, number)| {
@@ -159,13 +160,14 @@ impl SecretResolver {
             .map(|(id, value)| Ok((id.name.as_str(), self.decrypt(id, value)?)));
         let decrypted = decrypted.collect::<Result<BTreeMap<_, _>>>()?;
         let value = |name: &str| decrypted.get(name).map(|value| value.as_slice());
-        // Releases check the size, but a concurrent release of another secret can still exceed it.
+        // Releases check the resolved content size, but a concurrent rotation of another secret can still push it over
+        // the limit.
         check_resolved_size(version.content(), |name| value(name).map_or(0, <[u8]>::len))
             .map_err(|error| Error::Unavailable(error.to_string()))?;
         Ok(Zeroizing::new(reference::replace(version.content(), value)))
     }
 
-    /// Decrypts a value. The caller must check the permissions.
+    /// Decrypts the value of a secret. The caller must check the permissions.
     pub(in crate::service) fn decrypt(
         &self,
         id: &SecretId,
@@ -190,7 +192,8 @@ impl SecretResolver {
     }
 }
 
-/// Checks the size that content has when its references are replaced by values of these sizes.
+/// Checks that content stays within the size limit when its secret references are replaced by values of the given
+/// sizes.
 pub(in crate::service) fn check_resolved_size(
     content: &[u8],
     value_len: impl Fn(&str) -> usize,

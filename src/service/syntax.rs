@@ -121,7 +121,7 @@ impl SyntaxChecker {
         };
         let masked = reference::replace(&publish.content, |_| None);
         if find_syntax_error(format, masked.into()).await?.is_some() {
-            // The stored content is already invalid, which its own check reports.
+            // The content is invalid even without the secret's value; the regular syntax check reports that.
             return Ok(None);
         }
         let (group, data_id, position) = (

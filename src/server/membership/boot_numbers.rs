@@ -2,8 +2,8 @@
 //! directory. Without it, members that restart at the same time could not detect one that returns with a stale copy of
 //! its data directory.
 //!
-//! The file has one line per member: node, incarnation, boot number, process number. If it is missing or corrupt, only
-//! this protection is lost.
+//! The file has one line per member: node ID, incarnation ID, boot number, and the random ID of that boot. If it is
+//! missing or corrupt, only this protection is lost.
 
 use std::path::{Path, PathBuf};
 

@@ -36,7 +36,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(5);
 /// consider the other the leader would keep it in a busy loop.
 const LEADER_REDIRECTS_MAX: u32 = 3;
 
-/// Timeout for a name lookup that is only needed for a hint to the operator.
+/// Timeout for a DNS lookup that is only needed for a hint to the operator.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Delay between join attempts.
@@ -218,7 +218,8 @@ pub(crate) struct JoiningNode {
     pub(crate) incarnation: Incarnation,
     /// Whether an earlier join attempt has already stored the incarnation ID in the data directory.
     pub(crate) is_resumed: bool,
-    /// Address of a member found by querying the other nodes; `None` to use the configured one.
+    /// Address of the member to join through, found by querying the other nodes; `None` to use the configured join
+    /// address.
     pub(crate) member_address: Option<String>,
     /// Highest feature level supported by this server.
     pub(crate) feature_level: u32,
@@ -433,6 +434,6 @@ pub(crate) fn new_cluster_id() -> ClusterId {
 
 fn random_id() -> u64 {
     use rand::RngExt as _;
-    // 0 is reserved to mean "no ID".
+    // Start at 1, because 0 is reserved to mean "no ID".
     rand::rng().random_range(1..=u64::MAX)
 }

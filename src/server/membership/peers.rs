@@ -38,7 +38,7 @@ const BOOT_NUMBER_MAX: u64 = u64::MAX / 2;
 /// An existing cluster lists this node as a member although its data directory is empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BootstrapConflict {
-    /// The existing cluster.
+    /// ID of the existing cluster.
     pub(crate) cluster_id: ClusterId,
     /// The node that reported the conflict.
     pub(crate) reported_by: NodeId,
@@ -62,7 +62,7 @@ pub(crate) struct PeerHandler {
     stale_data_dir: watch::Sender<Option<Boot>>,
     /// Warning that a peer has left this cluster through disaster recovery and now has a cluster of its own.
     recovered_peer_warning: OnceLock<String>,
-    /// The quarantined logs in `aside/`. They only change at startup.
+    /// The quarantined Raft logs in `aside/`. They only change at startup.
     quarantined_logs: OnceLock<Vec<QuarantinedLog>>,
     /// Warnings about other nodes for the operator.
     pub(crate) warnings: PeerWarnings,

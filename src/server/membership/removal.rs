@@ -105,8 +105,8 @@ pub(crate) async fn watch_for_removal(
                 removal.send_replace(Some(found));
                 return;
             }
-            // The same leader has not committed its log up to `last` yet, so the result of the first check remains
-            // valid.
+            // The same leader has not committed its log up to `last` yet, so keep the first observation of the removal
+            // and check again later.
             Some(first) if (first.leader, first.term) == (seen.leader, seen.term) => {}
             _ => sighting = Some(seen),
         }

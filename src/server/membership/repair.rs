@@ -1,4 +1,4 @@
-//! Decides when a member with a corrupt table repairs itself. It then restarts within its process, quarantines the
+//! Decides when a member with a corrupt LSM table repairs itself. It then restarts within its process, quarantines the
 //! corrupt database, and restores its data from its log or from the leader.
 //!
 //! During the repair it may not count towards the majority. Members therefore repair one at a time, lowest ID first,

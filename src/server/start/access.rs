@@ -47,9 +47,9 @@ pub(crate) async fn prepare_access_control(
     );
 }
 
-/// Makes the leader store a token signing secret and create the first administrator, as soon as the feature
-/// level of the cluster allows it. While there is no administrator, every node logs the set-up code. Returns
-/// when everything exists.
+/// Makes the leader store a token signing secret and create the first administrator, as soon as the feature level of
+/// the cluster allows it. While there is no administrator, every node logs the set-up code. Returns once both the
+/// secret and the administrator exist.
 async fn run_initial_setup(
     handle: &Handle,
     reader: &Reader,
@@ -143,7 +143,7 @@ async fn warn_if_password_quoted(reader: &Reader, user: &str, password: &setting
 }
 
 /// Reports this node's configured token secrets to the cluster once, and replaces the generated secret after a restore
-/// from backup ([`domain::access::TokenSecrets`]). The leader also deletes previous secrets.
+/// from backup ([`domain::access::TokenSecrets`]). The leader also deletes previous token secrets once they expire.
 async fn maintain_secrets(
     handle: &Handle,
     reader: &Reader,
@@ -178,8 +178,8 @@ async fn maintain_secrets(
         is_stored |= directory.generated_secret().is_some() && secrets.is_up_to_date(cluster, &set);
         if !is_stored {
             let lifetime_s = u64::from(settings.token_ttl_s.max(settings.console_ttl_s));
-            // Within the same cluster, keep the previous secrets twice as long: nodes are reconfigured one by one, and
-            // those with the old settings continue to sign tokens.
+            // Within the same cluster, keep the previous signing secrets for two token lifetimes: nodes are
+            // reconfigured one by one, and those with the old settings continue to sign tokens.
             let nodes_change = *secrets.cluster == *cluster;
             let change = SecretsChange {
                 cluster: cluster.into(),

@@ -46,8 +46,8 @@ fn capacity_warnings(capacity: &Capacity, machine_bytes: usize) -> Vec<String> {
         ));
     }
     let (wanted, possible) = (capacity.connections_max(), capacity.effective_connections_max());
-    // Warn about a default limit only if very few connections are possible: a large machine has memory for more
-    // connections than its operator may ever need.
+    // With the default connection limit, warn only if the open file limit allows very few connections: a large machine
+    // has memory for more connections than its operator may ever need.
     let is_chosen = memory_bytes != machine_bytes || capacity.has_configured_connection_limit();
     if possible < wanted && (is_chosen || possible < CONNECTIONS_MIN) {
         warnings.push(format!(

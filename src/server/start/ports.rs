@@ -32,7 +32,7 @@ pub(crate) struct Ports {
     pub(crate) http_address: SocketAddr,
     pub(crate) grpc_address: SocketAddr,
     pub(crate) certificates: Certificates,
-    /// The keys for secrets. Like the certificates, they are loaded before any port is opened.
+    /// The encryption keys for secrets. Like the certificates, they are loaded before any port is opened.
     pub(crate) secret_keys: Arc<Reloadable<KeyRing>>,
     /// The limits derived from memory and the open file limit.
     pub(crate) capacity: Arc<Capacity>,

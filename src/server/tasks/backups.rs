@@ -2,7 +2,8 @@
 //! deleted.
 //!
 //! Several nodes and clusters may use the same directory. A file belongs to this node only if its name contains the
-//! node ID and its manifest the cluster ID. Age is determined by log position, which a wrong clock cannot affect.
+//! node ID and its manifest the cluster ID. Backups are ordered by Raft log position, which a wrong clock cannot
+//! affect.
 
 use std::fs;
 use std::io;

@@ -43,7 +43,8 @@ pub(crate) async fn monitor_clock_skew(handle: Handle, wall_clock: Arc<WallClock
     }
 }
 
-/// The best new leader among these members. `None` unless this node is the leader.
+/// The healthy member in `among` with the most up-to-date log, as the target of a leadership transfer. `None` unless
+/// this node is the leader.
 fn choose_next_leader(handle: &Handle, among: &[NodeId]) -> Option<NodeId> {
     let status = handle.status();
     let peers = status.raft.peers.iter();

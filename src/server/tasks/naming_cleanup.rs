@@ -1,6 +1,6 @@
-//! Removes the settings of services that have been empty for a minute, and the overrides of instances that
-//! have been gone for as long (nacos-protocol.md, "Services over HTTP"). Only the leader does this, with Raft
-//! commands that skip everything changed in the meantime.
+//! Removes the settings of services that have been empty for a minute, and the overrides of instances that have been
+//! gone for as long (nacos-protocol.md, "Services over HTTP"). Only the leader does this, with Raft commands that skip
+//! settings and overrides that were changed in the meantime.
 //!
 //! Imported settings are kept until their service has had an instance, because its applications may migrate weeks
 //! later. The same command ends that exemption.
@@ -37,8 +37,8 @@ const LOOKUP_BATCH_SIZE: usize = 256;
 struct IdleTracker<T>(HashMap<T, (u64, Index)>);
 
 impl<T: Clone + Eq + Hash> IdleTracker<T> {
-    /// Updates the list with the items that are unused now. Returns those that have been unused and unchanged for long
-    /// enough.
+    /// Records the settings or overrides that are unused now. Returns those that have been unused and unchanged for the
+    /// retention period.
     fn update(&mut self, now_ms: u64, idle: Vec<(T, Index)>) -> Vec<(T, Index)> {
         let mut since = HashMap::with_capacity(idle.len());
         let mut due = Vec::new();
@@ -75,7 +75,7 @@ pub(crate) async fn remove_unused_settings(
     let writing = FailureLog::new("removing empty services");
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        // Before the registry knows all instances, services would wrongly appear to be empty.
+        // Until the service registry has loaded all instances, services would wrongly appear to be empty.
         if !handle.status().leads() || discovery.readiness() != Readiness::Ready {
             services.clear();
             instances.clear();
@@ -138,8 +138,8 @@ fn find_sweep_candidates(
     }
     let mut orphaned_overrides = Vec::new();
     let mut overridden = reader.naming_overrides()?;
-    // Keep instance overrides that have an end time: their machines are under maintenance, may be down for a long time,
-    // and must not receive traffic as soon as they return.
+    // Keep the overrides of temporarily offline instances: their machines are under maintenance, may be down for a long
+    // time, and must not receive traffic as soon as they return.
     overridden.retain(|set| set.until_ms.is_none());
     for part in overridden.chunks(LOOKUP_BATCH_SIZE) {
         discovery.with_registry(|registry, _| {

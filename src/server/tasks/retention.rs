@@ -152,7 +152,7 @@ fn read_retention_days(file: &Path) -> Result<u32, storage::StorageError> {
         .unwrap_or(AUDIT_DAYS_DEFAULT))
 }
 
-/// Removes at most `rows_max` of the oldest history rows before this time. Returns their number.
+/// Removes at most `rows_max` of the oldest history rows from before `before_ms`. Returns their number.
 pub(crate) async fn remove_history(
     handle: &Handle,
     before_ms: i64,

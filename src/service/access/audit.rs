@@ -58,8 +58,8 @@ pub struct AuditLogRow {
     /// MD5 of the config content after the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub new_md5: Option<String>,
-    /// Authentication source of the user: `ldap`, or the URL of a provider. Empty for local users and anonymous
-    /// requests.
+    /// Authentication source of the user: `ldap`, or the URL of an identity provider. Empty for local users and
+    /// anonymous requests.
     pub source: String,
     /// ID of the release that made the change.
     #[serde(skip_serializing_if = "Option::is_none")]

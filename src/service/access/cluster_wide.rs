@@ -1,5 +1,5 @@
-//! Aggregates the login and permission records that each node keeps for its own clients, and propagates logouts to all
-//! nodes.
+//! Aggregates the login history and the unauthorized request log that each node keeps for its own clients, and
+//! propagates logouts to all nodes.
 
 use std::time::Duration;
 

@@ -172,8 +172,8 @@ impl Access {
         Ok((who, is_new))
     }
 
-    /// Returns the principal to store for verified credentials; `None` for an anonymous client, or if the user has just
-    /// been changed.
+    /// Returns the principal to store for verified credentials; `None` for an anonymous client, or if the user's
+    /// account was modified concurrently.
     fn verified_principal(&self, who: &Identity, credentials: &Credentials<'_>) -> Option<VerifiedPrincipal> {
         Some(match who {
             Identity::Anonymous | Identity::RegistrySync => return None,

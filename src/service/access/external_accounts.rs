@@ -37,7 +37,7 @@ const LOGIN_RECORD_INTERVAL_MS: i64 = 3_600_000;
 pub struct ExternalAuthenticator {
     ldap: Option<LdapAuthenticator>,
     pub(super) oidc: Option<OidcAuthenticator>,
-    /// Accounts that could not log in, because another user has their name.
+    /// External accounts that could not log in, because another user has their name.
     unlinked_accounts: Mutex<VecDeque<UnlinkedAccount>>,
 }
 
@@ -107,7 +107,7 @@ impl Access {
         self.external_auth.ldap.as_ref()?.unavailability_reason()
     }
 
-    /// Accounts that could not log in on this node, because another user has their name.
+    /// External accounts that could not log in on this node, because another user has their name.
     pub(in crate::service) fn unlinked_accounts(&self) -> Vec<UnlinkedAccount> {
         let directory = self.user_directory();
         let strangers = self.external_auth.unlinked_accounts();

@@ -1,4 +1,5 @@
-//! Permissions for secrets. They differ from all others: reading a value always requires a login and an explicit grant.
+//! Permissions for secrets. Unlike for other resources, reading the value of a secret always requires a login and an
+//! explicit grant.
 
 use super::{Access, AccessDenied, AccessRequirement, ApiArea, CallerPermissions, Identity};
 use crate::service::base::caller::Caller;
@@ -37,8 +38,8 @@ impl SecretAccess<'_> {
         directory.permits_action(who.roles(&directory), &secret, Action::Read)
     }
 
-    /// Checks the permission to change a secret or to add a reference to it. Once administration requires a login, this
-    /// does too, even over the API for applications.
+    /// Checks the permission to change a secret or to add a reference to it. If the administration API requires a
+    /// login, these operations require one too, even through the application API.
     ///
     /// # Errors
     /// The caller does not have the permission.

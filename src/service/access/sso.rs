@@ -30,7 +30,7 @@ pub struct LoginMethods {
 /// Reason why an SSO login failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SsoLoginError {
-    /// The provider did not authenticate the user.
+    /// The identity provider did not authenticate the user.
     Provider(OidcError),
     /// The account is denied access, permanently or temporarily.
     Denied(AccessDenied),
@@ -123,7 +123,7 @@ impl Access {
         Ok((oidc, derive_flow_key(secret)))
     }
 
-    /// The logout URL of the provider; `None` if it has none.
+    /// The logout URL of the identity provider; `None` if it has none.
     ///
     /// # Errors
     /// The provider does not respond.
@@ -134,7 +134,7 @@ impl Access {
         }
     }
 
-    /// Authenticates a program by a token of the provider. `None` if the token was not issued by the provider.
+    /// Authenticates a program by an OIDC token. `None` if the token was not issued by the identity provider.
     pub(super) async fn authenticate_provider_token(
         &self,
         token: &str,

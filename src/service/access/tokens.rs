@@ -31,7 +31,7 @@ pub(super) struct TokenCache {
     revoked_sessions: Mutex<RevokedSessions>,
 }
 
-/// Cached keys, and the secrets in the replicated state from which they were derived.
+/// Cached token signing keys, and the secrets in the replicated state from which they were derived.
 #[derive(Clone, Debug)]
 struct CachedTokenKeys {
     secret: Option<Arc<str>>,
@@ -133,8 +133,8 @@ impl Access {
         Ok(checked)
     }
 
-    /// Issues a token for a user, and returns it with its lifetime in seconds. `None` while the cluster has no secret.
-    /// Tokens of the console can be renewed.
+    /// Issues a token for a user, and returns it with its lifetime in seconds. `None` while the cluster has no token
+    /// signing secret. Tokens of the console can be renewed.
     pub(super) fn issue_token(&self, user: &str, is_console: bool) -> Option<(String, u32)> {
         let directory = self.user_directory();
         let known = directory.user(user)?;
@@ -216,8 +216,8 @@ impl Access {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The token keys; `None` while there is no secret. When the secrets in the state change, new keys are derived and
-    /// the token cache is cleared.
+    /// The keys that sign and verify tokens; `None` while there is no signing secret. When the signing secrets in the
+    /// replicated state change, new keys are derived and the token cache is cleared.
     pub(super) fn current_token_keys(&self) -> Option<Arc<TokenKeys>> {
         let directory = self.user_directory();
         let kept = self

@@ -55,8 +55,8 @@ pub struct UnauthorizedRequestSummary {
     pub application: String,
     /// The user; may be empty.
     pub user: String,
-    /// Authentication source of the user: `ldap`, or the URL of a provider. Empty for local users and anonymous
-    /// requests.
+    /// Authentication source of the user: `ldap`, or the URL of an identity provider. Empty for local users and
+    /// anonymous requests.
     #[serde(default)]
     pub source: String,
     /// Kind of request.

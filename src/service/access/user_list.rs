@@ -23,7 +23,7 @@ pub(in crate::service) type LastLogins = BTreeMap<String, i64>;
 pub struct ListedUser {
     /// Local user name.
     pub username: String,
-    /// Authentication source: `ldap`, or the URL of a provider. `None` for a local user.
+    /// Authentication source: `ldap`, or the URL of an identity provider. `None` for a local user.
     pub source: Option<String>,
     /// Current account name in LDAP or at the identity provider.
     pub company_name: Option<String>,

@@ -169,8 +169,8 @@ impl Access {
     }
 
     /// The setup code for creating the first administrator. Every node prints the same code to its log, so knowing it
-    /// proves access to a log. `None` while the cluster has no secret to derive it from, and once an administrator
-    /// exists.
+    /// proves access to a log. `None` while the cluster has no token signing secret to derive it from, and once an
+    /// administrator exists.
     pub fn setup_code(&self) -> Option<String> {
         let directory = self.user_directory();
         let secret = directory

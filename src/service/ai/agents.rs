@@ -219,7 +219,7 @@ impl Agents {
     }
 
     /// Returns the card of an agent with its addresses. The version defaults to the latest. `registration_type` selects
-    /// the source of the addresses; blank uses the released value.
+    /// the source of the addresses; blank uses the type stored with the card.
     ///
     /// # Errors
     /// The card does not exist, this node has not loaded all instances yet, or [`Agents::endpoint_service`]

@@ -202,7 +202,7 @@ impl McpIndex {
             .collect()
     }
 
-    /// Ignores poisoning: no code panics while it holds the lock.
+    /// A poisoned lock is ignored: no code panics while it holds the lock.
     fn read(&self) -> RwLockReadGuard<'_, McpNameIndex> {
         self.names.read().unwrap_or_else(PoisonError::into_inner)
     }

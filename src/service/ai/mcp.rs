@@ -66,7 +66,7 @@ pub struct McpServers {
     pub(super) store: AiStore,
     /// Index of MCP servers by name.
     pub(super) index: Arc<McpIndex>,
-    /// Clients that register endpoints over HTTP.
+    /// Cache of the endpoints that clients have registered over HTTP.
     pub(super) client_endpoints: ClientEndpointCache,
 }
 

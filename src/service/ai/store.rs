@@ -21,7 +21,7 @@ use engine::error::{AiRejection, Error, Result};
 /// Maximum number of attempts when a change conflicts with concurrent changes.
 const CONFLICT_ATTEMPTS_MAX: usize = 5;
 
-/// The services on which the AI registry depends.
+/// The components through which the AI registry reads and writes its data.
 #[derive(Clone, Debug)]
 pub struct AiStore {
     /// Stores MCP servers and agents.
@@ -47,8 +47,8 @@ pub(super) struct AiConfigDocument<'a> {
 }
 
 impl AiStore {
-    /// Checks read permission. Call this before any lookup, so that a private name is indistinguishable from a missing
-    /// one.
+    /// Checks read permission. Call this before any lookup, so that the response does not reveal whether a private
+    /// entry exists.
     pub(super) fn check_read_permission(
         &self,
         caller: &Caller,

@@ -16,7 +16,7 @@ use engine::discovery::Discovery;
 /// An address that no instance has (RFC 5737).
 const UNUSED_ADDRESS: &str = "192.0.2.0";
 
-/// Fault injection: alters the namespace ID in the name of a config or a service ([`Bug::PublicApart`]).
+/// Fault injection: alters the namespace ID in a config key or a service key ([`Bug::PublicApart`]).
 #[inline]
 pub(in crate::service) fn inject_namespace_bug(id: &str) -> &str {
     match id {

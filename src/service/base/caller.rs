@@ -44,7 +44,8 @@ impl Caller {
     pub fn registry_sync() -> Caller {
         Caller {
             identity: Identity::RegistrySync,
-            // A replica must follow its source, even if some of its own listeners may not read a secret.
+            // A read-only replica must stay in sync with its source, even if some of its own listeners may not read a
+            // secret.
             release_options: ReleaseOptions {
                 is_forced: true,
                 ..ReleaseOptions::default()

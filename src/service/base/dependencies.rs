@@ -18,7 +18,7 @@ pub struct SharedDependencies {
     pub log: ReplicatedLog,
     /// The replicated state, for local reads.
     pub state: Arc<Reader>,
-    /// Names and addresses of this node.
+    /// Identity and addresses of this node.
     pub node: Arc<ThisNode>,
     /// Sends queries to the other nodes.
     pub peers: PeerQuerier,

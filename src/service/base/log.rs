@@ -197,7 +197,7 @@ impl ReplicatedLog {
         Ok(self.state.predict_rejection(command))
     }
 
-    /// Waits until local reads see everything that was acknowledged before this call.
+    /// Waits until local reads see every write that was acknowledged before this call.
     ///
     /// # Errors
     /// No leader with a quorum responded in time. The read can safely be retried.

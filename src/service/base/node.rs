@@ -15,7 +15,7 @@ use engine::settings::Settings;
 /// Disk space that must remain free while a file is received, in bytes.
 const FREE_BYTES_MIN: u64 = 256 << 20;
 
-/// Names, addresses and limits of this node. They stay the same while it runs.
+/// Identity, addresses and limits of this node. They stay the same while it runs.
 #[derive(Debug)]
 pub struct ThisNode {
     id: u64,

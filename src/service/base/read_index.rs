@@ -2,8 +2,8 @@
 //!
 //! A client reports the MD5 of its copy of a config. If this node has different content, either of the two may be
 //! newer. The node therefore performs a ReadIndex (Raft thesis §6.4) that begins after the client's request, and
-//! applies the log up to the returned index. It then has everything that any node could have served before the request.
-//! If the MD5s still differ, the client's content is the older one.
+//! applies the log up to the returned index. It then has every write that any node could have served before the
+//! request. If the MD5s still differ, the client's content is the older one.
 //!
 //! One change causes thousands of concurrent client requests, so they share ReadIndex rounds. One caller runs a round
 //! for all that arrived before it began. When the round ends, all waiting callers are woken together, and one of those
@@ -64,8 +64,8 @@ impl ReadIndexBatcher {
         }
     }
 
-    /// Waits until the index of a round that began after `moment` has been applied on this node. `round` performs a
-    /// ReadIndex with the given deadline. The first caller runs it on behalf of all others.
+    /// Waits until the index of a round that began after the read point `moment` has been applied on this node. `round`
+    /// performs a ReadIndex with the given deadline. The first caller runs it on behalf of all others.
     ///
     /// `deadline` limits the wait for an unresponsive leader. As long as rounds succeed, no caller fails only because
     /// others were served first.
@@ -120,8 +120,8 @@ impl ReadIndexBatcher {
         }
     }
 
-    /// Acquires the right to run the next ReadIndex round. `None` while another round is running, or if a
-    /// completed one is sufficient for this caller.
+    /// Starts the next ReadIndex round and returns its guard. `None` while another round is running, or if a completed
+    /// one is sufficient for this caller.
     fn try_start_round(&self, moment: ReadPoint) -> Option<RoundGuard<'_>> {
         let mut is_mine = false;
         self.rounds.send_if_modified(|rounds| {

@@ -2,11 +2,11 @@
 //! the console and the metrics all read the [`ReplicaState`] that is computed here.
 //!
 //! A starting node may be missing changes that were acknowledged while it was down, changes that a crash removed from
-//! its state or, as a new member, everything. That is dangerous: a client that receives "not found" deletes its own
-//! copy of a config, and one that receives an empty list loses its providers. Configs, namespaces and persistent
-//! instances are therefore served only after this node has caught up with a leader. If it finds no leader but has local
-//! data, it serves that data after a while, because a stale config is better than none. It then knows that it may be
-//! stale ([`Readiness::is_up_to_date`]) and never returns "not found".
+//! its state or, as a new member, all data. That is dangerous: a client that receives "not found" deletes its own copy
+//! of a config, and one that receives an empty list loses its providers. Configs, namespaces and persistent instances
+//! are therefore served only after this node has caught up with a leader. If it finds no leader but has local data, it
+//! serves that data after a while, because a stale config is better than none. It then knows that it may be stale
+//! ([`Readiness::is_up_to_date`]) and never returns "not found".
 //!
 //! Ephemeral instances do not depend on the log. A node that was a member before accepts gRPC clients immediately, and
 //! they can register and keep their instances alive. (The registry itself decides when consumers may see them.)
@@ -57,7 +57,7 @@ pub struct Readiness {
     staleness: AtomicU8,
     /// Wakes long polls when this node begins to lag.
     lagging: Notify,
-    /// Wakes waiting requests when the stage changes.
+    /// Wakes waiting requests when the startup stage changes.
     stage_changed: Notify,
 }
 
@@ -94,7 +94,7 @@ impl Readiness {
         self.stage() == STAGE_UP_TO_DATE
     }
 
-    /// Whether this node may return "not found": it has caught up, and knows of no entry that it is missing.
+    /// Whether this node may return "not found": it has caught up, and knows of no log entry that it is missing.
     pub fn is_up_to_date(&self) -> bool {
         self.has_caught_up()
             && (self.has_staleness(Staleness::None) || self.has_staleness(Staleness::Isolated))

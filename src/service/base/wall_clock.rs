@@ -1,8 +1,8 @@
 //! The wall clock of this node, checked against the clocks of the other members and against the monotonic clock.
 //!
-//! Every irreversible action that is scheduled by the wall clock takes its time from here. Each member's clock is read
-//! once a second and extrapolated with the monotonic clock, so a jump of the local clock is detected by the same
-//! reading that would act on it.
+//! Every irreversible action that is scheduled by the wall clock reads the current time from this module. Each member's
+//! clock is read once a second and extrapolated with the monotonic clock, so a jump of the local clock is detected by
+//! the same reading that would act on it.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,7 +1,7 @@
 //! Admission control: admits, delays or rejects requests as [`domain::overload`] decides. Both adapters call it before
 //! a handler runs.
 //!
-//! When there is no overload and no limit, the adapters only read [`Admission::is_throttling_active`].
+//! When there is no overload and no client rate limit, the adapters only read [`Admission::is_throttling_active`].
 //!
 //! Requests of one connection start in arrival order, so once one is delayed, later ones queue behind it. A delayed
 //! write holds its permit until it completes, because two concurrent writes may be stored in either order.
@@ -149,7 +149,7 @@ impl Admission {
         self.has_pressure.load(Relaxed)
     }
 
-    /// Checks a connection against the limits.
+    /// Checks a connection against the connection limit of its client address.
     ///
     /// # Errors
     /// The address has too many connections. The connection must be closed.

@@ -95,7 +95,7 @@ impl ClientRateLimits {
         Ok(())
     }
 
-    /// Passes the current limits to admission control, if they may have changed.
+    /// Passes the current rate limits to admission control, if they may have changed.
     pub(super) fn reload_if_changed(&self) {
         let mut enforced = self.enforced.lock().unwrap_or_else(PoisonError::into_inner);
         let documents = self.state.documents();

@@ -34,7 +34,7 @@ const BUSY_UTILIZATION: f64 = 0.5;
 const IDLE_UTILIZATION: f64 = 0.2;
 
 impl Clients {
-    /// Samples the load of this node, and applies changes of the stored limits. Runs until its task is cancelled.
+    /// Samples the load of this node, and applies changes to the client rate limits. Runs until its task is cancelled.
     pub async fn monitor_load(&self) {
         let (mut measured, mut worked, mut busy) = (clock::now(), busy_time_per_worker(), 0.0);
         loop {

@@ -124,7 +124,7 @@ struct ClientCounters {
     application: Box<str>,
     /// Ring buffer of per-minute counts, indexed by the minute number modulo the length.
     counts: [MinuteBucket; WINDOW_MINUTES + 1],
-    /// The reason for the last delay, and whether the limit was observe-only.
+    /// The reason for the last delay, and whether the rate limit was observe-only.
     delayed_by: Option<(ThrottleReason, bool)>,
     /// Index of the last minute with a request.
     minute: u64,

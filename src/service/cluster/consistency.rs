@@ -96,7 +96,7 @@ struct MemberResponse {
     digests: MemberDigests,
     /// The member's clock compared with that of this node.
     clock: Option<ClockOffset>,
-    /// The member's clock, and when it was read. `None` from versions before 0.4.
+    /// The member's clock, and the local monotonic time at which it was read. `None` from versions before 0.4.
     reading: Option<ClockReading>,
     external_auth_fingerprint: Option<u64>,
     state: Option<String>,

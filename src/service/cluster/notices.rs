@@ -1,6 +1,6 @@
 //! Notices that require operator action before clients are affected: expiring certificates and API tokens, renewed
-//! certificates that are invalid, plaintext connections, cluster token rotation, legacy Nacos settings, and limits that
-//! are almost reached.
+//! certificates that are invalid, plaintext connections, cluster token rotation, legacy Nacos settings, and capacity
+//! limits that are almost reached.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -222,7 +222,7 @@ impl Notices {
         notices
     }
 
-    /// Renders the metrics for limits and expiry times.
+    /// Renders the metrics for capacity limits and expiry times.
     pub(in crate::service) fn render_metrics(&self, page: &mut MetricsWriter) {
         self.gauges.render_metrics(page);
         page.add_header(&names::UNRESOLVABLE_CONFIGS);

@@ -1,12 +1,12 @@
 //! Long polling for changes of configs, as in Nacos 1.
 //!
 //! # Why this order
-//! 1. *The current `ReadPoint` is taken first.* Everything that the client has seen is older.
+//! 1. *The current `ReadPoint` is taken first.* Every config version that the client has seen is older.
 //! 2. *Then the client is registered, and only then are its MD5s compared.* In the other order, a change between the
 //!    two steps would be found by neither, and the client would wait although it has an old config
 //!    (nacos-protocol.md, "Failure handling").
-//! 3. *A difference is reported only after a ReadIndex that began after that moment has been applied.* Otherwise the
-//!    client could read an older version after a newer one:
+//! 3. *A difference is reported only after a ReadIndex that began after that read point has been applied.* Otherwise
+//!    the client could read an older version after a newer one:
 //!
 //!    ```text
 //!    client   reads version 3 from node A, then polls node B with its MD5
@@ -14,7 +14,7 @@
 //!    ```
 //!
 //!    The same applies to a change that arrives while the poll is waiting: a lagging node may apply version 2 next.
-//!    After one successful round, everything that this node applies is newer than the client's version, so later
+//!    After one successful round, every change that this node applies is newer than the client's version, so later
 //!    changes during the same poll need no round.
 //! 4. *Without a leader no change is reported.* The round waits for a leader for the duration of the poll. The response
 //!    is then an error, which makes the client try another node.
@@ -64,7 +64,7 @@ pub struct ListenRequest {
     pub ip: String,
     /// Tag of the client, which determines the tag version that it sees.
     pub tag: Option<String>,
-    /// The login of the client, which determines whether it gets the values of secrets.
+    /// The credentials of the client, which determine whether it gets the values of secrets.
     pub secret_reader: Option<Arc<dyn SecretReader>>,
 }
 
@@ -92,7 +92,7 @@ pub enum ClientNamespaceSpelling {
 }
 
 impl ListenedConfig {
-    /// Validates the name of a config that a client listens to.
+    /// Validates the namespace, group and Data ID of a config that a client listens to.
     ///
     /// # Errors
     /// The name is invalid.
@@ -182,10 +182,10 @@ pub(in crate::service) trait ConfigStateSource: Sync {
         watcher.with_client_properties(|client| self.md5(key, client, watcher.secret_reader()))
     }
 
-    /// Returns the current point in time, for a later ReadIndex wait.
+    /// Returns the current read point, for a later ReadIndex wait.
     fn current_read_point(&self) -> ReadPoint;
 
-    /// Waits until this node has applied everything that any node could have served at that moment.
+    /// Waits until this node has applied every write that any node could have served at the given read point.
     fn wait_until_caught_up(
         &self,
         since: ReadPoint,

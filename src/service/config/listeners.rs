@@ -14,7 +14,7 @@ use domain::state::Reader;
 use engine::push::ConfigPush;
 
 /// Maximum size of a response to a peer, in bytes as counted by [`json_size_bound`]. Additional configs are omitted.
-/// This is enough for 30,000 configs with names of typical length, more than an operator will read.
+/// This is enough for 30,000 configs with keys of typical length, more than an operator will read.
 const RESPONSE_BYTES_MAX: usize = 6 << 20;
 
 /// The listeners of a config: for each address the MD5 of its version, or an empty string if it has none.
@@ -125,7 +125,7 @@ impl ListenedConfigReport {
     }
 }
 
-/// Upper bound for the size of a config in JSON, given the characters that names may contain.
+/// Upper bound for the size of a config in JSON, given the characters that config keys may contain.
 fn json_size_bound(key: &ConfigKey) -> usize {
     100 + key.as_bytes().len()
 }

@@ -9,7 +9,7 @@ use domain::model::validate::{self, ValidationError};
 use domain::model::{Attributes, ConfigKey, NamespaceId};
 use engine::error::{Error, Result};
 
-/// The name of a config as sent by a client.
+/// The unvalidated namespace, group and Data ID of a config, as sent by a client.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RawConfigName<'a> {
     /// The `tenant` or `namespaceId` request parameter.
@@ -21,7 +21,7 @@ pub struct RawConfigName<'a> {
 }
 
 impl<'a> RawConfigName<'a> {
-    /// The name of a stored config.
+    /// The namespace, group and Data ID of a stored config.
     pub fn from_key(key: &'a ConfigKey) -> RawConfigName<'a> {
         RawConfigName {
             namespace: Some(key.namespace()),
@@ -30,8 +30,9 @@ impl<'a> RawConfigName<'a> {
         }
     }
 
-    /// Checks the name and returns the key. The order of the checks is that of the Java server, because it decides
-    /// which error a client gets: first characters and lengths, then missing parts, then blank ones.
+    /// Validates the namespace, group and Data ID, and returns the config key. The order of the checks is that of the
+    /// Java server, because it decides which error a client gets: first characters and lengths, then missing parts,
+    /// then blank ones.
     ///
     /// # Errors
     /// The name is invalid.
@@ -44,7 +45,8 @@ impl<'a> RawConfigName<'a> {
         Ok(ConfigKey::new(&namespace, group, data_id))
     }
 
-    /// Checks only the characters and lengths of the name, for calls that do not need a complete name.
+    /// Checks only the characters and lengths of the namespace, group and Data ID, for calls that do not require all of
+    /// them.
     ///
     /// # Errors
     /// A part contains characters that are not allowed, or is too long.
@@ -163,7 +165,7 @@ impl<'a> PublishRequest<'a> {
         }
     }
 
-    /// The version that the request publishes.
+    /// The config version (stable or gray) that the request publishes.
     pub(super) fn version_selector(&self) -> VersionSelector {
         let given = |text: Option<&'a str>| text.filter(|text| !text.trim().is_empty());
         match (self.gray, given(self.beta_ips), given(self.tag)) {

@@ -28,9 +28,10 @@ use domain::state::{Command, Feature, Outcome, encode_secret};
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Maximum number of releases that one rotation attempts while its configs are modified concurrently.
+/// Maximum number of release attempts for one secret rotation, if the configs that use the secret are modified
+/// concurrently.
 const ROTATION_ATTEMPTS_MAX: usize = 10;
-/// Maximum number of configs that a warning names.
+/// Maximum number of configs listed in the warnings about a secret.
 const NAMED_CONFIGS_MAX: usize = 5;
 
 /// The result of setting a secret.
@@ -38,7 +39,7 @@ const NAMED_CONFIGS_MAX: usize = 5;
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct SecretRelease {
-    /// Number of the new version; null after a dry run.
+    /// Number of the secret's new version; null after a dry run.
     version: Option<u64>,
     /// Number of config versions that the release changes.
     configs: usize,
@@ -56,13 +57,13 @@ impl Configs {
         SecretStore(self)
     }
 
-    /// Checks that clients may be asked for their cached content of a config.
+    /// Checks that clients may be queried for their cached content of a config.
     ///
     /// # Errors
     /// The content may contain the value of a secret.
     pub fn check_client_caches_visible(&self, request: &ClientMetricsRequest) -> Result<()> {
-        // A request includes the key `dataId+group+namespace`, with `public` for the default namespace.
-        // The Data ID and the group may also contain `+`, so every suffix is checked as a namespace.
+        // A client metrics request includes the config key `dataId+group+namespace`, with `public` for the default
+        // namespace. The Data ID and the group may also contain `+`, so every suffix is checked as a namespace.
         let suffixes = |key: &'_ String| {
             key.match_indices('+')
                 .skip(1)
@@ -118,7 +119,8 @@ impl SecretStore<'_> {
         if caller.release_options.reason.is_empty() {
             caller.release_options.reason = format!("set secret {}", id.name);
         }
-        // The dry run comes first, so that no version is stored for a release that a rule or a permission rejects.
+        // The dry run comes first, so that no secret version is stored for a release that an approval rule or a
+        // permission check rejects.
         let mut result = SecretRelease {
             version: None,
             configs: users.len(),
@@ -187,7 +189,8 @@ impl SecretStore<'_> {
         self.0.releases.resolver.check_listeners(check, warnings).await
     }
 
-    /// Checks the size and the syntax that a config has with the new value. Returns a warning.
+    /// Checks the size and syntax of a config's content with the secret's new value substituted. Returns a syntax
+    /// warning, if any.
     async fn check_value_in_config(
         self,
         caller: &Caller,
@@ -211,7 +214,8 @@ impl SecretStore<'_> {
             .await
     }
 
-    /// Warns that there is nothing to propose, and about configs in which the reference is literal text.
+    /// Warnings for a secret that no config uses: a requested proposal is skipped, or configs contain a reference to
+    /// the secret as literal text.
     async fn unused_secret_warnings(self, caller: &Caller, id: &SecretId) -> Result<Vec<String>> {
         let visible = self.permissions(caller).visibility_filter_or_empty(Kind::Config);
         let (state, secret) = (Arc::clone(&self.0.state), id.clone());
@@ -241,9 +245,10 @@ impl SecretStore<'_> {
         Ok(not_proposed.into_iter().chain(literal).collect())
     }
 
-    /// Pins a version in all configs that pin an older one, including those that start to use the secret meanwhile.
+    /// Releases version `number` of a secret to all configs that use an older version, including those that start to
+    /// use the secret in the meantime.
     async fn release_version(self, caller: &Caller, id: &SecretId, number: u64) -> Result<ReleaseResult> {
-        // A proposal publishes the version that was reviewed, even after a later rotation.
+        // A proposal publishes the secret version that was reviewed, even after a later rotation.
         let version = match caller.release_options.proposal {
             Some(_) => PinnedVersion::Exact(number),
             None => PinnedVersion::AtLeast(number),
@@ -287,7 +292,7 @@ impl SecretStore<'_> {
             .await
     }
 
-    /// Publishes a config version unchanged, except for its version of one secret.
+    /// Builds a request that republishes a config version and changes only the pinned version of one secret.
     fn republication(
         self,
         caller: &Caller,
@@ -355,7 +360,7 @@ impl SecretStore<'_> {
         secret.ok_or_else(|| rejection_error(id, SecretError::Missing))
     }
 
-    /// Replaces a secret of a read-only replica with that of the primary cluster.
+    /// Replaces a secret in a read-only replica with the copy from the primary cluster.
     pub(in crate::service) async fn copy(self, id: &SecretId, secret: Secret) -> Result<()> {
         self.0.log.require_feature(Feature::Secrets, "secrets")?;
         self.propose(&Caller::registry_sync(), id, SecretEdit::Copy(secret))
@@ -363,7 +368,7 @@ impl SecretStore<'_> {
             .map(drop)
     }
 
-    /// Returns the resolved content of a config version for an export, after recording that in the audit log.
+    /// Records an export in the audit log, and returns the content of a config version with its secrets resolved.
     ///
     /// # Errors
     /// The version does not exist, the caller may not read it, or the audit log cannot be written.

@@ -393,8 +393,8 @@ impl Configs {
     }
 }
 
-/// Adds a config to an archive. A config whose name denotes a directory is skipped, because it would be extracted
-/// outside the target directory.
+/// Adds a config to an archive. A config whose group or Data ID denotes a directory is skipped, because it would be
+/// extracted outside the target directory.
 fn add_to_archive(writer: &mut Writer<impl Write>, entry: &Entry) -> io::Result<()> {
     let is_folder = [entry.key.group(), entry.key.data_id()].map(reserved_names::is_dot_segment);
     if is_folder.contains(&true) {

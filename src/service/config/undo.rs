@@ -331,7 +331,8 @@ impl Configs {
             caller,
         );
         publication.publish.version = change.version.clone();
-        // A secret that the config no longer uses may have been rotated since, so only a pin that remains is reverted.
+        // Restore the previous secret version only if the config still uses that secret. Other secrets may have been
+        // rotated since.
         let current = self
             .state
             .all_versions(key)

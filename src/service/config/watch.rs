@@ -125,8 +125,8 @@ struct ConfigWatchState {
     /// Configs that the client listens to but may not read, each with the client's cached version. The client is not
     /// notified of them until it has permission.
     withheld: HashMap<ConfigKey, DeniedConfig>,
-    /// Notifications and responses must wait for a ReadIndex that began after this point in time. `None` while there
-    /// are no watches.
+    /// Notifications and responses must wait for a ReadIndex that began after this read point. `None` while there are
+    /// no watches.
     read_point: Option<ReadPoint>,
     /// The client's spelling of the namespace ID in its most recently added config listener.
     spelling: Arc<ClientNamespaceSpelling>,
@@ -421,7 +421,7 @@ impl ConfigWatchState {
             .differs_from(entry.seen)
     }
 
-    /// Number of configs that the client has requested.
+    /// Number of configs that the client has asked to listen to.
     fn len(&self) -> usize {
         self.by_key.len() + self.withheld.len()
     }
@@ -438,8 +438,8 @@ impl ConfigWatchState {
         }
     }
 
-    /// Whether the client already has the resolved content, as after a password was converted to a secret. The state
-    /// machine reports such a change, because it cannot decrypt.
+    /// Whether the client already has the content with its secrets resolved, for example after a password was converted
+    /// to a secret. The state machine still reports a change in that case, because it cannot decrypt secrets.
     fn has_resolved_content(&self, truth: &impl ConfigStateSource, slot: Slot) -> bool {
         let watched = self.watched.get(slot.0).and_then(Option::as_ref);
         watched

@@ -180,7 +180,7 @@ impl SyncWorker {
         self.lock_report().configs = equal;
     }
 
-    /// Names of all configs that either registry has, or that have a last-synced record.
+    /// Keys of all configs that either registry has, or that have a last-synced record.
     pub(super) fn all_configs(&self, theirs: &RemoteConfigs) -> Vec<ConfigKey> {
         let state = &self.services.configs.state;
         let mut keys: Vec<ConfigKey> = theirs.configs().map(|(key, _)| key.clone()).collect();

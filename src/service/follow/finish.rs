@@ -318,9 +318,9 @@ impl SyncWorker {
         Ok(())
     }
 
-    /// Returns the last-synced records to keep for a later export or registry sync task. Records of read-only
-    /// namespaces are dropped: if the remote site were restored from a backup, all its outdated data would look like
-    /// new remote changes.
+    /// Returns the last-synced records to keep for a later export or registry sync task. Those of read-only namespaces
+    /// are dropped: if the remote site were restored from a backup, all its outdated data would look like new remote
+    /// changes.
     fn final_sync_records(&self, notes: BTreeMap<SyncKey, SyncRecord>) -> Vec<(SyncKey, Option<SyncRecord>)> {
         if self.task.is_read_only || !self.services.follow.supports_last_synced_state() {
             return notes.into_keys().map(|about| (about, None)).collect();

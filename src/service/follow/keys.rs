@@ -1,4 +1,4 @@
-//! Formats names of configs and services, for the remote registry and for operators.
+//! Formats config keys and service keys, for the remote registry and for operators.
 
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 

@@ -1,4 +1,4 @@
-//! Config and service names that have changed and are waiting to be compared between the two registries.
+//! Keys of the configs and services that have changed and are waiting to be compared between the two registries.
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -11,8 +11,8 @@ use domain::model::{ConfigKey, ServiceKey};
 use domain::naming::RegistryEvent;
 use domain::state::Event;
 
-/// Maximum number of changed config or service names that are queued per registry. Above this limit,
-/// everything is compared.
+/// Maximum number of changed config or service keys that are queued per registry. Above this limit, all configs or
+/// services are compared.
 const QUEUED_CHANGED_KEYS_MAX: usize = 20_000;
 
 /// Local config and service changes that are waiting to be synced. They are only recorded while this node
@@ -71,7 +71,7 @@ impl Drop for RecordingGuard<'_> {
     }
 }
 
-/// Config or service names that have changed in one registry and have not been synced yet.
+/// Keys of the configs or services that have changed in one registry and have not been synced yet.
 #[derive(Debug)]
 pub(super) struct ChangedKeySet<K> {
     names: Mutex<HashSet<K>>,
@@ -108,7 +108,7 @@ impl<K: Eq + Hash> ChangedKeySet<K> {
         self.wake.notify_one();
     }
 
-    /// Waits until names are added or the set becomes incomplete. Cancel safe.
+    /// Waits until changed keys are added, or changes may have been missed. Cancel safe.
     pub(super) async fn wait_for_change(&self) {
         self.wake.notified().await;
     }
@@ -118,7 +118,7 @@ impl<K: Eq + Hash> ChangedKeySet<K> {
         self.wake.notify_one();
     }
 
-    /// Takes the changed names that were added since the last call; `None` if some may be missing.
+    /// Takes the changed config or service keys that were added since the last call; `None` if some may be missing.
     pub(super) fn take(&self) -> Option<HashSet<K>> {
         let names = std::mem::take(&mut *self.lock_names());
         (!self.is_incomplete.swap(false, Ordering::AcqRel)).then_some(names)

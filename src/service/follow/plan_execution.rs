@@ -248,8 +248,8 @@ impl SyncWorker {
         match write.operation {
             WriteOperation::Register => client.register_instance(namespace, &one).await?,
             WriteOperation::Edit => client.update_registered_instance(namespace, &one).await?,
-            // Do not remove the sync marker on a remote rnacos, where removing the overrides would also hide
-            // the same keys in the registered metadata.
+            // Do not remove the sync marker on a remote rnacos, where removing the overrides would also hide the same
+            // metadata keys that the application has registered.
             WriteOperation::Unmark if product == Product::Own => {}
             WriteOperation::Unmark => {
                 let names = [&HEARTBEAT_METADATA_KEYS[..], &[SYNC_MARKER_METADATA_KEY]].concat();

@@ -83,7 +83,7 @@ impl RemoteConfigs {
         }
     }
 
-    /// All config names that the remote registry lists in a namespace, sorted.
+    /// The keys of all configs that the remote registry lists in a namespace, sorted.
     pub(super) fn names(&self, namespace: &NamespaceId) -> Vec<&ConfigKey> {
         let list = self.lists.get(namespace.as_str());
         list.into_iter().flat_map(|list| list.md5s.keys()).collect()

@@ -9,7 +9,7 @@ use domain::follow::{RemovalDecision, SYNC_TASK_FIELD_BYTES_MAX};
 /// Time without a response from the remote registry after which the data synced from it counts as stale, in
 /// milliseconds.
 const STALE_THRESHOLD_MS: i64 = 30_000;
-/// Maximum number of names in each list of the sync progress report.
+/// Maximum number of items in each list of the sync progress report.
 pub(super) const REPORTED_NAMES_MAX: usize = 100;
 
 /// Progress of the registry sync.

@@ -25,8 +25,9 @@ impl SyncWorker {
         !self.task.is_read_only && self.uses_secrets(key)
     }
 
-    /// Copies the secrets that a remote config pins, and returns the requests that pin the same versions. Other
-    /// references stay literal, so that a user of the remote registry cannot add a reference to a local secret.
+    /// Copies the secrets that a remote config pins, and returns requests to pin the same secret versions locally.
+    /// Other secret references stay literal text, so that a user of the remote registry cannot add a reference to a
+    /// local secret.
     pub(super) async fn copy_pinned_secrets(
         &self,
         client: &mut Client,
@@ -45,7 +46,8 @@ impl SyncWorker {
         }))
     }
 
-    /// Copies the secrets of a namespace to a read-only replica. Returns what the sync leaves out.
+    /// Copies the secrets of a namespace to a read-only replica. Returns a message for the configs or secrets that are
+    /// not synced.
     pub(super) async fn sync_secrets(
         &self,
         client: &mut Client,

@@ -1,9 +1,9 @@
 //! The loop that syncs one kind of resource: configs or services.
 //!
 //! With many resources, a full listing takes seconds. The loop therefore compares full listings at the start, and
-//! afterwards only what has changed. Both sides send change notifications. These do not cover new names, so the loop
-//! also polls the resource count every second. Full listings are repeated in the background to catch anything that was
-//! missed. The loop itself never waits for a notification connection or a background listing.
+//! afterwards only what has changed. Both sides send change notifications. These do not cover new configs or services,
+//! so the loop also polls the resource count every second. Full listings are repeated in the background to catch
+//! anything that was missed. The loop itself never waits for a notification connection or a background listing.
 
 use std::collections::HashSet;
 use std::convert::Infallible;
@@ -85,7 +85,7 @@ impl<K: WatchableKey> SyncContext<K> {
 /// A kind of resource that is synced (configs or services). A value of the implementing type holds the last known
 /// remote state of those resources.
 pub(super) trait SyncedKind: Sized + Send {
-    /// The name of one config or service.
+    /// The key that identifies one config or service.
     type Key: WatchableKey;
     /// The sync loop under which progress for this resource kind is reported.
     const LOOP_KIND: SyncLoopKind;

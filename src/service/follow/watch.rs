@@ -38,7 +38,7 @@ pub(super) const SYNC_MARKER_SERVICE: (&str, &str, &str) =
 /// A config or service to subscribe to, with the version that was last read. Services have no version.
 type WatchRequest<K> = (K, Option<Md5>);
 
-/// A config or service name that can be watched for notifications.
+/// A config or service key that can be watched for notifications.
 pub(super) trait WatchableKey: Clone + Ord + Hash + Send + Sync + 'static {
     /// The SDK module (config or naming) that the watch connections report to the server.
     const MODULE: ConnectionModule;
@@ -46,7 +46,7 @@ pub(super) trait WatchableKey: Clone + Ord + Hash + Send + Sync + 'static {
     /// The config or service that a notification is about. Notifications about services do not contain the
     /// namespace.
     fn from_notification(news: ChangeNotification) -> Option<Self>;
-    /// Subscribes to notifications. Returns the names that may have changed since they were read.
+    /// Subscribes to notifications. Returns the configs or services that may have changed since they were read.
     fn send_subscriptions(
         asker: RequestSender,
         wishes: &[WatchRequest<Self>],

@@ -136,7 +136,8 @@ async fn changes_are_pushed_once_with_current_state() {
     let mut pushes = send_due_pushes(&mut teller, &there);
     assert_eq!(pushes[0].1, FuzzyNotice::Change("b+g+public".to_owned(), true));
     assert_eq!(pushes.len(), 1);
-    // The name is deleted while a push reports its creation. It is not known whether the client has received that push.
+    // The config is deleted while a push reports its creation. It is not known whether the client has received that
+    // push.
     there.remove(&key("b"));
     teller.on_name_change(&key("b"), false);
     assert_eq!(send_due_pushes(&mut teller, &there), []);
@@ -208,7 +209,7 @@ async fn snapshot_install_pushes_diff_against_known_names() {
     assert_eq!(notified, [change("a", false), change("c", true)]);
 }
 
-/// A name that the client may no longer read was not deleted, so no deletion is pushed.
+/// A config that the client may no longer read was not deleted, so no deletion is pushed.
 #[tokio::test(start_paused = true)]
 async fn unreadable_names_are_omitted_until_permitted() {
     let mut teller = FuzzyNotifier::default();

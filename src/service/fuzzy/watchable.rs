@@ -1,4 +1,5 @@
-//! Kinds of names that patterns can match: configs in the replicated state, and services in the registry.
+//! Kinds of resources that fuzzy watch patterns can match: configs in the replicated state, and services in the
+//! registry.
 
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use engine::push::{FuzzyPattern, FuzzyPush, MATCHES_PER_PATTERN_MAX};
 /// Number of services that are scanned per acquisition of the registry lock; one batch takes about 20 µs.
 const SCAN_BATCH_SIZE: usize = 256;
 
-/// A kind of name that patterns can match, and how this node finds such names.
+/// A config or service key that fuzzy watch patterns can match, and how this node finds such keys.
 pub trait Watchable: GroupedKey {
     /// The fuzzy watches of this resource kind on this node.
     fn watch_registry(services: &Services) -> &Arc<FuzzyPush<Self>>;
@@ -26,14 +27,14 @@ pub trait Watchable: GroupedKey {
     /// The resource that permissions are checked against.
     fn resource(&self) -> Resource<'_>;
 
-    /// True if a config or service with this name exists.
+    /// True if a config or service with this key exists.
     fn exists(services: &Services, key: &Self) -> bool;
 
-    /// The names that match a pattern, up to one more than the limit. This may take long and must be called
-    /// from a blocking thread.
+    /// The configs or services that match a pattern, up to one more than the maximum number of matches. This may take
+    /// long and must be called from a blocking thread.
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<Self>;
 
-    /// Waits until this node has caught up with all data that a client could have seen at the given point in time.
+    /// Waits until this node has caught up with all data that a client could have seen at the given read point.
     fn wait_until_caught_up(
         services: &Services,
         asked: ReadPoint,

@@ -56,7 +56,7 @@ impl Configs {
         Some(entry.md5.to_string())
     }
 
-    /// The names of all configs in these namespaces. Blocks the thread.
+    /// The keys of all configs in these namespaces. Blocks the thread.
     pub(super) fn list_config_names(&self, namespaces: &BTreeSet<String>) -> Vec<migration::item::ItemName> {
         let mut names = Vec::new();
         for id in namespaces {

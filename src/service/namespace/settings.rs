@@ -16,7 +16,7 @@ use domain::state::Feature;
 use domain::syntax;
 use engine::error::{Error, Result};
 
-/// Maximum length of a config key that is marked as an expected difference between environments, in bytes.
+/// Maximum length of an environment-specific property key (a key within config content), in bytes.
 const KEY_BYTES_MAX: usize = 512;
 
 /// All settings of a namespace.
@@ -34,15 +34,15 @@ pub struct NamespaceSettingsView {
     errors: Vec<String>,
 }
 
-/// A change to namespace settings. Expected-difference keys are added and removed individually, so that two users can
-/// edit the list concurrently.
+/// A change to namespace settings. Environment-specific property keys are added and removed individually, so that two
+/// users can edit the list concurrently.
 #[derive(Debug, Default)]
 pub struct SettingsChange {
     /// The new colour: `Some(None)` removes it, and `None` keeps it.
     pub colour: Option<Option<Colour>>,
-    /// Config keys to mark as expected differences between environments.
+    /// Property keys to mark as environment-specific, so that their values may differ between environments.
     pub allowed: BTreeSet<String>,
-    /// Config keys to remove from the expected differences between environments.
+    /// Property keys that are no longer environment-specific.
     pub forbidden: BTreeSet<String>,
 }
 
@@ -70,8 +70,9 @@ impl Services {
         shown.collect()
     }
 
-    /// Changes the settings of a namespace. Changing the colour requires an administrator; changing the keys requires
-    /// write permission for all configs of the namespace. A new colour also replaces settings that cannot be parsed.
+    /// Changes the settings of a namespace. Changing the colour requires an administrator; changing the
+    /// environment-specific property keys requires write permission for all configs of the namespace. A new colour also
+    /// replaces settings that cannot be parsed.
     ///
     /// # Errors
     /// The caller does not have permission, the namespace does not exist, a limit is exceeded, or the Raft

@@ -63,7 +63,7 @@ pub struct NamingClient {
     discovery: Arc<Discovery>,
     stopping: Shutdown,
     format: ResponseFormat,
-    /// When the client was registered.
+    /// When this naming client was created for its connection.
     opened: Instant,
     watch: ClientSubscriptions,
     /// Whether the client has ever deregistered an instance, as it does on graceful shutdown.
@@ -186,8 +186,8 @@ impl NamingClient {
         });
     }
 
-    /// Re-registers this connection's instances where tombstones from other nodes hide them. Call this when the client
-    /// has proved that it is alive.
+    /// Re-registers this connection's instances that tombstones from other nodes have marked as deregistered. Call this
+    /// when the client has proved that it is alive.
     pub(in crate::service) fn reregister_hidden_instances(&self) {
         self.discovery
             .update_registry(|registry, now_ms| registry.reregister_hidden_instances(now_ms, &self.id));
@@ -409,7 +409,7 @@ impl NamingClient {
         &self.watch.naming_push().metrics
     }
 
-    /// True once this node knows all instances of a service.
+    /// True once this node has loaded all instances of a service.
     pub(in crate::service) fn is_service_loaded(&self, service: &ServiceKey) -> bool {
         self.discovery.service_readiness(service) == Readiness::Ready
     }
@@ -424,8 +424,8 @@ impl NamingClient {
         Some(self.opened + Duration::from_micros(held_until_us))
     }
 
-    /// The instance list to push now, with its version. `None` if the client already knows that state or is
-    /// not subscribed.
+    /// The instance list to push now, with its version. `None` if the client already has that version or is not
+    /// subscribed.
     pub(in crate::service) fn pending_push(&self, service: &ServiceKey) -> Option<(Timestamp, SharedJson)> {
         let (filter, known) = {
             let subscriptions = self.subscriptions();

@@ -235,7 +235,7 @@ impl ServiceRegistry {
         namespaces.into_iter().map(named).collect()
     }
 
-    /// Visits every listed service.
+    /// Visits every service that appears in service lists.
     pub(in crate::service) fn scan_all(&self, mut visit: impl FnMut(&Registry, &ServiceKey)) {
         let look = |registry: &Registry, _| registry.namespaces_with_services().collect::<Vec<_>>();
         for namespace in self.discovery.with_registry(look) {
@@ -265,7 +265,7 @@ impl ServiceRegistry {
         }
     }
 
-    /// A service with its settings and clusters; `None` if it is not listed.
+    /// A service with its settings and clusters; `None` if it does not appear in service lists.
     pub fn describe(&self, service: &ServiceKey) -> Option<ServiceDescription> {
         self.discovery.with_registry(|registry, _| {
             if !registry.is_listed(service) {

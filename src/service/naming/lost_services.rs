@@ -6,8 +6,8 @@
 //! operator dismisses is removed on all connected nodes. A second list keeps the services that recovered or were
 //! dismissed, for later investigation.
 //!
-//! Services that are not lost, but have recently become empty, are listed separately: the console must not report
-//! that all is healthy, and an application also deregisters if a bad config makes it shut down.
+//! Services whose last instance was recently deregistered are not lost, but are listed separately: the console must not
+//! report that all is healthy, and an application also deregisters if a bad config makes it shut down.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -58,7 +58,7 @@ pub struct UnavailableService {
     pub configs: Vec<ConfigKey>,
 }
 
-/// The latest services without instances, newest first.
+/// The services that most recently became empty, newest first.
 #[derive(Debug)]
 pub struct EmptyServices {
     /// The lost services.

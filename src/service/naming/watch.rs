@@ -6,7 +6,8 @@
 //! - A client that does not accept or acknowledge pushes delays no other client. It costs one dirty flag for each
 //!   changed service and receives the current lists later.
 //! - A connection carries one large list at a time. The next one is built after the acknowledgement.
-//! - A state that the client already knows, from a response or from a push that covered several changes, is not pushed.
+//! - An instance list that the client already has, from a response or from a push that covered several changes, is not
+//!   pushed.
 //! - During a subscription storm, the pushes to a client are sent in batches, so that they share a system call and
 //!   superseded lists are skipped.
 //! - Until this node has loaded all instances, nothing is pushed, because clients would trust an empty list.

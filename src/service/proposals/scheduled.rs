@@ -94,7 +94,7 @@ impl Proposals {
                     // The leader has published the proposal, or its schedule was cancelled.
                     () = changed => {}
                 },
-                // Wait until the schedule changes or the time may have been reached.
+                // Wait until the schedule changes or the scheduled time may have been reached.
                 Some(left) => {
                     let _changed = timeout(left.min(CHECK_INTERVAL), changed).await;
                 }

@@ -31,7 +31,7 @@ type ReadResult<T> = std::result::Result<T, ReadError>;
 pub struct ListedProposal {
     #[serde(flatten)]
     shown: ProposalView,
-    /// Whether the caller may write everything that the proposal changes.
+    /// Whether the caller may write every resource that the proposal changes.
     can_publish: bool,
     /// Whether another user has changed the proposal since it was opened. Only set when a single proposal is requested.
     #[serde(skip_serializing_if = "Option::is_none")]

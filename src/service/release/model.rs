@@ -26,10 +26,10 @@ pub struct ValidatedPublish {
 /// How the references to secrets in published content are treated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::service) enum References {
-    /// They are resolved if the namespace has secrets, and are literal text otherwise.
+    /// Secret references are resolved if the namespace has secrets, and are literal text otherwise.
     #[default]
     Detect,
-    /// The content was copied from a config that uses secrets, so they must resolve.
+    /// The content was copied from a config that uses secrets, so its secret references must resolve.
     Required,
     /// [`Publish::secrets`] is already final, as in an undo or a password rotation.
     Planned,
@@ -42,7 +42,7 @@ impl ValidatedPublish {
         self
     }
 
-    /// Pins exactly these secrets. With none, the content stays literal.
+    /// Pins exactly these secret versions. If there are none, secret references in the content stay literal text.
     pub(in crate::service) fn with_secrets(mut self, requests: Vec<PinRequest>) -> ValidatedPublish {
         (self.publish.secrets, self.references) = (requests, References::Planned);
         self
@@ -67,8 +67,8 @@ pub struct Release {
     pub(super) subject: Option<(NamespaceId, String)>,
     /// The positions of the steps whose references are not [`References::Detect`].
     pub(super) references: BTreeMap<usize, References>,
-    /// Whether the release only pins a new version of a secret. Its permission then applies instead of those of the
-    /// configs.
+    /// Whether the release only pins a new version of a secret. It then requires write permission for the secret
+    /// instead of for the configs.
     pub(super) is_rotation: bool,
 }
 

@@ -1,4 +1,5 @@
-//! The stage of the release pipeline that turns references to secrets into pin requests, and checks them.
+//! The stage of the release pipeline that validates references to secrets and turns them into pin requests. A pin
+//! request selects the version of a secret that a config version uses.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +20,7 @@ use domain::state::Feature;
 use engine::error::{Error, Result};
 
 impl Releases {
-    /// Whether [`Releases::pin_secrets`] has anything to do. This is all that a publish without secrets costs.
+    /// Whether [`Releases::pin_secrets`] must run. This check is the only overhead for a publish without secrets.
     pub(super) fn may_involve_secrets(&self, release: &Release) -> bool {
         let has_secrets = self.state.has_secrets();
         release.steps.iter().any(|step| match &step.change {
@@ -31,14 +32,15 @@ impl Releases {
         })
     }
 
-    /// Sets and checks the pin requests of each publish.
+    /// Selects and validates the secret versions that each publish of the release pins.
     pub(super) async fn pin_secrets(
         &self,
         caller: &Caller,
         release: &mut Release,
         warnings: &mut Vec<String>,
     ) -> Result<()> {
-        // Otherwise a stale node could miss the first secret of a namespace, and leave a reference literal.
+        // Catch up first: a stale node could miss the first secret of a namespace, and treat a reference as literal
+        // text.
         self.log.catch_up().await?;
         for (position, step) in release.steps.iter_mut().enumerate() {
             let BatchStepOperation::Publish(publish) = &mut step.change else {
@@ -65,7 +67,7 @@ impl Releases {
         Ok(())
     }
 
-    /// Returns the pin requests for the references in the content; none if the content stays literal.
+    /// Returns the pin requests for the secret references in the content; none if the references stay literal text.
     async fn detect_references(
         &self,
         caller: &Caller,
@@ -76,7 +78,8 @@ impl Releases {
         if !reference::is_in(&publish.content) {
             return Ok(Vec::new());
         }
-        // Whether the config had pins when it last had this content, as before a rollback or a change of attributes.
+        // Whether the config used secrets when it last had this content. This matters for a rollback, and for a change
+        // of only the attributes.
         let current = stored.iter().find(|version| version.md5() == publish.md5);
         let had_pins = match &current {
             Some(version) => Some(!version.pins().is_empty()),
@@ -113,7 +116,8 @@ impl Releases {
                 .map(|()| requests)
         });
         match requests {
-            // Content that was literal can always be published again, because applications may resolve it themselves.
+            // Content whose references were literal text can always be published again, because applications may
+            // resolve such references on their own.
             Err(_) if was_literal => Ok(Vec::new()),
             Err(Error::Invalid(reason)) => Err(Error::Invalid(format!(
                 "{}: {reason}",
@@ -123,7 +127,8 @@ impl Releases {
         }
     }
 
-    /// Checks the permissions and limits, and that the secrets exist. The state machine checks the latter again.
+    /// Checks the caller's permissions, the number of secrets, the resolved content size, and that the secrets exist.
+    /// The state machine checks their existence again.
     fn check_pin_requests(
         &self,
         caller: &Caller,
@@ -161,7 +166,8 @@ impl Releases {
         }
         check_resolved_size(&publish.content, |name| {
             let (id, access) = (SecretId::new(&namespace, name), SecretAccess(&self.access));
-            // The actual size would let an editor find the length of the value.
+            // Assume the maximum size: the actual size would reveal the length of the secret's value to a caller
+            // without permission.
             if !access.may_read(&caller.identity, &id) && access.check_write_permission(caller, &id).is_err()
             {
                 return VALUE_BYTES_MAX;
@@ -203,7 +209,7 @@ impl Releases {
                     .iter()
                     .any(|config| config.pins().get(name) == Some(version.number));
                 let value = match self.resolver.decrypt(&id, &version.value) {
-                    // The key of an old version may have been retired.
+                    // The encryption key of an old secret version may have been retired.
                     Err(_) if !is_pinned => continue,
                     value => value?,
                 };

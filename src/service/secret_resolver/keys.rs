@@ -1,4 +1,4 @@
-//! Which keys the members have, and which keys the configs need.
+//! Encryption keys for secrets: which ones the members have, and which ones the configs need.
 
 use std::collections::BTreeSet;
 
@@ -10,13 +10,13 @@ use domain::secret::{EncryptedValue, KeyFingerprint, SecretId, Secrets};
 use engine::error::{Error, Result};
 
 impl SecretResolver {
-    /// The keys of this node, in the order of its key file.
+    /// Fingerprints of this node's encryption keys, in the order of its key file.
     pub(in crate::service) fn fingerprints(&self) -> Vec<KeyFingerprint> {
         self.keys.get().fingerprints()
     }
 
-    /// Encrypts a value with the last key that every member has. A member that does not respond may not have the
-    /// newest key, so a key that configs already depend on is then preferred, and a warning is added.
+    /// Encrypts a secret value with the last key in the key file that every member has. A member that does not respond
+    /// may not have the newest key, so a key that configs already depend on is then preferred, and a warning is added.
     ///
     /// # Errors
     /// The members have no key in common.
@@ -68,7 +68,7 @@ impl SecretResolver {
             .ok_or_else(|| Error::Internal(format!("failed to encrypt secret {id}")))
     }
 
-    /// The keys of the secret versions that configs pin.
+    /// The encryption keys of the secret versions that configs pin.
     fn required_keys(&self) -> BTreeSet<KeyFingerprint> {
         let (versions, secrets) = (self.state.versions_with_secrets(), self.state.secrets());
         versions
@@ -77,14 +77,15 @@ impl SecretResolver {
             .collect()
     }
 
-    /// The config versions that this node cannot serve, because a key or a secret is missing.
+    /// The config versions that this node cannot serve, because an encryption key or a secret is missing.
     pub(in crate::service) fn unresolvable_versions(&self) -> Vec<SelectedVersion> {
         let mut versions = self.state.versions_with_secrets();
         versions.retain(|version| self.pinned_values(version).is_err());
         versions
     }
 
-    /// Problems that need an operator.
+    /// Problems that require operator action: a key file that failed to reload, and configs whose secrets cannot be
+    /// resolved.
     pub(in crate::service) fn problems(&self) -> Vec<String> {
         let failure = self.keys.failure().map(|failure| {
             format!("failed to reload RNACOS_SECRETS_KEY_FILE, so the previous keys stay in use: {failure}")
@@ -102,7 +103,7 @@ impl SecretResolver {
         failure.into_iter().chain(unresolvable).collect()
     }
 
-    /// Checks that this node has the keys for all versions of a config.
+    /// Checks that this node has the encryption keys for all versions of a config.
     pub(in crate::service) fn check_resolvable(&self, key: &ConfigKey) -> Result<()> {
         self.state
             .all_versions(key)
@@ -110,13 +111,13 @@ impl SecretResolver {
             .try_for_each(|version| self.pinned_values(&version).map(drop))
     }
 
-    /// Whether this node is missing a key for a config, and another member has it.
+    /// Whether this node is missing an encryption key for a config, and another member has it.
     pub async fn is_resolvable_only_elsewhere(&self, key: &ConfigKey) -> bool {
         let versions = self.state.all_versions(key).iter().collect();
         !self.resolvable_only_elsewhere(versions).await.is_empty()
     }
 
-    /// The gRPC connections that listen to a config which this node cannot resolve, but another member can.
+    /// The gRPC connections that listen to a config whose secrets this node cannot resolve, but another member can.
     pub async fn connections_to_redirect(&self) -> BTreeSet<String> {
         let versions = self.resolvable_only_elsewhere(self.unresolvable_versions()).await;
         let listeners = versions

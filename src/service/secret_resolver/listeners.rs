@@ -1,4 +1,4 @@
-//! Compares the MD5s that listeners report with resolved content, without revealing either.
+//! Compares the MD5s that listeners report with those of the content with resolved secrets, without revealing either.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use domain::secret::SecretReader;
 use engine::error::{Error, Result};
 use engine::push::ConfigWatcher;
 
-/// Interval at which permissions, keys and secrets are checked for changes.
+/// Interval at which permissions, encryption keys and secrets are checked for changes.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Maximum number of listener addresses that each node reports in an error message.
@@ -26,8 +26,8 @@ pub enum ServedMd5 {
     Stored(Option<Md5>),
     /// The client gets content with the values of secrets.
     Resolved(Md5),
-    /// The read would fail, because a permission or a key is missing. The client's MD5 is not compared. It is not
-    /// reported as changed either, because SDKs would repeat the failing read in a tight loop.
+    /// The read would fail, because a permission or an encryption key is missing. The client's MD5 is not compared. It
+    /// is not reported as changed either, because SDKs would repeat the failing read in a tight loop.
     Withheld,
 }
 
@@ -48,7 +48,7 @@ impl ServedMd5 {
 }
 
 impl ListenerCheck {
-    /// Checks all listeners of a config.
+    /// Creates a permission check that covers all listeners of a config.
     pub(in crate::service) fn new<'a>(
         key: &ConfigKey,
         names: impl Iterator<Item = &'a str>,
@@ -62,7 +62,7 @@ impl ListenerCheck {
         }
     }
 
-    /// Checks the listeners that can receive a publish.
+    /// Creates a permission check that covers the listeners that can receive a publish.
     pub(in crate::service) fn for_publish(publish: &Publish) -> ListenerCheck {
         ListenerCheck {
             rule: match &publish.version {
@@ -135,8 +135,8 @@ impl SecretResolver {
         })
     }
 
-    /// Notifies listeners once a new permission, key or secret lets them read a change that was withheld. Never
-    /// returns.
+    /// Notifies listeners once a new permission, encryption key or secret lets them read a config change that they
+    /// could not read before. Never returns.
     pub async fn notify_after_access_changes(&self) {
         let inputs = || {
             (

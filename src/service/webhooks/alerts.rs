@@ -155,8 +155,8 @@ impl WebhookAlerts {
         left_out as u64
     }
 
-    /// The alerts to store with the webhook's delivery position; `None` until the receiver has accepted
-    /// everything.
+    /// The alerts to store with the webhook's delivery position; `None` until the receiver has accepted all queued
+    /// alert notifications.
     pub(super) fn alerts_to_persist(&self) -> Option<BTreeSet<Alert>> {
         if !self.waiting.is_empty() {
             return None;

@@ -36,7 +36,7 @@ pub enum WebhookEventKind {
     Proxy,
 }
 
-/// The events that a webhook subscribes to. Empty strings and lists match everything, and `*` is a wildcard.
+/// The events that a webhook subscribes to. Empty strings and lists match all events, and `*` is a wildcard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",

@@ -22,7 +22,7 @@ pub(crate) enum Staleness {
     /// The state is not stale.
     #[default]
     None,
-    /// The node has no leader, and knows of no entry that it is missing.
+    /// The node has no leader, and knows of no log entry that it is missing.
     Isolated,
     /// The node was lagging, and now reaches neither a leader nor an up-to-date peer. In that case stale data is better
     /// than none.

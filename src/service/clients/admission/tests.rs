@@ -42,7 +42,7 @@ fn pending_request(is_write: bool, exemption: Option<ExemptRequest>) -> PendingR
     }
 }
 
-/// Random reads, writes and deregistrations arrive on one connection, under a random limit that is removed at some
+/// Random reads, writes and deregistrations arrive on one connection, under a random rate limit that is removed at some
 /// point. Each request starts or is rejected within the maximum wait. Requests start in order, except that an exempt
 /// request may overtake reads. Nothing starts while a delayed write is in progress, and no exempt request is rejected.
 #[tokio::test(start_paused = true)]

@@ -1,5 +1,5 @@
 //! Clock skew between members. The state comparison queries each member once a second, so its responses also carry the
-//! time.
+//! member's wall-clock time.
 //!
 //! Small skew is only reported. It matters because operators compare timestamps in logs and histories, and each node
 //! uses its own clock to decide whether a login token has expired. `service::base::wall_clock` handles large skew.
@@ -100,7 +100,7 @@ mod tests {
         );
         round(&mut clocks, 100_900);
         assert!(clocks.warnings(NodeId(1)).is_empty());
-        // The response took 3 s, so the time may have been read at any point in that interval.
+        // The response took 3 s, so the peer's clock may have been read at any point in that interval.
         let slow = ClockOffset::measure(102_400, 100_000, 103_000).expect("an offset");
         assert!(!slow.is_skewed(), "{slow:?}");
     }

@@ -16,7 +16,8 @@ use engine::cluster::Divergence;
 /// State digests reported by a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct MemberDigests {
-    /// Identifies the member's current process run. Entries that it reported before a restart may have been lost.
+    /// The member's boot number (the count of process starts). Log entries that it reported before a restart may have
+    /// been lost.
     pub(super) boot: Boot,
     /// Version of the digest algorithm. Only digests of the same version can be compared.
     pub(super) digest_version: u32,

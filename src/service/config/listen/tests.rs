@@ -141,7 +141,7 @@ impl ConfigStateSource for ScriptedNode {
     }
 }
 
-/// Builds a listen request from pairs of config name and content; empty content means that the client has no version.
+/// Builds a listen request from pairs of Data ID and content; empty content means that the client has no version.
 fn listen_request(listened: &[(&str, &str)]) -> ListenRequest {
     let entries = listened.iter().map(|(name, content)| ListenedConfig {
         key: key(name),

@@ -28,7 +28,7 @@ const RUST_SDK_PREFIX: &str = "Nacos-Rust-Client";
 const LISTEN_REQUEST_DEADLINE: Duration = Duration::from_secs(70);
 
 /// Maximum number of speculative notifications, for configs that a client has not reported. The client finds additional
-/// changes at its next comparison. Notifying it of everything in a busy namespace would be too expensive.
+/// changes at its next comparison. Notifying it of every change in a busy namespace would be too expensive.
 const SPECULATIVE_NOTIFICATIONS_MAX: usize = 1_000;
 
 /// Properties of a client that listens to configs.
