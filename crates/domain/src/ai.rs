@@ -38,7 +38,7 @@ pub fn array_field<'a>(object: &'a JsonObject, name: &str) -> &'a [Value] {
         .map_or(&[], Vec::as_slice)
 }
 
-/// Removes null fields. Nacos clients write all fields, and readers treat a missing field as null.
+/// Removes null fields. Nacos clients write all fields, and a missing field is parsed as null.
 pub fn without_nulls(mut object: JsonObject) -> JsonObject {
     object.retain(|_, value| !value.is_null());
     object

@@ -31,7 +31,7 @@ const MANIFEST_BYTES_MAX: u64 = 64 << 20;
 /// Entry that lists the configs which the format cannot represent.
 const SKIPPED_CONFIGS_ENTRY: &str = "not-exported.txt";
 
-/// Name and attributes of a config, without its content.
+/// Group, Data ID and attributes of a config, without its content.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConfigDescriptor {
     /// Group of the config.
@@ -65,9 +65,9 @@ impl<W: Write> Writer<W> {
         }
     }
 
-    /// Adds a config. The V1 manifest cannot store an encrypted data key, so a config with a key is skipped: it could
-    /// not be decrypted. A config that uses secrets is always skipped, because Nacos would serve its
-    /// references unresolved. The archive then has an entry that lists the skipped configs.
+    /// Adds a config. The V1 manifest cannot store an encrypted data key, so a config that has one is skipped: it could
+    /// not be decrypted. A config that uses secrets is always skipped, because Nacos would serve its references
+    /// unresolved. The archive then has an entry that lists the skipped configs.
     ///
     /// # Errors
     /// Writing to the destination fails.

@@ -1,11 +1,11 @@
 //! The config domain model, without I/O.
 //!
-//! - [`Entry`] contains the data that readers of a config need, prepared once per write. [`GrayVersion`] is a gray
-//!   version, which only some clients see. [`ConfigHistoryRow`] is an earlier version.
+//! - [`Entry`] contains the content and metadata that are served for a config, precomputed once per write.
+//!   [`GrayVersion`] is a gray version, which only some clients see. [`ConfigHistoryRow`] is an earlier version.
 //! - [`Attributes`](crate::model::Attributes) is the metadata of a version.
 //! - [`change`] contains the rules for publishing and removing. They are pure functions, so all nodes that apply the
 //!   same log get the same configs. [`batch`] applies several changes atomically.
-//! - [`Store`] holds the applied configs in memory, shared by all readers.
+//! - [`Store`] holds the applied configs in memory, shared by all reading threads.
 //! - [`Query`] selects configs from the store.
 //! - [`ClientConfigVersion`] is the version of a config that a client reports to have.
 //!

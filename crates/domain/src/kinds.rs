@@ -81,13 +81,13 @@ kinds! {
     ApprovalRule: "approval rules",
     /// How a namespace handles syntax errors.
     SyntaxRule: "syntax rules",
-    /// The color of a namespace, and its environment-specific config keys.
+    /// The color of a namespace, and the property keys whose values are environment-specific.
     NamespaceSetting: "namespace settings",
     /// The quota of a namespace or group.
     Quota: "quotas",
     /// A naming switch (a global setting of the service registry).
     Switch: "switches",
-    /// A webhook and its position in the audit log.
+    /// A webhook and its delivery cursor in the audit log.
     Webhook: "webhooks",
     /// A limit on the requests or connections of matching clients.
     ClientLimit: "client limits",
@@ -173,7 +173,7 @@ pub enum WebhookTopic {
 pub enum ApprovalScope {
     /// Approval rules apply.
     Yes,
-    /// Only rules that explicitly name the group apply, because applications write this object kind
+    /// Only approval rules that explicitly name the group apply, because applications write this object kind
     /// automatically.
     IfNamed,
     /// Approval rules do not apply.
@@ -193,7 +193,7 @@ pub enum CountLimit {
         max: usize,
         /// What is counted, such as `versions of one prompt`.
         subject: &'static str,
-        /// Advice for the user when the limit is reached.
+        /// Advice for the user when the maximum count is reached.
         advice: &'static str,
     },
 }
@@ -381,7 +381,8 @@ impl StoredKind {
             Membership | Session | History | Service | Instance | Override | Proposal | SyntaxRule
             | NamespaceSetting | Quota | Switch | Webhook | ClientLimit | User | Role | Permission
             | Token | LoginSetting | SigningSecret | Audit | Lock | Follow => ApprovalScope::No,
-            // A new version takes effect only through a release of the configs that use it, and rules apply to those.
+            // A new secret version takes effect only through a release of the configs that use it, and approval rules
+            // apply to those configs.
             Secret => ApprovalScope::No,
         }
     }

@@ -90,7 +90,7 @@ pub struct Holder {
     pub lease_ms: u64,
     /// Fencing token: the log index of the entry that granted the lock. It is higher than that of all earlier holders.
     pub token: u64,
-    /// Log index of the latest renewal.
+    /// Log index of the latest lease renewal.
     pub renewed: u64,
 }
 
@@ -101,7 +101,7 @@ pub struct Waiter {
     pub owner: Box<str>,
     /// The connection that is notified when the lock is free.
     pub connection: Box<str>,
-    /// Maximum time to wait.
+    /// Maximum time to wait for the lock, in milliseconds.
     pub wait_ms: u64,
     /// Log index of the entry that enqueued the client.
     pub since: u64,

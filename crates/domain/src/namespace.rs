@@ -195,7 +195,8 @@ impl Namespaces {
     }
 }
 
-/// Maximum number of config keys per namespace that can be marked as expected to differ between environments.
+/// Maximum number of property keys (within config content) per namespace that can be marked as expected to differ
+/// between environments.
 pub const ENVIRONMENT_SPECIFIC_KEYS_MAX: usize = 200;
 
 /// A colour that distinguishes a namespace in the console.
@@ -226,8 +227,8 @@ pub enum Colour {
 pub struct Settings {
     /// Colour of the namespace.
     pub colour: Option<Colour>,
-    /// Environment-specific config keys, such as database addresses. They keep their values when the console copies
-    /// content from another environment.
+    /// Property keys within config content whose values are environment-specific, such as database addresses. They keep
+    /// their values when the console copies content from another environment.
     pub may_differ: BTreeSet<String>,
 }
 

@@ -1,17 +1,17 @@
-//! The service registry as pure logic: which instances exist, which node reported them, and what readers see.
+//! The service registry as pure logic: which instances exist, which node reported them, and what consumers see.
 //!
 //! - [`Instance`] is what a client registers. [`Record`] is what one node reports about an instance.
-//! - Each node changes only its own records, so two nodes never change the same one. The [`Origin`] of a record is the
-//!   node that wrote it, plus a boot number that increases with each start of that node's registry.
-//! - If several nodes report the same instance, readers see the record with the highest [`Timestamp`]. A
+//! - Each node changes only its own instance records, so two nodes never change the same one. The [`Origin`] of a
+//!   record is the node that wrote it, plus a boot number that increases with each start of that node's registry.
+//! - If several nodes report the same instance, consumers see the record with the highest [`Timestamp`]. A
 //!   timestamp is the logical time of the client's operation. Nodes exchange their clock values and advance
 //!   to the highest one, so timestamps from different nodes are comparable.
 //! - Each node numbers its changes ([`Revision`]). A peer acknowledges the last revision it received and is sent the
 //!   later changes ([`Batch`]). Nodes also compare digests of buckets of services. If a digest differs, the peer is
 //!   sent all records of that bucket ([`BucketPage`]).
-//! - [`Registry`] contains the records of this node and replicas of those of all other nodes. Its inputs are client
-//!   requests, the time, changes from peers, and the replicated state (persistent instances and operator settings:
-//!   [`OperatorSettings`]). Its outputs are [`RegistryEvent`]s and a [`View`] for each reader.
+//! - [`Registry`] contains the instance records of this node and replicas of those of all other nodes. Its inputs are
+//!   client requests, the current time, changes from peers, and the replicated state (persistent instances and operator
+//!   settings: [`OperatorSettings`]). Its outputs are [`RegistryEvent`]s and a [`View`] for each query.
 //!
 //! This module reads no clock, never blocks and does no I/O. The caller passes monotonic times in milliseconds, so a
 //! test can simulate many nodes in one loop.

@@ -5,7 +5,7 @@
 //! are delayed first and rejected only as a last resort, because SDKs retry a rejected request immediately.
 //!
 //! - `fair_share`: throttles the busiest clients until the node keeps up again. It needs no configuration.
-//! - `limit`: the limits that operators set.
+//! - `limit`: the rate and connection limits that operators set.
 //! - `rate_limiter`: the per-client rate limiter that both use.
 //! - `proxies`: distinguishes a proxy restart from the shutdown of the applications behind it.
 
@@ -36,8 +36,8 @@ pub const RESPONSE_BYTES_PER_COST_UNIT: usize = 64 << 10;
 
 /// Burst allowance of a client limit: a client may send this duration's worth of requests without delay.
 const RATE_LIMIT_BURST_DURATION: Duration = Duration::from_secs(10);
-/// Maximum number of clients tracked for fair-share quotas, and separately for limits. Additional clients are not
-/// delayed until an entry is free.
+/// Maximum number of clients tracked for fair-share quotas, and separately for client limits. Additional clients are
+/// not delayed until an entry is free.
 const RATE_LIMIT_TRACKED_CLIENTS_MAX: usize = 32_768;
 
 /// Identifies a client for rate limiting.
@@ -66,7 +66,7 @@ pub struct Request<'a> {
 /// Reason why a request does not start immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ThrottleReason {
-    /// The node is overloaded, and the client has used up its quota.
+    /// The node is overloaded, and the client has used up its fair-share quota.
     Pressure,
     /// The request exceeds the client limit with this ID.
     Limit(u32),
@@ -86,7 +86,7 @@ impl fmt::Display for ThrottleReason {
 pub enum AdmissionDecision {
     /// The request starts immediately.
     Admit,
-    /// The request starts immediately, but exceeds the observe-only limit with this ID.
+    /// The request starts immediately, but exceeds the observe-only client limit with this ID.
     Observed(u32),
     /// The request starts after this delay, which is at most [`THROTTLE_DELAY_MAX`].
     Wait(Duration, ThrottleReason),
@@ -94,13 +94,14 @@ pub enum AdmissionDecision {
     Reject(ThrottleReason),
 }
 
-/// The quotas and limits of one node. All times are monotonic, relative to an arbitrary fixed instant.
+/// The fair-share quotas and client limits of one node. All times are monotonic, relative to an arbitrary fixed
+/// instant.
 #[derive(Debug, Default)]
 pub struct AdmissionController {
     fair_share: FairShareThrottle,
     /// The client limits with their IDs and parsed addresses.
     limits: Vec<(u32, Option<Subnet>, Limit)>,
-    /// For each limit and client: the rate limiters for all requests and for writes.
+    /// For each client limit and client: the rate limiters for all requests and for writes.
     rate_limiters: HashMap<(u32, Client), [GcraLimiter; 2]>,
 }
 
@@ -115,7 +116,7 @@ impl AdmissionController {
         self.is_under_pressure() || !self.limits.is_empty()
     }
 
-    /// Replaces the limits. Client usage is preserved for the limits that remain.
+    /// Replaces the client limits. Client usage is preserved for the limits that remain.
     pub fn set_limits(&mut self, limits: Vec<(u32, Limit)>) {
         let parsed = limits.into_iter().filter_map(|(number, limit)| {
             let network = limit.parse_subnet().ok()?;

@@ -151,7 +151,7 @@ pub struct Proposal {
     pub kept_bytes: u64,
 }
 
-/// The rules that a proposal would set. Relaxing rules requires the approvals that the existing rules demand.
+/// The approval rules that a proposal would set. Relaxing rules requires the approvals that the existing rules demand.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -260,7 +260,7 @@ pub enum Edit {
         /// ID of the finished proposal.
         id: u64,
     },
-    /// Sets the rules of a namespace, unless that requires approvals.
+    /// Sets the approval rules of a namespace, unless that requires approvals.
     SetRules(ProposedRules),
 }
 

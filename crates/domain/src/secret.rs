@@ -1,7 +1,7 @@
 //! Secrets: encrypted values that configs refer to by name.
 //!
-//! A secret is a list of immutable versions. A config pins one version of each secret that it refers to, so a new
-//! value reaches applications only through a release. This crate handles only ciphertext, and never has a key.
+//! A secret is a list of immutable versions. A config pins one version of each secret that it refers to, so a new value
+//! reaches applications only through a release. This crate handles only ciphertext, and never has an encryption key.
 
 pub mod listing;
 pub mod reference;
@@ -18,13 +18,13 @@ use crate::model::{ConfigKey, NamespaceId, SecretPins};
 
 /// Maximum number of secrets in a cluster.
 pub const SECRETS_MAX: usize = 10_000;
-/// Maximum size of a value, in bytes.
+/// Maximum size of a secret's value, in bytes.
 pub const VALUE_BYTES_MAX: usize = 64 << 10;
 /// Maximum length of a secret name.
 pub const NAME_LENGTH_MAX: usize = 128;
 /// Maximum number of secrets that one config version refers to.
 pub const SECRETS_PER_CONFIG_MAX: usize = 100;
-/// Number of newest versions that are retained even if nothing pins them.
+/// Number of newest versions of a secret that are retained even if no config or proposal pins them.
 pub const RECENT_VERSIONS: usize = 5;
 /// Maximum number of versions of a secret, including the pinned ones. They must fit into one log entry.
 pub const VERSIONS_MAX: usize = 100;
@@ -84,7 +84,7 @@ impl fmt::Display for KeyFingerprint {
 /// A value encrypted with AES-256-GCM.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EncryptedValue {
-    /// The key that encrypted the value.
+    /// Fingerprint of the encryption key that encrypted the value.
     pub key: KeyFingerprint,
     /// The random nonce. It also identifies the value.
     pub nonce: [u8; 12],
@@ -117,7 +117,8 @@ pub struct SecretVersion {
 pub struct Secret {
     /// The versions, oldest first.
     pub versions: Vec<SecretVersion>,
-    /// The version that a new reference pins. Newer versions await approval or their scheduled time, or were reverted.
+    /// The released version, which a config pins when it adds a reference to the secret. Newer versions await approval
+    /// or their scheduled time, or were reverted.
     pub released: u64,
 }
 
@@ -182,7 +183,7 @@ impl Secrets {
         self.by_id.is_empty()
     }
 
-    /// Total size of all versions, in bytes.
+    /// Total ciphertext size of all secret versions, in bytes.
     pub fn ciphertext_bytes(&self) -> usize {
         self.ciphertext_bytes
     }
@@ -197,7 +198,8 @@ impl Secrets {
         self.ciphertext_bytes -= old.map_or(0, |old| old.ciphertext_bytes());
     }
 
-    /// Selects the versions that a publish pins. `current` returns the version of a secret that the config pins now.
+    /// Selects the secret versions that a publish pins. `current` returns the version of a secret that the config pins
+    /// now.
     ///
     /// # Errors
     /// A requested secret or version does not exist.
@@ -230,7 +232,7 @@ impl Secrets {
 pub struct PinRequest {
     /// Name of the secret.
     pub name: String,
-    /// The version to pin.
+    /// The secret version to pin.
     pub version: PinnedVersion,
 }
 
@@ -255,7 +257,8 @@ pub enum PinnedVersion {
     CurrentOrReleased,
     /// This version, which becomes the released version.
     Exact(u64),
-    /// This version, unless a newer one is in use. Of two concurrent rotations, the newer version therefore wins.
+    /// This version, unless the config already pins a newer one. Of two concurrent rotations, the newer version
+    /// therefore wins.
     AtLeast(u64),
 }
 
@@ -275,11 +278,11 @@ pub enum SecretEdit {
     /// Adds a version; the state machine assigns its number. It is released immediately only if no config pins the
     /// secret.
     Put(SecretVersion),
-    /// Replaces all versions with those of the primary cluster.
+    /// Replaces all versions with those synced from the primary cluster.
     Copy(Secret),
     /// Removes the secret, unless a config or an open proposal uses it.
     Remove,
-    /// Only records in the audit log that this config was exported with the value.
+    /// Only records in the audit log that this config was exported with the secret's value.
     Export(ConfigKey),
 }
 
@@ -302,7 +305,7 @@ pub enum SecretError {
     TooManyVersions,
 }
 
-/// The login of a client that listens to configs.
+/// The authenticated identity of a config listener, used to check its permissions for secrets.
 pub trait SecretReader: fmt::Debug + Send + Sync {
     /// Whether the client may currently read the config with the values of these secrets.
     fn may_read(&self, key: &ConfigKey, pins: &SecretPins) -> bool;

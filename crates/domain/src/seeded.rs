@@ -38,7 +38,7 @@ pub enum Bug {
     /// `listen-blind`: over gRPC, a new listen request is not compared with the current version, so the
     /// client does not learn of changes made while it was disconnected.
     ListenBlind,
-    /// `clients-unasked`: a query for the configs held by clients returns an empty result.
+    /// `clients-unasked`: a query for the config versions that clients have cached returns an empty result.
     ClientsUnasked,
     /// `fuzzy-never-told`: clients that watch a pattern get the initial matches but no later changes.
     FuzzyNeverNotified,
@@ -70,7 +70,7 @@ pub enum Bug {
     PagesIgnored,
     /// `persistent-forgotten`: a persistent instance is only kept in the memory of the node that received the request.
     PersistentForgotten,
-    /// `empty-at-once`: a restarted node returns empty lists for three seconds, and then its data.
+    /// `empty-at-once`: a restarted node returns empty lists for three seconds, and then its instances.
     EmptyAtOnce,
     /// `login-forgotten`: over gRPC, a request that needs no login, such as a health check, clears the login of its
     /// connection if it carries no credentials.

@@ -81,9 +81,9 @@ pub const FEATURE_LEVEL_MAX: u32 = 5;
 /// Feature level of a new cluster.
 pub const FEATURE_LEVEL_MIN: u32 = 1;
 
-// The results of commands depend on the limits from here to `OVERRIDE_METADATA_BYTES_MAX`, and on those in
-// `command.rs` and `dedup.rs`. They are part of the Raft log format: a node with another value would end up
-// with different tables. So they can only change together with a new feature level (`tests/limits.rs`).
+// The results of Raft commands depend on the limits from here to `OVERRIDE_METADATA_BYTES_MAX`, and on those in
+// `command.rs` and `dedup.rs`. They are part of the Raft log format: a node with another value would end up with
+// different tables. So they can only change together with a new feature level (`tests/limits.rs`).
 
 /// Maximum length of a config's table key in bytes. Valid names are far shorter.
 pub const KEY_BYTES_MAX: usize = 4_096;
@@ -227,8 +227,8 @@ impl State {
         &self.tables
     }
 
-    /// Makes everything applied so far durable and returns the durable log position. The log may be compacted
-    /// up to it.
+    /// Makes all changes applied so far durable and returns the durable log position. The log may be compacted up to
+    /// it.
     ///
     /// # Errors
     /// A write or sync failed. Both are fatal: the state must not be used afterwards.

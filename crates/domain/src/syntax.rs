@@ -1,6 +1,6 @@
 //! Syntax checks for config content: JSON, YAML, TOML, XML and properties.
 //!
-//! The reference is what applications can read. Content that their parsers accept is never rejected
+//! The checks match the parsers that applications use. Content that those parsers accept is never rejected
 //! (`tests/suites/syntax` compares both on random input); where those parsers disagree with a standard, they take
 //! precedence. Conversely, some content passes that an application rejects, for example numbers out of its range.
 //! docs/guides/validate-syntax.md lists these cases.

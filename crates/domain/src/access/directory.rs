@@ -168,7 +168,7 @@ pub enum DirectoryEdit {
 /// Reason why a change to users, roles or permissions is rejected. Nothing was changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum DirectoryError {
-    /// The user, binding or secret already exists.
+    /// The user, role binding, API token or signing secret already exists.
     #[error("the user, role assignment, API token or signing secret already exists")]
     Exists,
     /// There is no such user.
@@ -226,7 +226,7 @@ pub enum DirectoryChange {
     Initialized,
     /// The secret that signs tokens.
     Secret(Arc<str>),
-    /// Whether applications need a login.
+    /// Whether applications must authenticate.
     LoginsRequired(bool),
     /// The new data of an API token; `None` for a revoked one.
     Token(Arc<str>, Option<ApiToken>),
@@ -387,8 +387,8 @@ impl Directory {
         if self.secret.is_some() && self.secrets.is_up_to_date(&change.cluster, &change.configured) {
             return Vec::new();
         }
-        // Keep the secret until an administrator exists: no tokens have been issued yet, and the setup code in the
-        // server log is derived from the secret.
+        // Keep the signing secret until an administrator exists: no tokens have been issued yet, and the setup code in
+        // the server log is derived from the secret.
         let is_replaced = self.initialized || self.secret.is_none();
         let before = self.secret.as_ref().filter(|_| is_replaced);
         let after = self.secrets.with_change_applied(change, before, index);
@@ -591,7 +591,8 @@ impl Directory {
         self.roles.get(user).is_some_and(|roles| roles.contains(role))
     }
 
-    /// Returns whether one of the roles permits the action. The role [`ADMINISTRATOR_ROLE`] permits everything.
+    /// Returns whether one of the roles permits the action. The role [`ADMINISTRATOR_ROLE`] permits every action except
+    /// reading the value of a secret.
     pub fn permits_action<'r>(
         &self,
         roles: impl Iterator<Item = &'r str>,
@@ -753,7 +754,7 @@ impl Directory {
     }
 }
 
-/// Adds a value to the set of a key or removes it. A key with an empty set is removed.
+/// Adds a value to, or removes it from, the set under a map key. A map entry whose set is empty is removed.
 fn update_set_membership<T: Ord + Clone>(
     sets: &mut BTreeMap<Arc<str>, Arc<BTreeSet<T>>>,
     key: Arc<str>,

@@ -1,8 +1,8 @@
 //! Encoding and parsing of JSON Web Tokens (RFC 7515, 7519), issued by this cluster or by identity providers.
 //!
-//! IMPORTANT: this module does not verify signatures. The caller's key determines the algorithm, never the token.
-//! Otherwise an attacker could forge a token by specifying the algorithm `none`, or `HS256` with a public key as the
-//! secret.
+//! IMPORTANT: this module does not verify signatures. The caller's verification key determines the algorithm; the
+//! token's header never does. Otherwise an attacker could forge a token by specifying the algorithm `none`, or `HS256`
+//! with a public key as the secret.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

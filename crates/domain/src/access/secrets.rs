@@ -13,10 +13,10 @@
 
 use std::sync::Arc;
 
-/// Maximum number of configured secrets that the cluster stores. Part of the Raft log format.
+/// Maximum number of configured signing secrets that the cluster stores. Part of the Raft log format.
 pub const CONFIGURED_SECRETS_MAX: usize = 8;
 
-/// Maximum number of retired secrets; above this limit, the oldest are dropped. Part of the Raft log format.
+/// Maximum number of retired signing secrets; above this limit, the oldest are dropped. Part of the Raft log format.
 const RETIRED_SECRETS_MAX: usize = 16;
 
 /// Maximum length of a signing secret in bytes.
@@ -25,12 +25,12 @@ pub const SECRET_LENGTH_MAX: usize = 4_096;
 /// Token signing secrets other than the one that the cluster generated. All are base64-encoded.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct TokenSecrets {
-    /// Name of the cluster for which the cluster secret was generated; empty before feature level 3. If it differs from
+    /// Name of the cluster that generated the current signing secret; empty before feature level 3. If it differs from
     /// the name of the running cluster, the state was restored from a backup.
     pub cluster: Arc<str>,
     /// Log index at which `cluster` was set.
     pub since: u64,
-    /// Secrets configured in the node settings.
+    /// Signing secrets configured in the node settings.
     pub configured: Vec<Arc<str>>,
     /// Secrets that no longer sign tokens, newest last.
     pub former: Vec<RetiredSecret>,
@@ -45,22 +45,22 @@ pub struct RetiredSecret {
     pub until_s: u64,
 }
 
-/// A change of the stored secrets, proposed by a node whose settings or cluster name differ from the
-/// replicated state.
+/// A change of the stored signing secrets, proposed by a node whose settings or cluster name differ from the replicated
+/// state.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretsChange {
     /// Name of the cluster.
     pub cluster: Box<str>,
     /// A newly generated signing secret for the cluster.
     pub generated: Box<str>,
-    /// Secrets configured in the settings of the node.
+    /// Signing secrets configured in the settings of the proposing node.
     pub configured: Vec<Box<str>>,
-    /// Time until which the previous secrets are accepted, as Unix time in seconds.
+    /// Time until which the previous signing secrets are accepted, as Unix time in seconds.
     pub until_s: u64,
 }
 
 impl TokenSecrets {
-    /// Returns whether the replicated state already matches this cluster name and these configured secrets.
+    /// Returns whether the replicated state already matches this cluster name and these configured signing secrets.
     pub fn is_up_to_date(&self, cluster: &str, set: &[Box<str>]) -> bool {
         *self.cluster == *cluster
             && self
@@ -70,7 +70,7 @@ impl TokenSecrets {
                 .eq(set.iter().map(AsRef::as_ref))
     }
 
-    /// Returns whether any retired secret has expired.
+    /// Returns whether any retired signing secret has expired.
     pub fn has_expired_secret(&self, now_s: u64) -> bool {
         self.former.iter().any(|former| former.until_s <= now_s)
     }
@@ -119,7 +119,7 @@ impl TokenSecrets {
         }
     }
 
-    /// Returns a copy without the retired secrets that have expired.
+    /// Returns a copy without the retired signing secrets that have expired.
     pub(super) fn without_expired(&self, now_s: u64) -> TokenSecrets {
         let mut left = self.clone();
         left.former.retain(|former| former.until_s > now_s);
@@ -157,7 +157,7 @@ mod tests {
 
     const GRACE_PERIOD_END_S: u64 = 500;
 
-    /// The signing secrets after a change, where `created` is the current cluster secret.
+    /// The signing secrets after a change, where `created` is the current cluster-generated secret.
     fn secrets_after_change(
         before: &TokenSecrets,
         cluster: &str,

@@ -36,7 +36,7 @@ pub struct Claims {
     /// [`super::User::tokens_since`].
     #[serde(rename = "at")]
     pub issued: u64,
-    /// Name of the issuing cluster, as in [`super::TokenSecrets`]. `None` if unknown.
+    /// Name of the issuing cluster, as in [`super::TokenSecrets`]. `None` if the token has no such claim.
     #[serde(rename = "cl", default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<Box<str>>,
     /// Set in web console tokens. Other tokens are never renewed.
@@ -77,7 +77,7 @@ pub enum KeyError {
     WellKnown,
 }
 
-/// The secrets of a cluster. The first one signs new tokens; tokens signed with any of them are accepted.
+/// The token signing secrets of a cluster. The first one signs new tokens; tokens signed with any of them are accepted.
 pub struct TokenKeys {
     signing_key: SigningKey,
     accepted: Vec<VerificationKey>,
@@ -87,12 +87,12 @@ pub struct TokenKeys {
 
 struct VerificationKey {
     key: SigningKey,
-    /// Time from which the key is no longer accepted, as Unix time in seconds.
+    /// Time from which tokens signed with this key are rejected, as Unix time in seconds.
     until_s: u64,
 }
 
 impl TokenKeys {
-    /// Parses comma-separated base64 secrets.
+    /// Parses comma-separated signing secrets in base64.
     ///
     /// # Errors
     /// One of the secrets is invalid.
@@ -111,12 +111,13 @@ impl TokenKeys {
         })
     }
 
-    /// The secrets in base64. The first one signs new tokens.
+    /// The signing secrets in base64. The first one signs new tokens.
     pub fn secrets(&self) -> &[Box<str>] {
         &self.secrets
     }
 
-    /// Accepts an additional secret until `until_s` (Unix time in seconds). An invalid secret is ignored.
+    /// Accepts tokens signed with an additional secret until `until_s` (Unix time in seconds). An invalid secret is
+    /// ignored.
     pub fn add_accepted_secret(&mut self, secret: &str, until_s: u64) {
         if let Ok(key) = SigningKey::parse(secret) {
             self.accepted.push(VerificationKey { key, until_s });
@@ -214,7 +215,7 @@ impl SigningKey {
     }
 }
 
-/// Encodes bytes in base64, as secrets are written in the settings and the replicated state.
+/// Encodes bytes in base64, as signing secrets are written in the settings and the replicated state.
 pub fn encode_base64(bytes: &[u8]) -> String {
     BASE64_STANDARD.encode(bytes)
 }

@@ -12,7 +12,7 @@ use crate::model::wildcard::matches;
 pub struct VisibilityFilter(Option<Vec<Arc<str>>>);
 
 impl VisibilityFilter {
-    /// No restriction: logins are not required, or the caller may read everything in the list.
+    /// No restriction: authentication is disabled, or the caller may read every resource in the list.
     pub fn allow_all() -> VisibilityFilter {
         VisibilityFilter(None)
     }

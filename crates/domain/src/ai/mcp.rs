@@ -250,7 +250,7 @@ pub fn service_references(server: &JsonObject) -> Vec<ServiceRef> {
         .collect()
 }
 
-/// The service of each front endpoint of the type `REF`; `None` for an incomplete reference.
+/// The service of each frontend endpoint of the type `REF`; `None` for an incomplete reference.
 fn frontend_service_refs(remote: &JsonObject) -> impl Iterator<Item = Option<ServiceRef>> {
     let front = array_field(remote, "frontEndpointConfigList").iter();
     front

@@ -177,7 +177,7 @@ pub struct AiResourceWrite {
 /// The new content of each changed version. `None` deletes the content of that version.
 pub type VersionContentChanges = Vec<(Box<str>, Option<Bytes>)>;
 
-/// Reason why a change is rejected.
+/// Reason why a change to a prompt or skill is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AiResourceError {
     /// There is no such version.

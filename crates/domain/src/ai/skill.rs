@@ -66,10 +66,10 @@ pub enum InvalidSkill {
     /// The file cannot be read as a zip file.
     #[error("invalid zip file: {0}")]
     InvalidZip(String),
-    /// The upload exceeds a limit.
+    /// The upload has too many files, or is too large either compressed or uncompressed.
     #[error("a skill is limited to {FILES_MAX} files, {} MiB uncompressed and {} MiB compressed", UNPACKED_BYTES_MAX >> 20, ZIP_BYTES_MAX >> 20)]
     TooLarge,
-    /// A file is outside the directory, is a link, or has a name that is not valid on every operating system.
+    /// A file is outside the skill's directory, is a link, or has a name that is not valid on every operating system.
     #[error("file {0:?} is a link, is outside the skill directory, or has a name that is invalid on Windows")]
     Path(String),
     /// The encoding of a file's name is unknown.
@@ -151,7 +151,7 @@ pub fn check_name(name: &str) -> Result<(), InvalidSkill> {
     ))
 }
 
-/// Unpacks a zip file within the limits. Metadata files added by macOS are skipped.
+/// Unpacks a zip file, enforcing the limits on size and file count. Metadata files added by macOS are skipped.
 ///
 /// # Errors
 /// See [`InvalidSkill`].

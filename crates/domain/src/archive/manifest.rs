@@ -196,7 +196,7 @@ fn decode_manifest_text(text: &[u8]) -> Result<Cow<'_, str>, &'static str> {
     }
 }
 
-/// The key of a config in a V1 manifest. Only the last dot of the Data ID is replaced by `~`.
+/// The property key that identifies a config in a V1 manifest. Only the last dot of the Data ID is replaced by `~`.
 fn v1_key(group: &str, data_id: &str) -> String {
     match data_id.rsplit_once('.') {
         Some((before, ending)) => format!("{group}.{before}~{ending}"),
@@ -260,7 +260,7 @@ fn parse_manifest_rows(
 ) -> Result<BTreeMap<String, ConfigDescriptor>, String> {
     let (mut rows, mut depth) = (BTreeMap::new(), 0);
     let (mut row, mut name) = (BTreeMap::new(), None::<String>);
-    // Line of the most recent key, starting at 1. A block scalar starts on the next line.
+    // Line of the most recent YAML key, starting at 1. A block scalar starts on the next line.
     let mut line = 0;
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|error| error.to_string())?;

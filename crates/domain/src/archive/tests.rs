@@ -88,7 +88,7 @@ const EDGE_CASE_STRINGS: [&str; 26] = [
     "{\"type\":\"object\"}",
 ];
 
-/// Valid names, including those with a special meaning in a path or an archive.
+/// Valid groups and Data IDs, including those with a special meaning in a path or an archive.
 const EDGE_CASE_NAMES: [&str; 12] = [
     "G",
     "a.yaml",

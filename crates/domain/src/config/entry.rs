@@ -11,8 +11,8 @@ use crate::model::{Attributes, ConfigKey, HttpDate, Md5, Md5Hex};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConfigId(pub u64);
 
-/// The data needed to read, find and copy a config, kept in memory and shared by readers. 100,000 configs of 1 KiB fit
-/// into 200 MiB.
+/// The content and metadata of a config's stable version, kept in memory and shared between threads. 100,000 configs of
+/// 1 KiB fit into 200 MiB.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// Namespace, group and Data ID.

@@ -10,8 +10,8 @@ use super::{ConfigId, label_expression};
 use crate::model::address;
 use crate::model::{Attributes, ConfigKey, HttpDate, Md5, Md5Hex};
 
-// The results of commands depend on the following limits, so they are part of the Raft log format and can
-// only change with a new feature level (`state/tests/limits.rs`).
+// The results of Raft commands depend on the following limits, so they are part of the Raft log format and can only
+// change with a new feature level (`state/tests/limits.rs`).
 
 /// Maximum number of gray versions of a config.
 pub const GRAY_VERSIONS_MAX: usize = 10;
@@ -239,10 +239,10 @@ fn is_ip_or_host_name(text: &str) -> bool {
     address.parse::<IpAddr>().is_ok() || is_name()
 }
 
-/// Properties of a client that rules refer to.
+/// Properties of a client that gray rules match on.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Client<'a> {
-    /// Address; empty when unknown.
+    /// IP address of the client; empty if it is not available.
     pub ip: &'a str,
     /// Tag (`Vipserver-Tag` header), if there is one.
     pub tag: Option<&'a str>,

@@ -1,8 +1,8 @@
 //! The configs of a namespace ordered by ID, which is also the order of lists.
 //!
-//! The index is a sorted list, split into chunks of up to 512 names. The total is known, a page is found without
-//! visiting the names before it, and most names can be excluded by their hashes. IDs increase with the log index, so a
-//! new config is appended at the end and the earlier chunks are full.
+//! The index is a sorted list, split into chunks of up to 512 config keys. The total is known, a page is found without
+//! visiting the keys before it, and a search can exclude most keys by their hashes. IDs increase with the log index, so
+//! a new config is appended at the end and the earlier chunks are full.
 
 use std::collections::HashMap;
 use std::hash::BuildHasher;
@@ -13,11 +13,11 @@ use super::{ConfigId, Pattern, Query};
 use crate::access::{Resource, VisibilityFilter};
 use crate::model::ConfigKey;
 
-/// Maximum number of config names in an index chunk. A removal shifts half of them on average (10 KiB). Pagination
-/// skips earlier chunks using only their lengths.
+/// Maximum number of config keys in an index chunk. A removal shifts half of them on average (10 KiB). Pagination skips
+/// earlier chunks using only their lengths.
 const CHUNK_LEN_MAX: usize = 512;
 
-/// The config names of a namespace.
+/// The config keys of a namespace, ordered by config ID.
 #[derive(Debug, Default)]
 pub(super) struct Index {
     /// The chunks, in order. No chunk is empty.
@@ -35,7 +35,7 @@ pub(super) struct IndexedConfigName {
     hashes: NameHashes,
 }
 
-/// Hashes of the group and the Data ID. An exact-name search compares these hashes instead of strings, which is fast
+/// Hashes of the group and the Data ID. An exact-match search compares these hashes instead of strings, which is fast
 /// even with a million configs.
 #[derive(Clone, Copy, Debug)]
 struct NameHashes {
@@ -70,7 +70,7 @@ impl<'a> NameMatcher<'a> {
         }
     }
 
-    /// Returns whether group and Data ID match the conditions, and the config is visible.
+    /// Returns whether group and Data ID match the conditions, and the caller may read the config.
     pub(super) fn matches(&self, name: &IndexedConfigName) -> bool {
         self.data_id.is_none_or(|wanted| wanted == name.hashes.data_id)
             && self.group.is_none_or(|wanted| wanted == name.hashes.group)
@@ -171,7 +171,7 @@ impl Index {
         (number, place)
     }
 
-    /// Returns the insert position for a config name. Adds a chunk if the target chunk is missing, and adds or splits
+    /// Returns the insert position for a config key. Adds a chunk if the target chunk is missing, and adds or splits
     /// one if it is full.
     fn reserve_slot(&mut self, number: usize, place: usize) -> (usize, usize) {
         if self.chunks.is_empty() {

@@ -94,7 +94,7 @@ impl Query {
         self.data_id.matches(key.data_id()) && self.group.matches(key.group())
     }
 
-    /// Returns whether all conditions are about the name, so that the config itself need not be read.
+    /// Returns whether all conditions are on the group and Data ID, so that the config itself need not be read.
     pub fn has_only_name_conditions(&self) -> bool {
         self.app_name == Pattern::Any
             && self.tags.is_empty()

@@ -19,8 +19,8 @@ use crate::model::{Attributes, ConfigKey, Md5, NamespaceId, Page, PageRequest, S
 /// contention is rare at this count, and resizing a shard blocks only a small fraction of the keys.
 const SHARDS: usize = 64;
 
-/// Maximum number of groups that are probed individually to find a Data ID. In a namespace with more groups, all names
-/// are scanned.
+/// Maximum number of groups that are probed individually to find a Data ID. In a namespace with more groups, all config
+/// keys are scanned.
 const GROUPS_PROBED_MAX: usize = 1_024;
 
 /// Memory overhead of a config or gray version, excluding its content and including its share of the table
@@ -83,7 +83,7 @@ pub enum SelectedVersion {
 }
 
 impl SelectedVersion {
-    /// Name of the config.
+    /// Namespace, group and Data ID of the config.
     pub fn key(&self) -> &ConfigKey {
         match self {
             SelectedVersion::Formal(entry) => &entry.key,
@@ -233,9 +233,9 @@ impl Store {
     /// The configs that match the query, ordered by ID, oldest first. Concurrent changes may or may not be included.
     ///
     /// The cost depends on the query. Without conditions, or with conditions that the index covers, it is proportional
-    /// to the page size. An exact Data ID needs a lookup in each group. Wildcards are compared with every name of the
-    /// namespace, and other conditions with every config whose name matches. If `visible` is restricted, it is applied
-    /// to every name that matches.
+    /// to the page size. An exact Data ID needs a lookup in each group. Wildcards are compared with every config key of
+    /// the namespace, and other conditions with every config whose key matches. If `visible` is restricted, it is
+    /// applied to every key that matches.
     pub fn search(
         &self,
         query: &Query,
@@ -298,8 +298,8 @@ impl Store {
             .unwrap_or_else(|never| match never {});
     }
 
-    /// Calls `found` with the name of each config in a namespace, in ID order. `found` must be fast: it is called for
-    /// up to 512 names under a lock that blocks the creation of configs.
+    /// Calls `found` with the key of each config in a namespace, in ID order. `found` must be fast: it is called for up
+    /// to 512 keys under a lock that blocks the creation of configs.
     pub fn for_each_key(&self, namespace: &NamespaceId, mut found: impl FnMut(&ConfigKey)) {
         let mut from = Some(ConfigId(0));
         while let Some(id) = from {
@@ -309,7 +309,7 @@ impl Store {
         }
     }
 
-    /// All visible configs that match a query for one Data ID, in ID order. `None` if all names must be scanned
+    /// All visible configs that match a query for one Data ID, in ID order. `None` if all config keys must be scanned
     /// instead.
     fn find_by_data_id(&self, query: &Query, visible: &VisibilityFilter) -> Option<Vec<Arc<Entry>>> {
         let Pattern::Exact(data_id) = &query.data_id else {
@@ -337,7 +337,7 @@ impl Store {
         Some(found)
     }
 
-    /// The requested range of the visible configs whose names match the query, and their total number.
+    /// The requested range of the visible configs whose group and Data ID match the query, and their total number.
     fn search_page_by_name(
         &self,
         query: &Query,
@@ -356,7 +356,7 @@ impl Store {
         }
         let mut items = Vec::new();
         while let Some(id) = from {
-            // If the total is known, the scan can stop at the end of the page.
+            // If the total number of matches is known, the scan can stop at the end of the page.
             if known.is_some_and(|total| count >= total || items.len() == wanted.len()) {
                 break;
             }
@@ -399,8 +399,8 @@ impl Store {
             .map(|name| name.id)
     }
 
-    /// Calls `seen` with the names of one chunk, starting at an ID, and returns the first ID of the next
-    /// chunk. The lock is released between chunks, so that the Raft apply thread can continue.
+    /// Calls `seen` with the config keys of one index chunk, starting at a config ID, and returns the first ID of the
+    /// next chunk. The lock is released between chunks, so that the Raft apply thread can continue.
     fn visit_chunk(
         &self,
         namespace: &NamespaceId,

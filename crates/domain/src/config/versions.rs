@@ -1,9 +1,9 @@
-//! The MD5s of all versions of a config at one moment.
+//! A snapshot of the MD5s of a config's stable and gray versions.
 
 use super::{Client, GrayVersions};
 use crate::model::Md5;
 
-/// All versions of a config that clients could see at one moment.
+/// A snapshot of the stable and gray versions of a config, used to determine which MD5 each client gets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConfigVersionMd5s {
     /// [Content ID](super::Entry::content_id) of the stable version; `None` if there is none.

@@ -68,8 +68,9 @@ pub enum Message {
         times: LogicalTimes,
         /// Set if the sender's instance data is incomplete.
         incomplete: Option<IncompleteRegistryStatus>,
-        /// True if the sender has discarded removals that the receiver has not seen. The receiver must then fetch the
-        /// differing buckets of the sender's own instance records, and acknowledge the resulting revision.
+        /// True if the sender has pruned instance removals from its changelog that the receiver has not seen. The
+        /// receiver must then fetch the differing buckets of the sender's own instance records, and acknowledge the
+        /// resulting revision.
         resync: bool,
     },
     /// Keeps an idle peer stream alive.

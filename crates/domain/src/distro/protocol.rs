@@ -15,7 +15,7 @@ use super::message::{IncompleteRegistryStatus, Message, OriginDigest};
 use fetch::BucketFetch;
 use timestamps::ServiceTimestampOutbox;
 
-/// Maximum number of changes in a batch.
+/// Maximum number of instance record changes in a replication batch.
 const BATCH_CHANGES_MAX: usize = 256;
 /// Maximum number of unacknowledged batches per peer.
 const BATCHES_IN_FLIGHT_MAX: usize = 4;
@@ -34,7 +34,7 @@ const PEER_TIMEOUT_MS: u64 = 5_000;
 /// Step by which the loading phase is extended while a peer is still sending its instance records, in
 /// milliseconds.
 const LOADING_EXTENSION_STEP_MS: u64 = 1_000;
-/// How long the records of a node are kept after it becomes unreachable for all other nodes, in milliseconds.
+/// How long the instance records of a node are kept after it becomes unreachable for all other nodes, in milliseconds.
 ///
 /// Clients need up to 14 s to notice that their connection is dead, then back off and register again. The Python SDK
 /// does so only every 30 s; its version 2.0 needs another 10 s to detect the broken connection. Instances that died
@@ -47,7 +47,7 @@ const INSTANCE_TAKEOVER_DELAY_MS: u64 = GRACE_PERIOD_MS - 15_000;
 /// Initial value of a node's monotonic clock, in milliseconds. It is not 0, because peers may report that a node became
 /// unreachable before this node started.
 pub const CLOCK_START_MS: u64 = 24 * 3_600 * 1_000;
-/// Time after which a starting node stops waiting for a peer with data, in milliseconds.
+/// Time after which a starting node stops waiting for a peer that has instance records, in milliseconds.
 const LOAD_TIMEOUT_MS: u64 = 5_000;
 /// How long reads are blocked after startup if no other node has sent its instance records, in milliseconds.
 /// By then the clients of nearly all SDKs have noticed the restart and registered again (nacos-protocol.md,
@@ -148,11 +148,11 @@ pub struct Distro {
     last_live_members: BTreeSet<u64>,
     verified_ms: u64,
     stamps: ServiceTimestampOutbox,
-    /// True if a peer was lost since the last [`Distro::poll`].
+    /// True if a peer has disconnected since the last [`Distro::poll`].
     peer_lost: bool,
     /// When this node started loading instances from its peers; `None` once it has finished.
     loading_since: Option<u64>,
-    /// True once this node has finished loading from a peer with complete data.
+    /// True once this node has finished loading from a peer with complete instance data.
     loaded_from_peer: bool,
     /// This node's changes are persisted up to this revision; `None` if they are not persisted.
     persisted_revision: Option<Revision>,
@@ -230,7 +230,7 @@ impl Distro {
         self.peers.values().any(|peer| peer.origin == Some(origin))
     }
 
-    /// Set while this node's data is incomplete, so that starting peers prefer to load from others.
+    /// Set while this node's instance data is incomplete, so that starting peers prefer to load from others.
     fn incomplete_registry_status(&self, now_ms: u64) -> Option<IncompleteRegistryStatus> {
         let lacks = self.is_loading() || self.is_waiting_for_clients(now_ms);
         lacks.then(|| IncompleteRegistryStatus {
@@ -356,8 +356,8 @@ impl Distro {
                 resync,
             } => {
                 if peer.incomplete.is_some() && incomplete.is_none() {
-                    // The peer now has complete data, so this node must load all changes up to the peer's current
-                    // revision.
+                    // The peer now has complete instance data, so this node must load all changes up to the peer's
+                    // current revision.
                     peer.load_to = None;
                 }
                 peer.incomplete = incomplete;
@@ -448,7 +448,8 @@ impl Distro {
         self.is_loading() || self.peers.values().any(to_say)
     }
 
-    /// Sends a peer its requested buckets, within a budget of `room` records. Returns the remaining budget.
+    /// Sends a peer the service buckets that it requested, within a budget of `room` instance records. Returns the
+    /// remaining budget.
     fn send_buckets(&mut self, now_ms: u64, registry: &Registry, to: u64, mut room: usize) -> usize {
         while room > 0
             && let Some(peer) = self.peers.get_mut(&to)
@@ -508,7 +509,7 @@ impl Distro {
         );
     }
 
-    /// Lets the registry discard removals and tombstones that are persisted and acknowledged by every member.
+    /// Lets the registry discard instance removals and tombstones that are persisted and acknowledged by every member.
     fn discard_acknowledged_removals(&mut self, registry: &mut Registry) {
         if !self.members_known {
             return;
@@ -621,7 +622,7 @@ impl Distro {
                     ReplicaRemovalProgress::All => drop(self.absent.remove(&origin)),
                     // The next poll drops more of the unreachable node's instance records.
                     ReplicaRemovalProgress::More => {}
-                    // The remaining records are checked again after [`VERIFY_INTERVAL_MS`].
+                    // The remaining tombstones are checked again after [`VERIFY_INTERVAL_MS`].
                     ReplicaRemovalProgress::TombstonesRemain => {
                         let again = (now_ms + VERIFY_INTERVAL_MS).saturating_sub(GRACE_PERIOD_MS);
                         self.absent.insert(origin, again);
@@ -631,8 +632,8 @@ impl Distro {
         }
     }
 
-    /// Requests the digests of all peers again if a peer was lost while this node was loading from it. While
-    /// that peer was connected, the other peers did not offer their replicas of its instance records.
+    /// Requests the digests of all peers again if a peer disconnected while this node was loading from it. While that
+    /// peer was connected, the other peers did not offer their replicas of its instance records.
     fn request_digests_again(&mut self, now_ms: u64) {
         if !std::mem::take(&mut self.peer_lost) || !self.is_loading() {
             return;
@@ -649,10 +650,10 @@ impl Distro {
     /// Ends the initial load of instances when all members have sent their data. After [`LOAD_TIMEOUT_MS`], the load
     /// ends even if members are missing, unless a peer with data is still sending.
     ///
-    /// If no peer had complete data, this node waits for clients to re-register. If the node had instances before, the
-    /// deadline is already set. Otherwise it waits as long as its peers do, because they only have the instances
-    /// re-registered so far. It also waits if it could not reach all members, because a missing member may have more
-    /// data. After the wait, the node's data counts as complete.
+    /// If no peer had complete instance data, this node waits for clients to re-register. If the node had instances
+    /// before, the deadline is already set. Otherwise it waits as long as its peers do, because they only have the
+    /// instances re-registered so far. It also waits if it could not reach all members, because a missing member may
+    /// have more data. After the wait, the node's data counts as complete.
     fn finish_loading_if_ready(&mut self, now_ms: u64, registry: &Registry) {
         let has_sent_all = |peer: &Peer| match (peer.origin, peer.load_to) {
             (Some(origin), Some(to)) => registry.contiguous_revision(origin) >= to && peer.pulls.is_empty(),
@@ -662,7 +663,7 @@ impl Distro {
             if !self.loaded_from_peer && now_ms < self.client_wait_deadline_ms {
                 let knows = |peer: &&Peer| peer.incomplete.is_none() && peer.load_to.is_some();
                 self.loaded_from_peer = self.peers.values().filter(knows).any(has_sent_all);
-                // A peer that has started sending its data is allowed to finish.
+                // A peer that has started sending its instance records is allowed to finish.
                 if self.peers.values().any(|peer| knows(&peer)) {
                     self.client_wait_deadline_ms = self
                         .client_wait_deadline_ms

@@ -75,7 +75,7 @@ impl<K: Ord> DifferenceTracker<K> {
         }
     }
 
-    /// Returns the keys for which the two registries differed, and which must be compared again soon.
+    /// Returns the keys of the entries that differed between the two registries, and which must be compared again soon.
     pub fn keys_to_recheck(&self) -> impl Iterator<Item = &K> {
         self.0.keys()
     }

@@ -4,7 +4,7 @@
 //! Each field is merged independently: the side that changed it wins, and this cluster wins if both did. Two Nacos
 //! behaviors complicate this:
 //!
-//! * Lists reflect a write only after half a second. Until then, an old value is not a remote change.
+//! * Instance lists reflect a write only after half a second. Until then, an old value is not a remote change.
 //! * Since version 2, operator edits are stored separately from the registration and override every later registration.
 //!   Only another edit takes effect.
 
@@ -131,9 +131,9 @@ impl InstanceMergeState {
                 .chain(&self.earlier)
                 .any(|sent| field.has_equal_value(sent, there))
         };
-        // If the remote registry lists an unknown value after the local value was written to it, the remote value is
-        // assumed to be newer. If this is wrong, the next remote list contains the local value, which then counts as a
-        // remote change.
+        // If the remote registry lists a value that this cluster did not write, after the local value was written to
+        // it, the remote value is assumed to be newer. If this is wrong, the next remote list contains the local value,
+        // which then counts as a remote change.
         let is_written = |field: Field<'_>| {
             self.sent
                 .last()

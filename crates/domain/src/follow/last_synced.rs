@@ -1,6 +1,6 @@
-//! The last-synced state: the MD5s of a config, persistent instance or namespace when it was last in sync
-//! between this cluster and a remote registry. Import, `follow` and export share the same sync state records,
-//! so each of them can detect which side has changed since any of them last ran.
+//! The last-synced state: the MD5s of a config, persistent instance or namespace when it was last in sync between this
+//! cluster and a remote registry. Import, live sync (`rnacos follow`) and export share the same sync state records, so
+//! each of them can detect which side has changed since any of them last ran.
 
 use std::collections::BTreeMap;
 

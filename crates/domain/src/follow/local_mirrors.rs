@@ -1,7 +1,7 @@
 //! Local mirrors of instances that applications registered in the remote registry.
 //!
-//! An application that is registered in both registries also has a local mirror of its remote instance. That
-//! mirror stays hidden until the application deregisters locally.
+//! An application that is registered in both registries also has a local mirror of its remote instance. That mirror
+//! stays hidden from consumers until the application deregisters locally.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;

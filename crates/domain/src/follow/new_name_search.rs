@@ -6,8 +6,8 @@
 /// Maximum number of rows to read for each new name.
 const ROWS_PER_NEW_NAME_MAX: usize = 40;
 
-/// A binary search for unknown names in a sorted remote list. The caller fetches the rows that the search
-/// requests.
+/// A binary search of a sorted remote list for names that this cluster has not seen yet. The caller fetches the rows
+/// that the search requests.
 #[derive(Debug)]
 pub struct NewNameSearch<'a, K> {
     /// The names that are already known, sorted.

@@ -39,8 +39,8 @@ pub struct RemoteService {
     pub ephemeral: Vec<RemoteInstance>,
     /// The persistent instances.
     pub persistent: BTreeMap<Endpoint, Registered>,
-    /// ID of the uninterrupted session in which the service was read, if any. The remote registry does not restart
-    /// within a session.
+    /// ID of the uninterrupted session with the remote registry in which the service was read, if any. The remote
+    /// registry does not restart within a session.
     pub session_id: Option<u64>,
 }
 

@@ -1,8 +1,8 @@
 //! Remote mirrors of instances that applications registered in this cluster.
 //!
-//! Only instances registered by applications are copied, never copies. A remote instance is a copy if it has the marker
-//! of this cluster *and* the replicated state lists it. The marker alone is not sufficient: an edit in the Nacos
-//! console passes it on to the next instance at that address.
+//! Only instances registered by applications are mirrored, never other mirrors. A remote instance is a mirror if it has
+//! the sync marker (a metadata entry) of this cluster *and* the replicated state lists it. The marker alone is not
+//! sufficient: an edit in the Nacos console passes it on to the next instance at that address.
 //!
 //! An application is identified by its IP address and port. If it registers in both registries, its remote
 //! mirror is removed.
@@ -46,8 +46,8 @@ pub(super) struct InstancesByRegistrant<'a> {
 #[derive(Clone, Debug, Default)]
 struct MirroredInstance {
     merge_state: InstanceMergeState,
-    /// The replicated sync state of the instance. An instance is never copied to the remote registry
-    /// without a record, because the next leader must know all copied instances.
+    /// The replicated sync state of the instance. An instance is never copied to the remote registry without a sync
+    /// state record, because the next leader must know all copied instances.
     record: Option<SyncRecord>,
     /// The registered settings; `None` if this node has not compared the mirrored instance yet.
     content: Option<Registered>,
@@ -311,7 +311,7 @@ impl MirroredInstance {
         attempt: Option<WriteAttempt>,
     ) -> bool {
         let is_overridden = sides.local.overrides.contains_key(endpoint);
-        // A remote override replaces the previous one, which is unknown until the instance is listed. So a
+        // A remote override replaces the previous one, which this cluster cannot see until the instance is listed. So a
         // newly mirrored instance gets an override only if it might receive traffic.
         let is_held = sides
             .local

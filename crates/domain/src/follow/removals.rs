@@ -1,7 +1,7 @@
 //! Decides when a removal in one registry is propagated to the other during a live migration.
 //!
-//! A restarting server can return an incomplete list without any error. The more entries disappear together, the less
-//! likely it is that they were removed on purpose:
+//! A restarting server can return an incomplete list without any error. The more configs or instances disappear
+//! together, the less likely it is that they were removed on purpose:
 //!
 //! | Missing within one minute | Action |
 //! |---|---|
@@ -9,8 +9,9 @@
 //! | more than a tenth, or a service becomes empty | removed if still missing from a list 30 s later |
 //! | more than half | kept until an operator confirms the removal |
 //!
-//! A single removal never counts as a tenth or a half of a small registry. Copies of applications that appear to have
-//! migrated do not count towards the half, because all remaining remote instances disappear at the end of a migration.
+//! A single removal never counts as a tenth or a half of a small registry. Mirrored instances of applications that
+//! appear to have migrated do not count towards the half, because all remaining remote instances disappear at the end
+//! of a migration.
 //!
 //! An instance that the server listed and then dropped within one uninterrupted session was not lost in a restart. It
 //! is removed immediately, unless more than ten disappear together and make up more than half.
@@ -61,7 +62,7 @@ struct RemovalBatch {
 /// Which missing configs or instances are removed now, and how many removals must wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RemovalDecision<K> {
-    /// Entries to remove now.
+    /// The configs or instances to remove now.
     pub remove: Vec<K>,
     /// Number of removals that are deferred until a later listing confirms them.
     pub waiting: usize,
@@ -79,13 +80,13 @@ impl<K> Default for RemovalGuard<K> {
 }
 
 impl<K: Ord + Clone> RemovalGuard<K> {
-    /// Returns the entries whose removal is deferred or requires operator confirmation.
+    /// Returns the configs or instances whose removal is deferred or requires operator confirmation.
     pub fn pending_removals(&self) -> impl Iterator<Item = &K> {
         self.waiting.keys()
     }
 
     /// Decides which missing configs or instances to remove. `kept` is the number that still exist. `confirmed` is the
-    /// maximum number of operator-confirmed removals, which bypass the limits.
+    /// maximum number of operator-confirmed removals, which bypass the mass-removal thresholds.
     ///
     /// `confirmed` is `None` if no complete list was read since the last call. In that case deferred removals stay
     /// pending, and `missing` must still contain them.

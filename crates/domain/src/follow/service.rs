@@ -24,7 +24,7 @@ pub struct ServiceSyncState {
     /// Instances that were missing remotely when the current remote session began. They may have been lost in
     /// a restart.
     missing_at_session_start: BTreeSet<Endpoint>,
-    /// Whether a removal is pending.
+    /// Whether the removal of an instance is pending.
     is_removing: bool,
 }
 

@@ -227,8 +227,8 @@ impl SyncRecord {
         }
     }
 
-    /// Returns the record that replaces `before`. A conflict stays recorded across later changes until an operator has
-    /// reviewed it.
+    /// Returns the sync state record that replaces `before`. A conflict stays recorded across later changes until an
+    /// operator has reviewed it.
     #[must_use]
     pub fn preserve_conflict(self, before: Option<SyncRecord>) -> SyncRecord {
         match (self, before) {

@@ -36,22 +36,22 @@ pub enum SyncStep {
     Nothing,
     /// Record that both registries are in sync.
     MarkInSync(LastSyncedMd5Pair),
-    /// Delete the sync state record: the entry is gone in both registries.
+    /// Delete the sync state record: the config or instance no longer exists in either registry.
     DeleteRecord,
-    /// Copy the entry to the given registry.
+    /// Copy the config or instance to the given registry.
     CopyTo(SyncSide),
-    /// Remove the entry from the given registry, subject to the mass-removal safeguards.
+    /// Remove the config or instance from the given registry, subject to the mass-removal safeguards.
     RemoveFrom(SyncSide),
-    /// The entry exists only locally and was never copied from the remote registry. It is kept and reported to
-    /// operators.
+    /// The config or instance exists only locally and was never copied from the remote registry. It is kept and
+    /// reported to operators.
     LocalOnly,
-    /// Both registries have changed the entry. The given registry's content overwrites the other's. The overwritten
-    /// content is kept in this cluster's history.
+    /// Both registries have changed the config or instance. The given registry's content overwrites the other's. The
+    /// overwritten content is kept in this cluster's history.
     ResolveConflict(SyncSide),
 }
 
-/// Three-way comparison of one entry in both registries. An MD5 of `None` means that the entry does not exist on that
-/// side. The side `decides` wins if both have changed.
+/// Three-way comparison of one config or instance in both registries. An MD5 of `None` means that it does not exist on
+/// that side. The side `decides` wins if both have changed.
 pub fn compare(
     remote: Option<Md5>,
     local: Option<Md5>,

@@ -14,7 +14,7 @@ use super::StoredKind;
 use crate::model::{Md5, NamespaceId};
 use crate::{namespace, overload, syntax};
 
-/// Name prefix of webhooks and their delivery positions.
+/// Name prefix of webhooks and their delivery cursors.
 pub const WEBHOOK_PREFIX: &str = "webhook";
 /// Name prefix of syntax rules.
 pub const SYNTAX_RULES_PREFIX: &str = "syntax";
@@ -95,7 +95,7 @@ impl DocumentSnapshot {
         Md5::of(self.text.as_deref().unwrap_or_default().as_bytes())
     }
 
-    /// The value; `None` if there is no document.
+    /// The deserialized settings document; `None` if it does not exist.
     ///
     /// # Errors
     /// The stored JSON is not a valid `T`.

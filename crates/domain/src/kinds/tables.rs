@@ -17,9 +17,9 @@ pub(crate) const NAMESPACES: Table = Table(5);
 pub(crate) const CONFIGS: Table = Table(6);
 /// Gray versions of configs.
 pub(crate) const GRAY_VERSIONS: Table = Table(7);
-/// The range of history rows of each config.
+/// The sequence number range of each config's history rows.
 pub(crate) const HISTORY_RANGES: Table = Table(8);
-/// History rows.
+/// Config history rows.
 pub(crate) const HISTORY: Table = Table(9);
 /// Index from a day to the configs that have history rows on that day.
 pub(crate) const HISTORY_DAY_INDEX: Table = Table(10);
@@ -57,7 +57,7 @@ pub(crate) const SYNC_RECORDS: Table = Table(33);
 pub(crate) const MIRRORED_INSTANCES: Table = Table(34);
 /// Prompts and skills with their versions.
 pub(crate) const AI_RESOURCES: Table = Table(40);
-/// Contents of prompt and skill versions. Excluded from the digest, because the resource row contains their MD5s.
+/// Contents of prompt and skill versions. Excluded from the state digest, because the resource row contains their MD5s.
 pub(crate) const AI_RESOURCE_CONTENTS: Table = Table(41);
 /// Proposals without their contents, as JSON.
 pub(crate) const PROPOSALS: Table = Table(48);

@@ -1,4 +1,4 @@
-//! The metadata of a config, other than its name and content.
+//! The metadata of a config, other than its key and content.
 
 use std::sync::{Arc, LazyLock};
 
@@ -28,7 +28,7 @@ pub struct Attributes {
     /// `encryptedDataKey`, which applications use to decrypt the content. The server does not interpret it; empty for
     /// none.
     pub encrypted_data_key: Box<str>,
-    /// `secretVersions`. The state machine sets it from the references in the content.
+    /// `secretVersions`. The state machine sets it from the secret references in the content.
     pub secret_versions: SecretPins,
 }
 

@@ -1,4 +1,4 @@
-//! The name of a config.
+//! The key that identifies a config.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::NamespaceId;
 
-/// `(namespace, group, dataId)`: the name of a config.
+/// `(namespace, group, dataId)`: the key that identifies a config.
 ///
 /// All three parts are in one allocation, which clones share, so hashing and comparing read contiguous memory. The
 /// parts are separated by a zero byte, which no valid name contains ([`super::validate`]). Keys are ordered by
@@ -23,8 +23,8 @@ impl ConfigKey {
     /// Separates the namespace, group and Data ID in a key.
     pub const SEPARATOR: char = '\0';
 
-    /// Creates a key from a namespace, group and Data ID. They are not validated here; the state machine
-    /// rejects invalid names.
+    /// Creates a config key from a namespace, group and Data ID. They are not validated here; the state machine rejects
+    /// invalid names.
     pub fn new(namespace: &NamespaceId, group: &str, data_id: &str) -> ConfigKey {
         let namespace = namespace.as_str();
         let mut text = String::with_capacity(namespace.len() + group.len() + data_id.len() + 2);
@@ -93,7 +93,7 @@ impl ConfigKey {
     }
 
     /// Returns whether the parts can be separated unambiguously and the mandatory ones are not empty. The state machine
-    /// requires this before it stores anything under a name.
+    /// requires this before it stores a config under the key.
     pub fn is_storable(&self) -> bool {
         let separators = self
             .text

@@ -1,4 +1,4 @@
-//! Common interface of config and service names. Clients can watch patterns over either.
+//! Common interface of config keys and service keys. Clients can watch patterns over either.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -19,7 +19,7 @@ pub trait GroupedKey: Clone + Debug + Eq + Hash + Ord + Send + Sync + Unpin + 's
     /// Returns the Data ID or the service name.
     fn name_within_group(&self) -> &str;
 
-    /// Length of the name in bytes.
+    /// Length of the key in bytes.
     fn byte_len(&self) -> usize;
 
     /// The form used by fuzzy watches, where the default namespace is `public`.

@@ -3,13 +3,13 @@
 use raft::{Boot, Incarnation, NodeId};
 
 /// Identifies an operation for its proposer and for the state machine. Commands sent several times with the same ID are
-/// applied once. Node, incarnation and boot together identify a *session*, which a node opens through the log at each
-/// start.
+/// applied once. The node ID, incarnation ID and boot counter together identify a deduplication *session*, which a node
+/// opens through the Raft log at each start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct OperationId {
     /// ID of the node that proposed the operation.
     pub node: NodeId,
-    /// Incarnation of the proposing node.
+    /// Incarnation ID of the proposing node.
     pub incarnation: Incarnation,
     /// Boot counter of the node within the incarnation. The storage layer persists this counter.
     pub boot: Boot,
@@ -18,7 +18,7 @@ pub struct OperationId {
 }
 
 impl OperationId {
-    /// Returns whether both operations belong to the same session.
+    /// Returns whether both operations belong to the same deduplication session.
     pub fn is_same_session(&self, other: &OperationId) -> bool {
         OperationId {
             counter: other.counter,

@@ -9,7 +9,7 @@ pub fn is_dot_segment(name: &str) -> bool {
     matches!(name, "." | "..")
 }
 
-/// Checks the name of a config that is to be published.
+/// Checks the key of a config that is to be published.
 ///
 /// # Errors
 /// A part is `.` or `..`.

@@ -1,4 +1,4 @@
-//! The name of a service.
+//! The key that identifies a service.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::NamespaceId;
 
-/// `(namespace, group, service)`: the name of a service.
+/// `(namespace, group, service)`: the key that identifies a service.
 ///
 /// The key is one allocation with the text `namespace\0group@@service`, which clones share. Keys are ordered by
 /// namespace and then by grouped name, so the services of a group are adjacent.
@@ -23,7 +23,7 @@ impl ServiceKey {
     /// The group used when a client specifies none.
     pub const DEFAULT_GROUP: &'static str = "DEFAULT_GROUP";
 
-    /// Creates a key from a namespace, group and service name. They are not validated here, but where the
+    /// Creates a service key from a namespace, group and service name. They are not validated here, but where the
     /// request enters the server.
     pub fn new(namespace: &NamespaceId, group: &str, name: &str) -> ServiceKey {
         let namespace = namespace.as_str();
@@ -40,8 +40,8 @@ impl ServiceKey {
         }
     }
 
-    /// Builds the key from client input. A name that already contains its group (`group@@service`) takes precedence
-    /// over `group`, and a blank group becomes the default one.
+    /// Builds a service key from client input. A name that already contains its group (`group@@service`) takes
+    /// precedence over `group`, and a blank group becomes the default one.
     pub fn from_client(namespace: &NamespaceId, group: &str, name: &str) -> ServiceKey {
         let (group, name) = match name.split_once(ServiceKey::GROUP_SEPARATOR) {
             Some((own, name)) if !own.is_empty() => (own, name),
@@ -93,7 +93,7 @@ impl ServiceKey {
         zeros == 1 && parts && joint == Some(self.group().len())
     }
 
-    /// Parses a key; `None` if the bytes are not a storable key.
+    /// Parses a service key; `None` if the bytes are not a storable key.
     pub fn from_bytes(bytes: &[u8]) -> Option<ServiceKey> {
         let (namespace, grouped) = std::str::from_utf8(bytes).ok()?.split_once('\0')?;
         let (group, name) = grouped.split_once(ServiceKey::GROUP_SEPARATOR)?;

@@ -1,4 +1,4 @@
-//! Keeps the secrets in a URL out of messages, logs and the history.
+//! Keeps the credentials in a URL out of messages, logs and the config history.
 
 /// Strips the credentials, query and fragment from a URL. The scheme may be missing.
 ///

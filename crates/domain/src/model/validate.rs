@@ -77,7 +77,7 @@ pub const CONTENT_MAX: usize = 10 << 20;
 static CHARACTER_CHECK_ENABLED: AtomicBool = AtomicBool::new(true);
 
 /// Allows any visible character in the names of namespaces, groups and services, as in a Nacos with
-/// `nacos.core.param.check.enabled=false`. The switch applies to the whole process and cannot be undone, because names
+/// `nacos.core.param.check.enabled=false`. The setting applies to the whole process and cannot be undone, because names
 /// are checked in places that have no access to the settings. The rules for configs, clusters and hosts do not change,
 /// as in Nacos.
 pub fn allow_any_characters() {

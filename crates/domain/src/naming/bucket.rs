@@ -1,8 +1,8 @@
 //! Paged transfer of entire buckets of services, used when incremental sync is not possible.
 //!
-//! A page contains all records of one origin between two record keys, in key order, and replaces the receiver's records
-//! in that range. Each page states which changes it includes, so pages may be read at different times and from
-//! different nodes.
+//! A page contains all instance records of one origin node between two record keys, in key order, and replaces the
+//! receiver's records in that range. Each page states which changes it includes, so pages may be read at different
+//! times and from different nodes.
 
 use std::collections::{BTreeMap, HashSet};
 use std::ops::Bound;
@@ -30,7 +30,7 @@ pub struct BucketPage {
     pub bucket: usize,
     /// Changes up to this revision are included, later ones are not.
     pub through: Revision,
-    /// The page starts after this key; `None` for the first page.
+    /// The page starts after this record key; `None` for the first page.
     pub after: Option<RecordKey>,
     /// True if the service bucket has more records after the last one of this page.
     pub more: bool,
@@ -44,7 +44,7 @@ impl BucketPage {
         self.deltas.last().filter(|_| self.more).map(|delta| &delta.key)
     }
 
-    /// Whether the key is in the range of this page, even if the page has no such record.
+    /// Whether the record key is in the range of this page, even if the page has no such record.
     fn is_key_in_range(&self, key: &RecordKey) -> bool {
         let started = self.after.as_ref().is_none_or(|after| key > after);
         started && self.next_page_cursor().is_none_or(|last| key <= last)
@@ -73,8 +73,8 @@ impl Registry {
         }
     }
 
-    /// Replaces the known records of another node in the range of a page. Local records with a change newer than
-    /// `through` are kept.
+    /// Replaces the local replicas of another node's instance records in the range of a page. Replicas with a change
+    /// newer than `through` are kept.
     ///
     /// # Errors
     /// The origin is this node; nothing is changed.

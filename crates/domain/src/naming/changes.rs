@@ -9,10 +9,10 @@ use super::record::{RecordKey, Revision};
 /// a peer that has not received them is sent entire buckets instead.
 const RETAINED_REMOVALS_MAX: usize = 100_000;
 
-/// Maximum number of acknowledged removals to discard in one step.
+/// Maximum number of acknowledged instance removals to discard in one step.
 const PRUNE_BATCH_SIZE: usize = 2_000;
 
-/// Number of service buckets in a digest. About 2 KB are enough to compare a million records.
+/// Number of service buckets in a digest. About 2 KB are enough to compare a million instance records.
 pub const BUCKET_COUNT: usize = 256;
 
 /// Index of this node's instance records by their newest change. Each record appears once.
@@ -25,7 +25,7 @@ pub(super) struct RecordChangelog {
     by_revision: BTreeMap<Revision, RecordChange>,
     /// Revisions at which an instance record was removed.
     removals: BTreeSet<Revision>,
-    /// Removals up to this revision may have been discarded.
+    /// Instance removals up to this revision may have been discarded.
     pruned_through: Revision,
 }
 
@@ -69,7 +69,7 @@ impl RecordChangelog {
         }
     }
 
-    /// Discards removals that every peer has acknowledged, up to [`PRUNE_BATCH_SIZE`] per call.
+    /// Discards instance removals that every peer has acknowledged, up to [`PRUNE_BATCH_SIZE`] per call.
     pub(super) fn prune_acknowledged(&mut self, by_all: Revision) {
         let confirmed: Vec<_> = self
             .removals
@@ -100,7 +100,7 @@ impl RecordChangelog {
         })
     }
 
-    /// Records whose newest change is after `from` and not after `through`, in order.
+    /// Instance records whose newest change is after `from` and not after `through`, in order.
     pub(super) fn records_in_revision_range(
         &self,
         from: Revision,

@@ -50,7 +50,7 @@ pub enum InvalidChecker {
     /// The text is not a JSON object.
     #[error("the healthChecker is not a JSON object")]
     Json,
-    /// The type is unknown.
+    /// The health checker type is not supported.
     #[error("the healthChecker type must be TCP, HTTP, MYSQL or NONE, not {0:?}")]
     Type(String),
     /// The path, a header or the status code is not valid HTTP.

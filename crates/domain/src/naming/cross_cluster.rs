@@ -137,9 +137,9 @@ impl Registry {
         }
     }
 
-    /// Returns the entries with the same address in other clusters. Endpoints are sorted by address first, so the cost
-    /// depends on the number of matches and not on the size of the service. An IPv6 address requires a full scan,
-    /// because its other spellings also match and can sort anywhere.
+    /// Returns the instance entries with the same address in other clusters. Endpoints are sorted by address first, so
+    /// the cost depends on the number of matches and not on the size of the service. An IPv6 address requires a full
+    /// scan, because its other spellings also match and can sort anywhere.
     fn entries_in_other_clusters<'a>(
         &'a self,
         service: &ServiceKey,

@@ -81,8 +81,8 @@ impl Registry {
     /// have time to reach the responsible node. Instances hidden by a tombstone are excluded: no client sends
     /// heartbeats for them, and they must expire before the tombstone does.
     pub fn renew_heartbeat_deadlines(&mut self, now_ms: u64) {
-        // Store the renewal time once instead of updating up to a million instances. Each timer reads it when
-        // it fires.
+        // Store the time of the deadline reset once instead of updating up to a million instances. Each timer reads it
+        // when it fires.
         self.renewed_ms = now_ms;
     }
 

@@ -17,11 +17,11 @@ impl Registry {
     /// 1. Registrations by other connections to this node are kept. Those connections are probed to confirm that their
     ///    client is alive ([`RegistryEvent::HiddenByTombstone`]), because an old connection of the same client may be
     ///    half-open.
-    /// 2. A record of another node is kept if it is newer than that of this connection, because the client has moved to
-    ///    that node.
-    /// 3. Otherwise a tombstone hides the record, whether or not this node has received it. Such a record belongs to an
-    ///    old connection of the same client on a node that may be lost or paused, and a deregistered instance must not
-    ///    reappear. If that connection is in fact alive, it proves this to its own node.
+    /// 2. An instance record of another node is kept if it is newer than that of this connection, because the client
+    ///    has moved to that node.
+    /// 3. Otherwise a tombstone hides the instance record from consumers, whether or not this node has received it.
+    ///    Such a record belongs to an old connection of the same client on a node that may be lost or paused, and a
+    ///    deregistered instance must not reappear. If that connection is in fact alive, it proves this to its own node.
     pub fn deregister_via_grpc(
         &mut self,
         now_ms: u64,

@@ -15,11 +15,11 @@ pub(crate) enum Bug {
     NoTombstone,
     /// A tombstone is dropped after two seconds, even if some members have not received it.
     TombstoneForgotten,
-    /// Records of an unreachable node are dropped immediately, without a grace period.
+    /// Instance records of an unreachable node are dropped immediately, without a grace period.
     NoGrace,
-    /// Records of an unreachable node are never dropped.
+    /// Instance records of an unreachable node are never dropped.
     GraceNeverEnds,
-    /// The digest still includes removed records.
+    /// The digest still includes removed instance records.
     RemovedStaysInDigest,
     /// A restarted node does not fetch the instance records of its previous run.
     OwnBootIgnored,
@@ -31,13 +31,13 @@ pub(crate) enum Bug {
     NoRevival,
     /// When another node becomes responsible for a service, the deadlines of its instances are not extended.
     NoFreshDeadline,
-    /// Removals are not sent to peers.
+    /// Instance removals are not sent to peers.
     RemovalsAreNotSent,
     /// This node does not send the timestamps of its service views to peers.
     StampsAreKept,
     /// A node that starts while its peers wait for their clients to reconnect does not wait with them.
     NoCommonWait,
-    /// Records of a failed node are dropped after the grace period even if their clients are reconnecting.
+    /// Instance records of a failed node are dropped after the grace period even if their clients are reconnecting.
     NothingTakenOver,
 }
 

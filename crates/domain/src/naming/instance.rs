@@ -33,7 +33,7 @@ pub struct Metadata(Option<Arc<[MetadataEntry]>>);
 type MetadataEntry = (Box<str>, Box<str>);
 
 impl Metadata {
-    /// Returns the value for a key.
+    /// Returns the value for a metadata key.
     pub fn get(&self, name: &str) -> Option<&str> {
         let pairs = self.0.as_deref()?;
         let place = pairs.binary_search_by(|(other, _)| (**other).cmp(name)).ok()?;
@@ -85,7 +85,7 @@ impl<N: Into<Box<str>>, V: Into<Box<str>>> FromIterator<(N, V)> for Metadata {
 pub struct Instance {
     /// Share of the traffic, 0 to 10,000. An instance of weight 0 gets no traffic.
     pub weight: f64,
-    /// If false, the instance is not shown to readers.
+    /// If false, the instance is not returned to consumers.
     pub enabled: bool,
     /// Metadata set by the client.
     pub metadata: Metadata,

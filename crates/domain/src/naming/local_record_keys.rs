@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::record::RecordKey;
 
-/// Number of keys in a full block.
+/// Number of instance record keys in a full block.
 const KEYS_PER_BLOCK: usize = 4_096;
 
 /// Identifies an instance record of this node in four bytes. The ID is valid while the record exists and may

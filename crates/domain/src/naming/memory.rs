@@ -1,6 +1,6 @@
 //! Memory usage of the registry, and the remaining capacity for new instances.
 //!
-//! All records count, because every node stores the records of all nodes. The figures are estimates, which
+//! All instance records count, because every node stores the records of all nodes. The figures are estimates, which
 //! `loadtest capacity` compares with the actual process memory.
 
 use super::instance::Instance;
@@ -8,7 +8,7 @@ use super::record::RecordBody;
 use super::registry::Registry;
 use super::service::InstanceEntry;
 
-/// Memory of a record, a persistent instance or a mirrored instance, without metadata, in bytes.
+/// Memory usage of an instance record, a persistent instance or a mirrored instance, without metadata, in bytes.
 const RECORD_BYTES: usize = 480;
 /// Memory of a service without its instances, in bytes.
 const SERVICE_BYTES: usize = 1_200;

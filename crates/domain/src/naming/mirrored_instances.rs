@@ -60,7 +60,7 @@ pub(crate) fn merge_with_mirrored_instance(
 
 impl Registry {
     /// Sets an instance synced from the remote registry; `None` removes it. If a client has registered the instance
-    /// locally, readers see the client's data, as adjusted by `merge_with_mirrored_instance`.
+    /// locally, consumers see the client's data, as adjusted by `merge_with_mirrored_instance`.
     pub fn set_mirrored_instance(
         &mut self,
         now_ms: u64,

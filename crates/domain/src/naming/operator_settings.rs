@@ -52,13 +52,13 @@ pub struct InstanceOverride {
     pub metadata: Metadata,
     /// Expiry of the `enabled` override, as Unix time in milliseconds; `None` if it lasts until an operator changes it.
     pub until_ms: Option<i64>,
-    /// Keys of the client's metadata that are hidden from readers. (Nacos 2.5 reports them as removed but still returns
-    /// them.)
+    /// Keys of the client's metadata that are hidden from consumers. (Nacos 2.5 reports them as removed but still
+    /// returns them.)
     pub hidden: BTreeSet<Box<str>>,
 }
 
 impl InstanceOverride {
-    /// The instance as readers see it, with these settings applied.
+    /// The instance as consumers see it, with these settings applied.
     pub fn apply_to_instance(&self, instance: &Arc<Instance>) -> Arc<Instance> {
         if *self == InstanceOverride::default() {
             return Arc::clone(instance);
@@ -110,7 +110,7 @@ impl InstanceOverride {
         }
     }
 
-    /// Total length of all keys and values, in bytes.
+    /// Total length of all metadata keys and values, in bytes.
     pub fn metadata_bytes(&self) -> usize {
         let pairs = self.metadata.iter().map(|(name, value)| name.len() + value.len());
         pairs.sum::<usize>() + self.hidden.iter().map(|name| name.len()).sum::<usize>()
@@ -138,11 +138,11 @@ pub enum MetadataPatch {
     /// No change.
     #[default]
     Keep,
-    /// Replaces the metadata and unhides all keys.
+    /// Replaces the metadata, and makes all hidden metadata keys visible to consumers again.
     Set(Metadata),
-    /// Adds these keys or replaces their values.
+    /// Adds these metadata keys or replaces their values.
     Merge(Metadata),
-    /// Hides these keys from readers, whether the client or an operator set them.
+    /// Hides these metadata keys from consumers, whether the client or an operator set them.
     Remove(BTreeSet<Box<str>>),
 }
 

@@ -1,9 +1,9 @@
 //! Keeps the instances of clients that reconnect after their node was lost.
 //!
-//! The records of a failed node are kept for a grace period and then dropped. Some SDKs take longer to
-//! re-register: some check for state to restore only every 30 s, and others first restore all subscriptions
-//! one by one. Their instances must stay visible during that time, so the node to which such a client
-//! reconnects adopts its records.
+//! The instance records of a failed node are kept for a grace period and then dropped. Some SDKs take longer to
+//! re-register: some check for state to restore only every 30 s, and others first restore all subscriptions one by one.
+//! Their instances must stay visible during that time, so the node to which such a client reconnects adopts its
+//! records.
 //!
 //! 1. *Matching.* A record identifies its client by a connection ID, `<ms>_<address>_<port>`. Only the address survives
 //!    a reconnect, so the records of all clients at an address are kept while any of them is reconnecting.
@@ -12,14 +12,14 @@
 //!    [`RESUBSCRIBE_GAP_MAX_MS`] from then.
 //! 3. *Adoption.* Shortly before the grace period ends, the node copies the failed node's records of
 //!    reconnecting clients into its own records, which are replicated as usual. Adopted records keep their
-//!    timestamps, so readers see no change, and any later report from the client has a higher timestamp and
+//!    timestamps, so consumers see no change, and any later report from the client has a higher timestamp and
 //!    overrides them.
 //! 4. *Release.* An adopted record is dropped after any node reports a newer record of the instance, usually because
 //!    the client re-registered it. All adopted records for an address are dropped when no client at that address is
 //!    reconnecting, and at the latest after [`RECONNECT_RETENTION_MAX_MS`].
 //!
-//! The node can also [hold](Registry::retain_connection_instances) the records of one of its own closed connections.
-//! Newer records replace them in the same way, but the caller decides when to release them.
+//! The node can also [hold](Registry::retain_connection_instances) the instance records of one of its own closed
+//! connections. Newer records replace them in the same way, but the caller decides when to release them.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -39,16 +39,16 @@ const RECONNECT_WINDOW_MS: u64 = 45_000;
 /// Maximum expected interval between two requests of a client that is restoring its subscriptions, in
 /// milliseconds.
 const RESUBSCRIBE_GAP_MAX_MS: u64 = 15_000;
-/// Maximum time for which records are kept for reconnecting clients, in milliseconds. Together with the preceding grace
-/// period, this is three minutes, as in Nacos.
+/// Maximum time for which instance records are kept for reconnecting clients, in milliseconds. Together with the
+/// preceding grace period, this is three minutes, as in Nacos.
 const RECONNECT_RETENTION_MAX_MS: u64 = 150_000;
 /// A client also counts as reconnecting if it connected up to this many milliseconds before its previous node
 /// was last seen. A node that shuts down disconnects its clients first.
 const EARLY_RECONNECT_WINDOW_MS: u64 = 10_000;
-/// How long an adopted record is kept after another node reports a newer one, in milliseconds. Otherwise peers could
-/// receive the removal before the newer record, and show no instance in between.
+/// How long an instance record adopted from a failed node is kept after another node reports a newer one, in
+/// milliseconds. Otherwise peers could receive the removal before the newer record, and show no instance in between.
 const SUPERSEDED_GRACE_MS: u64 = 2_000;
-/// Interval between scans for expired records, in milliseconds.
+/// Interval between scans for expired adopted instance records, in milliseconds.
 const SWEEP_INTERVAL_MS: u64 = 1_000;
 /// Maximum number of instance entries scanned per acquisition of the registry lock. Each takes about 0.1 µs.
 const SCAN_BATCH_SIZE: usize = 20_000;
@@ -66,8 +66,8 @@ const RECOVERY_RESYNC_MS: u64 = 10_000;
 pub(super) struct ReconnectTracker {
     /// Addresses from which clients have connected recently.
     addresses: HashMap<Box<str>, ReconnectWindow>,
-    /// Total number of connections so far. If it has changed since the instance records of a failed node were
-    /// scanned, they must be scanned again.
+    /// Total number of client connections opened so far. If it has changed since the instance records of a failed node
+    /// were scanned, they must be scanned again.
     connect_count: u64,
     /// Connections of failed nodes whose instances this node keeps until their clients re-register.
     adopted: HashMap<Arc<str>, AdoptedConnection>,
@@ -243,7 +243,7 @@ impl Registry {
         }
     }
 
-    /// Returns the record of a failed node if it is the winning record of this instance and its client is
+    /// Returns the instance record of a failed node if it is the winning record of this instance and its client is
     /// reconnecting.
     fn adoptable_record<'a>(
         &self,
@@ -263,7 +263,8 @@ impl Registry {
         (comes_back && is_new).then_some(record)
     }
 
-    /// Drops adopted records whose clients have re-registered or are no longer reconnecting.
+    /// Drops the instance records adopted from failed nodes whose clients have re-registered or are no longer
+    /// reconnecting.
     pub(super) fn expire_adopted_records(&mut self, now_ms: u64) {
         if now_ms < self.reconnecting.swept_ms + SWEEP_INTERVAL_MS {
             return;
@@ -306,7 +307,8 @@ impl Registry {
             && (self.reconnecting.adopted.contains_key(id) || self.reconnecting.retained.contains(id))
     }
 
-    /// Drops a retained record after any node has reported a newer record of the instance.
+    /// Drops an instance record kept for a reconnecting client, after any node has reported a newer record of the
+    /// instance.
     pub(super) fn supersede_retained_record(
         &mut self,
         now_ms: u64,
@@ -318,8 +320,8 @@ impl Registry {
         }
         let (old, is_ours) = self.superseded_record_owners(service, endpoint);
         if is_ours {
-            // The old records can be removed immediately: peers receive the newer record first, because both changes
-            // use the same stream.
+            // The old instance records can be removed immediately: peers receive the newer record first, because both
+            // changes use the same stream.
             for owner in old {
                 self.remove_local_record(now_ms, service, endpoint, &owner);
             }

@@ -1,4 +1,4 @@
-//! Records: the state of one instance as reported by one node.
+//! Instance records: the state of one instance as reported by one node.
 
 use std::sync::Arc;
 

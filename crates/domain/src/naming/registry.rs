@@ -26,8 +26,8 @@ use super::timestamp::{RegistryClocks, Timestamp};
 
 /// How long a tombstone is kept beyond the delete timeout of the instance that it hides, in milliseconds.
 const TOMBSTONE_TTL_MARGIN_MS: u64 = 60_000;
-/// Above this number of tombstones, deregistering an unknown instance writes no tombstone. Otherwise a client could
-/// exhaust memory by deregistering arbitrary names.
+/// Above this number of tombstones, deregistering an instance that this node does not know writes no tombstone.
+/// Otherwise a client could exhaust memory by deregistering arbitrary names.
 const UNKNOWN_INSTANCE_TOMBSTONES_MAX: usize = 10_000;
 /// For this many milliseconds after a deregistration, a full heartbeat does not recreate the instance. The
 /// heartbeat may have been sent before the deregistration.
@@ -55,7 +55,7 @@ pub enum RegistryEvent {
         last: Endpoint,
     },
     /// A local registration has replaced the instance synced from a remote registry at the same address, or the
-    /// reverse. Readers see no difference.
+    /// reverse. Consumers see no difference.
     Replaced(ServiceKey),
     /// Another node has deregistered an instance that a connection to this node keeps alive. If the client then proves
     /// that it is alive, [`Registry::reregister_hidden_instances`] registers the instance again.
@@ -87,11 +87,11 @@ impl InstanceKind {
 pub struct InstanceKindMismatch {
     /// Key of the service that rejected the registration.
     pub service: ServiceKey,
-    /// The kind of instances that the service contains.
+    /// Whether the service contains ephemeral or persistent instances.
     pub holds: InstanceKind,
 }
 
-/// A timer for a heartbeat-based record, or for the tombstone that replaced it.
+/// A timer for a heartbeat-based instance record, or for the tombstone that replaced it.
 #[derive(Debug)]
 pub(super) struct Timer {
     /// The instance record to check. Its ID may have been reused since; checking the new record is harmless.
@@ -119,9 +119,9 @@ pub struct Registry {
     pub(super) local_origin: Origin,
     pub(super) clocks: RegistryClocks,
     pub(super) services: ServiceTable,
-    /// Services that appear in lists.
+    /// Services that appear in service lists.
     pub(super) index: service_index::ServiceIndex,
-    /// Records that each connection of this node keeps alive.
+    /// The instance records that each client connection of this node keeps alive.
     pub(super) connections: HashMap<Arc<str>, BTreeSet<RecordId>, SeededHashBuilder>,
     /// Keys of this node's instance records.
     pub(super) own: LocalRecordKeys,
@@ -153,8 +153,8 @@ pub struct Registration {
     pub instance: Instance,
     /// Whether the client reports the instance as healthy.
     pub healthy: bool,
-    /// The highest timestamp of the instance known to the forwarding node. The new record must get a higher timestamp,
-    /// because that node may know of a deregistration that has not reached this node.
+    /// The highest timestamp of the instance known to the forwarding node. The new instance record must get a higher
+    /// timestamp, because that node may know of a deregistration that has not reached this node.
     pub highest_known_timestamp: Timestamp,
 }
 
@@ -246,7 +246,7 @@ impl Registry {
         Ok(())
     }
 
-    /// Registers an instance after the kind of the service has been checked.
+    /// Registers an instance. The caller has checked that the service accepts ephemeral instances.
     fn register_unchecked(
         &mut self,
         now_ms: u64,

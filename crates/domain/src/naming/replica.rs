@@ -1,4 +1,4 @@
-//! Replicas of other nodes' records, and the changes that keep them up to date.
+//! Replicas of other nodes' instance records, and the changes that keep them up to date.
 //!
 //! For each origin, the *floor* is the revision up to which all changes are known. A batch contains the changes between
 //! two revisions. A batch that starts at or below the floor is applied and raises the floor. One that starts above it
@@ -22,8 +22,8 @@ use super::timestamp::Timestamp;
 #[derive(Debug, Default)]
 pub(super) struct ReplicaState {
     pub(super) floor: Revision,
-    /// The newest revision of any replicated record. It is above the floor (the revision up to which all changes are
-    /// known) if that change arrived out of order.
+    /// The newest revision of any replicated instance record. It is above the floor (the revision up to which all
+    /// changes are known) if that change arrived out of order.
     newest: Revision,
     pub(super) digest: Digest,
     pub(super) records: usize,
@@ -38,7 +38,7 @@ pub(super) struct ReplicaState {
 pub enum ReplicaRemovalProgress {
     /// All instance records are removed.
     All,
-    /// Records remain; call again soon.
+    /// Instance records remain; call again soon.
     More,
     /// Only tombstones that still hide an instance record remain; call again later.
     TombstonesRemain,
@@ -51,7 +51,7 @@ const DROP_BATCH_SIZE: usize = 1_000;
 /// One change of an instance record, as sent to peers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RecordDelta {
-    /// Key of the changed record.
+    /// Key of the changed instance record.
     pub key: RecordKey,
     /// Revision of the change.
     pub revision: Revision,
@@ -75,7 +75,7 @@ pub struct Batch {
     pub deltas: Vec<RecordDelta>,
 }
 
-/// The reason why a batch was rejected.
+/// The reason why a replication batch was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchRejected {
     /// Earlier changes are missing; the sender must restart from the revision `floor`.
@@ -84,7 +84,7 @@ pub enum BatchRejected {
         /// All changes up to this revision are known.
         floor: Revision,
     },
-    /// The origin is this node itself. Peers may send records only from earlier runs of this node.
+    /// The origin is this node itself. Peers may send instance records only from earlier runs of this node.
     #[error("rejected registry changes from a peer: they claim to originate from this node")]
     Own,
 }
@@ -135,8 +135,8 @@ impl Registry {
         })
     }
 
-    /// Returns at most `count_max` records that this node last wrote after `from` and up to `through`. Used for the
-    /// initial sync of a peer, which then gets concurrent changes and removals from [`Registry::change_batch`],
+    /// Returns at most `count_max` instance records that this node last wrote after `from` and up to `through`. Used
+    /// for the initial sync of a peer, which then gets concurrent changes and removals from [`Registry::change_batch`],
     /// starting at `through`.
     pub fn initial_sync_batch(&self, from: Revision, mut through: Revision, count_max: usize) -> Batch {
         let mut deltas = preallocate_deltas(from, through, count_max);
@@ -345,7 +345,7 @@ impl Registry {
         }
     }
 
-    /// True for a tombstone that hides a live record.
+    /// True for a tombstone that hides a live instance record.
     fn tombstone_hides_live_record(&self, origin: Origin, key: &RecordKey) -> bool {
         let Some(entry) = self.instance_entry(&key.service, &key.endpoint) else {
             return false;

@@ -1,5 +1,5 @@
 //! The part of the registry that comes from the replicated state: persistent instances and operator settings. The state
-//! passes each changed value to the registry, which stores it alongside the records of clients.
+//! passes each changed value to the registry, which stores it alongside the instance records of clients.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -132,7 +132,7 @@ impl Registry {
         });
     }
 
-    /// Sets the settings of an instance; `None` removes them, and readers see what the client registered.
+    /// Sets the settings of an instance; `None` removes them, and consumers see what the client registered.
     pub fn set_override(
         &mut self,
         now_ms: u64,
@@ -150,7 +150,7 @@ impl Registry {
         });
     }
 
-    /// Applies a change to the settings. `change` returns whether it modified anything.
+    /// Applies a change to the operator settings of a service. `change` returns whether it modified anything.
     fn update_operator_settings(
         &mut self,
         now_ms: u64,
@@ -192,8 +192,9 @@ impl Registry {
         }
     }
 
-    /// Replaces everything that came from the replicated state. Values that are not in `rows` are removed. Readers see
-    /// no change in services whose values stay the same.
+    /// Replaces all persistent instances, mirrored instances and operator settings, which come from the replicated
+    /// state. Values that are not in `rows` are removed. Consumers see no change in services whose values stay the
+    /// same.
     pub fn replace_replicated_values(
         &mut self,
         now_ms: u64,

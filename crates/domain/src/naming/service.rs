@@ -1,4 +1,4 @@
-//! A service: the records of its instances, and what readers see of them.
+//! A service: the records of its instances, and what consumers see of them.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
@@ -13,7 +13,7 @@ use super::record::{Origin, Owner, Record, RecordBody};
 use super::registry::InstanceKind;
 use super::timestamp::Timestamp;
 
-/// An instance as readers see it.
+/// An instance as consumers see it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InstanceView {
     /// The client's registration, with operator overrides applied.
@@ -35,10 +35,10 @@ pub struct StoredInstance {
     pub healthy: bool,
 }
 
-/// All records of one instance.
+/// The records that all nodes have reported for one instance.
 #[derive(Debug, Default)]
 pub(crate) struct InstanceEntry {
-    /// Records of all origin nodes. There is nearly always exactly one.
+    /// Instance records of all origin nodes. There is nearly always exactly one.
     pub(super) records: Vec<Record>,
     pub(super) persistent: Option<StoredInstance>,
     /// An ephemeral instance mirrored from a remote registry (`crate::follow`). It is visible as long as no
@@ -50,7 +50,7 @@ pub(crate) struct InstanceEntry {
 }
 
 impl InstanceEntry {
-    /// Returns the winning record: the one with the highest rank.
+    /// Returns the winning record: the one with the highest timestamp, with ties broken identically on every node.
     pub(super) fn winning_record(&self) -> Option<&Record> {
         self.records.iter().max_by_key(|record| record.precedence_key())
     }
@@ -92,12 +92,12 @@ impl InstanceEntry {
 /// The visible effect of a change to an instance entry.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct InstanceChangeEffect {
-    /// True if readers see a difference.
+    /// True if consumers see a difference.
     pub(super) is_changed: bool,
     /// True if the instance was deregistered; false if its heartbeats stopped or its connection closed. Meaningless
     /// while the instance exists.
     pub(super) is_deregistered: bool,
-    /// True if readers now see a local registration instead of an instance synced from a remote registry, or the
+    /// True if consumers now see a local registration instead of an instance synced from a remote registry, or the
     /// reverse.
     pub(super) is_replaced: bool,
 }
@@ -114,7 +114,7 @@ pub(super) struct Service {
     /// [`Registry::take_changed_timestamps`](super::registry::Registry::take_changed_timestamps).
     pub(super) is_restamped: bool,
     pub(super) entries: BTreeMap<Endpoint, InstanceEntry>,
-    /// Number of entries with an instance that readers may see, as opposed to only a tombstone.
+    /// Number of entries with an instance that consumers may see, as opposed to only a tombstone.
     pub(super) live: usize,
     /// Number of entries with a persistent instance.
     pub(super) persistent: usize,
@@ -141,7 +141,7 @@ impl Service {
         }
     }
 
-    /// Changes the entry of an instance.
+    /// Changes the registry entry of an instance.
     pub(super) fn update_instance_entry(
         &mut self,
         endpoint: &Endpoint,
@@ -206,12 +206,12 @@ impl Service {
         }
     }
 
-    /// True for a service that appears in lists.
+    /// True for a service that appears in service lists.
     pub(super) fn is_listed(&self) -> bool {
         self.live > 0 || self.overlay.service.is_some() || self.last_kind.is_some()
     }
 
-    /// An instance as readers see it.
+    /// An instance as consumers see it.
     pub(super) fn instance_view(&self, endpoint: &Endpoint) -> Option<InstanceView> {
         build_instance_view(&self.overlay, endpoint, self.entries.get(endpoint)?)
     }
@@ -224,12 +224,12 @@ impl Service {
         (self.live > 0).then_some(self.persistent == 0)
     }
 
-    /// Addresses of all records, including those of removed instances.
+    /// Endpoints of all instance entries, including those of removed instances.
     pub(super) fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
         self.entries.keys()
     }
 
-    /// All instances, as readers see them.
+    /// All instances, as consumers see them.
     pub(super) fn instances(&self) -> impl Iterator<Item = (&Endpoint, InstanceView)> {
         let entries = self.entries.iter();
         entries.filter_map(|(endpoint, entry)| {

@@ -19,7 +19,7 @@ const SHRINK_FACTOR: usize = 4;
 pub(super) struct ServiceTable {
     /// Exactly [`BUCKET_COUNT`] maps.
     buckets: Vec<HashMap<ServiceKey, Service, SeededHashBuilder>>,
-    /// All keys in order, for pagination.
+    /// All service keys in order, for pagination.
     names: BTreeSet<ServiceKey>,
 }
 
@@ -64,7 +64,7 @@ impl ServiceTable {
         self.names.len()
     }
 
-    /// All keys in order.
+    /// All service keys in order.
     pub(super) fn names(&self) -> &BTreeSet<ServiceKey> {
         &self.names
     }

@@ -1,4 +1,4 @@
-//! Tests of the registry's guarantees to clients, readers and peers.
+//! Tests of the registry's guarantees to clients, consumers and peers.
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ fn instance(weight: f64) -> Instance {
     }
 }
 
-/// Ports and health of the instances that readers see.
+/// Ports and health of the instances that consumers see.
 fn visible_instances(registry: &Registry, name: &str) -> Vec<(u16, bool)> {
     let view = registry
         .view(&service(name), &Filter::default())
@@ -208,7 +208,7 @@ fn every_node_knows_if_last_instance_was_deregistered() {
     assert_eq!(both(31_004, &mut |one| one.disconnect(31_004, &id)), lost);
 }
 
-/// Returns the timestamp of the instance list that readers of a service get.
+/// Returns the timestamp of the instance list that consumers of a service get.
 fn instance_list_timestamp(registry: &Registry, name: &str) -> Timestamp {
     let version = registry.service_timestamps(&service(name));
     version.expect("a service that is known").1

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-/// Width of a slot in milliseconds, which is also the maximum delay of a timer.
+/// Width of a slot in milliseconds, which is also the maximum time by which a timer fires late.
 const SLOT_MS: u64 = 100;
 
 /// Timers in slots of 100 ms. Scheduling is logarithmic in the number of slots in use (300 for the usual 30

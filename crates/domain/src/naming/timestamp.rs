@@ -2,14 +2,14 @@
 //!
 //! There are two clocks, because their requirements conflict.
 //!
-//! - *Lists*: the timestamp of a service must never be lower than one that a subscriber has received before,
-//!   even after a restart. This clock therefore starts above everything that the previous run may have
-//!   issued, which can be up to a minute ahead of the wall clock. A burst of changes to one service advances
-//!   it by another millisecond each.
+//! - *Lists*: the timestamp of a service must never be lower than one that a subscriber has received before, even after
+//!   a restart. This clock therefore starts above every timestamp that the previous run of this node may have issued,
+//!   which can be up to a minute ahead of the wall clock. A burst of changes to one service advances it by another
+//!   millisecond each.
 //! - *Operations* of clients are ordered by the time at which any node received them, and the latest one wins. This
 //!   clock must not jump ahead. Otherwise an operation on a node that has not seen the jump would sort before an
 //!   earlier operation elsewhere, and an instance deregistered on that node would stay registered. This clock therefore
-//!   follows the wall clock, even across restarts.
+//!   tracks the wall clock, even across restarts.
 
 /// A logical timestamp in milliseconds. Among the timestamps of one service (`lastRefTime` in Nacos) or of
 /// one instance, the higher one is later, regardless of which nodes allocated them. Service timestamps are
@@ -58,9 +58,9 @@ impl TimestampClock {
 /// The two logical clocks of a registry: one for instance lists and one for client operations.
 #[derive(Clone, Debug)]
 pub struct RegistryClocks {
-    /// Timestamps of services, which readers and subscribers receive.
+    /// Timestamps of services, which consumers receive with each instance list.
     pub lists: TimestampClock,
-    /// Timestamps of records, which order the operations on an instance.
+    /// Timestamps of instance records, which order the operations on an instance.
     pub records: TimestampClock,
 }
 

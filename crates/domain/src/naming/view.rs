@@ -1,4 +1,4 @@
-//! Filtered views of a service, as returned to readers.
+//! Filtered views of a service, as returned to consumers and operators.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use crate::model::Endpoint;
 use super::service::{InstanceView, Service};
 use super::timestamp::Timestamp;
 
-/// Selects the instances that a reader requests.
+/// Selects the instances that a query returns.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Filter {
     /// Cluster names separated by commas, as the client sent them. Blank means all clusters.
@@ -30,7 +30,7 @@ impl Filter {
     }
 }
 
-/// The instances of a service that match a reader's filter.
+/// The instances of a service that match a query's filter.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct View {
     /// Logical timestamp of the instance list, called `lastRefTime` in Nacos.
@@ -42,7 +42,7 @@ pub struct View {
 }
 
 impl Service {
-    /// Applies the filter of a reader; see [`ServiceSnapshot::view`].
+    /// Applies the filter of a query; see [`ServiceSnapshot::view`].
     pub(super) fn view(&self, filter: &Filter) -> View {
         let seen = self.instances();
         let taken = seen.filter(|(endpoint, seen)| filter.matches(endpoint, seen));
@@ -76,9 +76,9 @@ pub struct ServiceSnapshot {
 }
 
 impl ServiceSnapshot {
-    /// Applies the filter of a reader: cluster, enabled, healthy. The protection threshold is then applied to
-    /// the remaining instances, in this order (Nacos 2.5 `ServiceUtil.selectInstancesWithHealthyProtection`).
-    /// In contrast to Nacos, a threshold of 0 disables the protection even if all instances are unhealthy.
+    /// Applies the filter of a query: cluster, enabled, healthy. The protection threshold is then applied to the
+    /// remaining instances, in this order (Nacos 2.5 `ServiceUtil.selectInstancesWithHealthyProtection`). In contrast
+    /// to Nacos, a threshold of 0 disables the protection even if all instances are unhealthy.
     pub fn view(&self, filter: &Filter) -> View {
         let taken = self.hosts.iter();
         let taken = taken.filter(|(endpoint, seen)| filter.matches(endpoint, seen));

@@ -42,7 +42,8 @@ pub enum LoadLevel {
     Busy,
     /// Work is starting to queue. This does not start throttling, but lowers an existing quota.
     NearCapacity,
-    /// Work is queuing for a long time, or a limit shared by all clients is nearly reached.
+    /// Work is queuing for a long time, or a node-wide capacity limit, such as that on concurrent gRPC requests, is
+    /// nearly reached.
     Overloaded,
 }
 

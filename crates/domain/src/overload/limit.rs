@@ -34,7 +34,7 @@ pub struct Limit {
 }
 
 impl Limit {
-    /// Checks a new limit.
+    /// Validates a new client limit.
     ///
     /// # Errors
     /// A message for the operator that describes the problem.

@@ -59,7 +59,7 @@ impl ApprovalContext<'_> {
 }
 
 impl Proposal {
-    /// The approvals that the current rules require, and those that are currently valid.
+    /// The approvals that the current approval rules require, and those that are currently valid.
     pub fn current_approvals(&self, rules: &Rules, people: ApprovalContext<'_>) -> Approvals {
         let asked = match &self.rules {
             Some(wanted) => rules
@@ -103,7 +103,8 @@ impl Proposal {
         })
     }
 
-    /// Whether the calling user or API token has write permission for everything that the proposal changes.
+    /// Whether the calling user or API token has write permission for every config, prompt, skill or rule that the
+    /// proposal changes.
     pub fn has_publish_permission(&self, name: &str, people: ApprovalContext<'_>) -> bool {
         self.user_may_publish(name, people, |_| true)
     }

@@ -120,7 +120,8 @@ pub(super) fn attribute_values(attributes: &Attributes, rule: Option<&GrayRule>)
         effect,
         schema,
         encrypted_data_key,
-        // Selected when the proposal is published, so a password rotation does not make a proposal outdated.
+        // Secret versions are selected when the proposal is published, so a password rotation does not make a proposal
+        // outdated.
         secret_versions: _,
     } = attributes;
     let given = |text: &Option<Box<str>>| text.as_deref().unwrap_or_default().to_owned();

@@ -1,4 +1,4 @@
-//! The in-memory index of all proposals, and their limits.
+//! The in-memory index of all proposals, and the limits on their number and size.
 //!
 //! The limits are part of the Raft log format, as are those in `state.rs`. The per-author limits apply from
 //! feature level 4.

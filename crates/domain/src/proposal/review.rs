@@ -39,13 +39,13 @@ pub enum Warning {
          the role ROLE_EMERGENCY can make the change"
     )]
     TooFewApprovers,
-    /// Like [`Warning::TooFewApprovers`], for a proposal that sets rules.
+    /// Like [`Warning::TooFewApprovers`], for a proposal that sets approval rules.
     #[error(
         "too few administrators can approve this proposal. Assign the role ROLE_ADMIN to another user, then propose it \
          again. An administrator with the role ROLE_EMERGENCY can relax the rule in an emergency"
     )]
     NoAdministrator,
-    /// The required permissions expire before the scheduled time.
+    /// The permissions of an approver or of the scheduling user expire before the scheduled time.
     #[error(
         "the permissions of an approver or the scheduling user expire before the scheduled time. API tokens expire; \
          SSO and LDAP roles last 30 days after login. Log in again to renew the roles, or schedule an earlier time"

@@ -11,9 +11,9 @@ use super::{Secret, SecretId, SecretVersion};
 pub struct SecretList {
     /// The secrets that the user may read or write, sorted by name.
     pub secrets: Vec<ListedSecret>,
-    /// Whether the responding node has a key file.
+    /// Whether the responding node has an encryption key file.
     pub has_key: bool,
-    /// Problems that need an operator.
+    /// Problems that an operator must fix.
     pub warnings: Vec<String>,
 }
 
@@ -24,13 +24,13 @@ pub struct SecretList {
 pub struct ListedSecret {
     /// Name of the secret.
     pub name: String,
-    /// The released version, which a new reference pins.
+    /// The released version, which a config pins when it adds a reference to the secret.
     pub version: u64,
     /// The retained versions, oldest first.
     pub versions: Vec<ListedSecretVersion>,
     /// The config versions that use the secret and that the user may read.
     pub configs: Vec<SecretUser>,
-    /// Number of additional config versions that use the secret.
+    /// Number of config versions that use the secret but that the user may not read.
     pub hidden_configs: usize,
 }
 
@@ -45,7 +45,7 @@ pub struct ListedSecretVersion {
     pub created_ms: i64,
     /// The user who set the value.
     pub user: String,
-    /// Fingerprint of the key that encrypted the value.
+    /// Fingerprint of the encryption key that encrypted the value.
     pub key: String,
 }
 

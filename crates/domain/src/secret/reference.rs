@@ -8,15 +8,16 @@ use memchr::memmem::Finder;
 
 use super::{NAME_LENGTH_MAX, is_name_byte};
 
-/// The start of a reference. The name and `}` follow.
+/// The start of a secret reference. The secret name and `}` follow.
 pub const PREFIX: &str = "${rnacos.secret.";
 
-/// Replaces references for the syntax check. It is valid in every supported format, both inside and outside of quotes.
+/// The text that replaces secret references for the syntax check. It is valid in every supported format, both inside
+/// and outside of quotes.
 const PLACEHOLDER: &[u8] = b"true";
 
 static PREFIX_FINDER: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(PREFIX));
 
-/// A reference in the content of a config.
+/// A secret reference in the content of a config.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reference<'a> {
     /// Name of the secret.
@@ -33,12 +34,12 @@ pub struct InvalidReference {
     pub line: usize,
 }
 
-/// Whether the content contains a reference, valid or not.
+/// Whether the content contains a secret reference, valid or not.
 pub fn is_in(content: &[u8]) -> bool {
     PREFIX_FINDER.find(content).is_some()
 }
 
-/// The valid references, in order.
+/// The valid secret references, in order.
 pub fn find_all(content: &[u8]) -> impl Iterator<Item = Reference<'_>> {
     PREFIX_FINDER
         .find_iter(content)
@@ -72,7 +73,7 @@ fn parse_at(content: &[u8], start: usize) -> Option<Reference<'_>> {
     })
 }
 
-/// The size of the content after each reference is replaced by a value of `value_len` bytes.
+/// The size of the content after each secret reference is replaced by a value of `value_len` bytes.
 pub fn resolved_len(content: &[u8], value_len: impl Fn(&str) -> usize) -> usize {
     let references = find_all(content);
     references.fold(content.len(), |size, found| {
@@ -80,11 +81,11 @@ pub fn resolved_len(content: &[u8], value_len: impl Fn(&str) -> usize) -> usize 
     })
 }
 
-/// Replaces each reference with its value, in one pass: references inside values are not resolved. A reference without
-/// a value becomes a placeholder of the same length, so that a syntax check reports the right line and column.
+/// Replaces each secret reference with its value, in one pass: references inside values are not resolved. A reference
+/// without a value becomes a placeholder of the same length, so that a syntax check reports the right line and column.
 pub fn replace<'v>(content: &[u8], value: impl Fn(&str) -> Option<&'v [u8]>) -> Vec<u8> {
     let length = |name: &str| value(name).map_or(PREFIX.len() + name.len() + 1, <[u8]>::len);
-    // The buffer must not grow, because a reallocation would leave a copy of the values in freed memory.
+    // The buffer must not grow, because a reallocation would leave a copy of the secret values in freed memory.
     let mut resolved = Vec::with_capacity(resolved_len(content, length));
     let mut copied = 0;
     for Reference { name, range } in find_all(content) {
@@ -124,7 +125,7 @@ mod tests {
         );
     }
 
-    /// Builds contents from text and references, and compares with the result that was built alongside.
+    /// Builds random content from text and secret references, together with its expected resolved form, and compares.
     #[test]
     fn random_content_resolves_in_one_pass() {
         let texts = [

@@ -132,7 +132,7 @@ pub enum ApplyError {
 
 /// Changes from the log entries being applied that are not yet stored or visible to readers.
 struct PendingChanges {
-    /// Used to look up earlier rows that are not kept in memory.
+    /// The tables, used to look up earlier rows that are not kept in memory.
     tables: Tables,
     batch: TablesBatch,
     /// The last log entry whose changes are included; `None` before the first entry.
@@ -286,7 +286,7 @@ impl State {
                 if let Ok(Command::TrimHistory { .. } | Command::TrimAudit { .. } | Command::Secret(_)) =
                     envelope.command
                 {
-                    // These commands scan the tables, which must contain everything applied before them.
+                    // These commands scan the tables, which must contain all changes applied before them.
                     let next = PendingChanges::new(&self.tables, pending.digest);
                     self.commit(std::mem::replace(pending, next), done)?;
                 }
@@ -530,7 +530,7 @@ impl State {
         Ok(())
     }
 
-    /// Removes a config version. Returns whether there was anything to remove.
+    /// Removes a config version. Returns whether it existed.
     fn remove_config(
         &mut self,
         pending: &mut PendingChanges,
@@ -918,8 +918,8 @@ impl HistoryRowRange {
     }
 }
 
-/// Appends a row to a history and removes the oldest rows beyond the limit. `is_own` is false for a change imported
-/// from another registry. Returns the day of the row.
+/// Appends a row to a history and removes the oldest rows beyond the config's history limit. `is_own` is false for a
+/// change imported from another registry. Returns the day of the row.
 fn append_history(
     batch: &mut TablesBatch,
     head: &mut HistoryRowRange,
@@ -929,8 +929,8 @@ fn append_history(
 ) -> u64 {
     let key = &row.key;
     let written_ms = if is_own { row.at_ms } else { authorship.now_ms };
-    // Days never decrease within a history, regardless of the proposers' clocks. So a trim only ever removes rows from
-    // the start of a history.
+    // The days of the rows never decrease within a config's history, regardless of the proposers' clocks. So a trim
+    // only ever removes rows from the start of a history.
     let day = if head.is_empty() {
         epoch_day(written_ms)
     } else {

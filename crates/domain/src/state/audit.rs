@@ -78,8 +78,8 @@ impl Record {
         self.reason.strip_prefix(EMERGENCY_PREFIX)
     }
 
-    /// Parses the proposal ID that follows the first config name in an audit target. Also returns the text
-    /// after the ID.
+    /// Parses the proposal ID that comes after the first config key in an audit target. Also returns the text after the
+    /// ID.
     pub fn parse_proposal_id(target: &str) -> Option<(u64, &str)> {
         let (_, behind) = target.rsplit_once(" proposal ")?;
         let (number, rest) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
@@ -312,7 +312,8 @@ fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, Strin
         };
         return Some((Action::SwitchSet, format!("{name}={value}")));
     }
-    // Only webhook definitions are audited. Other webhook keys store delivery cursors, which the server writes itself.
+    // Only webhook definitions are audited. The other webhook rows store delivery cursors, which the server writes
+    // itself.
     let (entry, number) = name.split_once(':')?;
     let action = if value.is_empty() {
         Action::WebhookRemove

@@ -150,7 +150,7 @@ fn row_kind(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
     })
 }
 
-/// Strips the secret from a row; `None` if nothing remains.
+/// Strips the credentials or other secret field from a row; `None` if nothing remains.
 fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<Bytes>, RowError> {
     Ok(match (kind.secret_redaction(), table) {
         (SecretRedaction::None, _) => Some(row),

@@ -49,8 +49,8 @@ pub const ENVELOPE_VERSION: u8 = 1;
 /// Maximum number of configs that one command removes.
 pub const REMOVE_BATCH_MAX: usize = 4_096;
 
-/// Maximum number of instances, services or check results in one naming command. Each is read from the tables while
-/// applying, which takes about 5 ms for a full batch.
+/// Maximum number of instances, services or health check results in one naming command. Each is read from the tables
+/// while applying, which takes about 5 ms for a full batch.
 pub const NAMING_BATCH_MAX: usize = 1_024;
 /// Maximum number of lock timeouts (of leases or waiting clients) in one command.
 pub const LOCK_EXPIRIES_MAX: usize = 1_024;
@@ -67,7 +67,7 @@ pub const NAMING_SWITCH_BYTES_MAX: usize = 16 << 10;
 /// only on these, the state and the log index.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Command {
-    /// Opens the session identified by the operation ID. Must be the first command of a session.
+    /// Opens the deduplication session identified by the operation ID. Must be the first command of a session.
     OpenSession,
     /// Publishes the stable version or a gray version of a config.
     ConfigPut(Box<Publish>),
@@ -124,13 +124,13 @@ pub enum Command {
     },
 }
 
-/// The first history row in log order that has not expired. A later row with an older time was written by a node with a
-/// wrong clock, or was imported.
+/// The first config history row in log order that has not expired. A later row with an older timestamp was written by a
+/// node with a wrong clock, or was imported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HistoryRetentionBoundary {
-    /// ID of the row.
+    /// ID of the history row.
     pub id: u64,
-    /// Day of the row, counted from the epoch.
+    /// Day on which the history row was written, in days since the Unix epoch.
     pub day: u64,
 }
 
@@ -153,7 +153,7 @@ pub struct Author {
     pub now_ms: i64,
     /// The authenticated user; empty for an unauthenticated request.
     pub user: String,
-    /// Peer address of the client's connection; empty for commands of the server itself.
+    /// Remote address of the client's connection; empty for commands of the server itself.
     pub address: String,
     /// The type of the author. Any type other than [`AuthorType::Program`] requires feature level 3.
     pub author_type: AuthorType,
@@ -172,7 +172,7 @@ pub struct Author {
 pub struct Envelope {
     /// Identifies the proposer and the operation.
     pub operation: Option<OperationId>,
-    /// All operations of the session with a lower counter have completed and will not be proposed again.
+    /// All operations of the deduplication session with a lower counter have completed and will not be proposed again.
     pub low_watermark: u64,
     /// Feature level needed by the command.
     pub level: u32,

@@ -1,4 +1,4 @@
-//! Sessions and operation IDs: an operation that is proposed several times under one ID is applied once.
+//! Deduplication sessions and operation IDs: an operation that is proposed several times under one ID is applied once.
 //!
 //! A proposer that forwards an operation may get no response, because the leader failed or was unreachable. It then
 //! retries, and both copies may end up in the log. So for each node, the state records its current session, which
@@ -7,7 +7,8 @@
 //! This data is bounded:
 //! - Each command carries the proposer's *low watermark*: all operations below it have completed and are never retried.
 //!   Their outcomes are discarded, and a late copy of such an operation is *not applied*.
-//! - At most [`DEDUP_WINDOW`] counters are retained in any case. The proposer has fewer operations in flight.
+//! - The outcomes of at most [`DEDUP_WINDOW`] operations per session are retained in any case. The proposer has fewer
+//!   operations in flight.
 //! - A restarted node opens a new session, which closes its previous one. Operations of a closed session are never
 //!   applied, so copies that were in transit during the restart have no effect.
 //! - Removing a member closes its session.
@@ -46,7 +47,7 @@ pub(super) enum DedupResult {
     Unknown,
 }
 
-/// The newest session of each node that has ever opened one.
+/// The newest deduplication session of each node that has ever opened one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Sessions {
     nodes: BTreeMap<NodeId, Session>,
@@ -92,13 +93,13 @@ impl Sessions {
         session.is_some_and(|session| session.outcomes.insert(counter, outcome).is_none())
     }
 
-    /// The newest session of a node.
+    /// The newest deduplication session of a node.
     pub(super) fn get(&self, node: NodeId) -> Option<&Session> {
         self.nodes.get(&node)
     }
 
-    /// Opens the session of this operation if it is newer than the node's current session, which it closes. A repeated
-    /// or older `OpenSession` changes nothing.
+    /// Opens the deduplication session of this operation if it is newer than the node's current session, which it
+    /// closes. A repeated or older `OpenSession` changes nothing.
     ///
     /// `members` is the current membership. A node that is not a member with this incarnation cannot open a session:
     /// otherwise a late duplicate of the command would give a removed node a session again.
@@ -119,8 +120,8 @@ impl Sessions {
             if present.incarnation == incarnation {
                 boot > present.boot
             } else {
-                // Incarnations are random numbers and cannot be ordered by value. Their order follows from the log: a
-                // node can join with another incarnation only after the earlier one was removed.
+                // Incarnation IDs are random numbers and cannot be ordered by value. Their order follows from the log:
+                // a node can join with another incarnation only after the earlier one was removed.
                 present.closed || incarnation > present.incarnation
             }
         });

@@ -82,7 +82,7 @@ pub enum Event {
         /// Log index of the change.
         index: Index,
     },
-    /// A snapshot has replaced the whole state, so anything may have changed.
+    /// A snapshot has replaced the whole state, so any stored object may have changed.
     Reloaded {
         /// Log index of the snapshot.
         index: Index,

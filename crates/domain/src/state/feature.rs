@@ -1,7 +1,8 @@
 //! The features that depend on the feature level of the cluster.
 //!
 //! The level is raised once every member supports the next one, so no node has to apply a command that it does not
-//! know. A feature covers commands, fields, rows and decisions alike; its level never changes after a release.
+//! know. A feature can add commands, fields or rows, or change how commands are applied; its level never changes after
+//! a release.
 
 use std::fmt::Write as _;
 

@@ -79,13 +79,13 @@ pub(super) struct OrphanedHistories {
     hasher: RandomState,
     /// Hashes of the config keys.
     hashes: HashSet<u64>,
-    /// Hashes shared by two keys. They are never removed: an unnecessary lookup is harmless, but a missing one would
-    /// lose a history.
+    /// Hashes shared by two config keys. They are never removed: an unnecessary lookup is harmless, but a missing one
+    /// would lose a history.
     shared: HashSet<u64>,
 }
 
 impl OrphanedHistories {
-    /// Returns false if the key is definitely not in the set. A hash collision can cause a false positive.
+    /// Returns false if the config key is definitely not in the set. A hash collision can cause a false positive.
     pub(super) fn may_contain(&self, key: &ConfigKey) -> bool {
         !self.hashes.is_empty() && self.hashes.contains(&self.hasher.hash_one(key))
     }
@@ -121,8 +121,8 @@ impl OrphanedHistories {
     }
 }
 
-/// Attaches the history row range to each config, and returns the keys that have a history but no config. `configs`
-/// must be sorted by key.
+/// Attaches the history row range to each config, and returns the config keys that have a history but no stable
+/// version. `configs` must be sorted by key.
 ///
 /// This runs after the config scan instead of concurrently, because each scan keeps one block of every sorted run of
 /// the LSM tree in memory.
@@ -240,7 +240,7 @@ mod tests {
         );
     }
 
-    /// When two keys share a hash, removing one must not remove the other.
+    /// When two config keys share a hash, removing one must not remove the other.
     #[test]
     fn removing_key_keeps_other_key_with_same_hash() {
         let key = ConfigKey::new(&crate::model::NamespaceId::default(), "g", "d");

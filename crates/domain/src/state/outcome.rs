@@ -8,14 +8,14 @@ use crate::secret::SecretError;
 use crate::{access, follow, lock, namespace, naming};
 
 /// Result of a command, the same on every node that applies it. The type is small because the outcomes of the newest
-/// operations of each session are kept, in case an operation is sent again.
+/// operations of each deduplication session are kept, in case an operation is sent again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[must_use]
 pub enum Outcome {
-    /// It is unknown whether the operation was applied: its counter is below the session's low watermark, or the
-    /// session is closed or was never opened. *This* attempt was not applied.
+    /// It is unknown whether the operation was applied: its counter is below the deduplication session's low watermark,
+    /// or the session is closed or was never opened. *This* attempt was not applied.
     Unknown,
-    /// The session was opened, or was already open.
+    /// The deduplication session was opened, or was already open.
     SessionOpened,
     /// A new config or gray version was created.
     ConfigInserted(ConfigId),

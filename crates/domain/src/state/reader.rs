@@ -49,7 +49,7 @@ use crate::secret::Secrets;
 ///
 /// Configs and namespaces are read from memory, which cannot fail. Details and history are read from the tables: these
 /// methods return a [`ReadError`] and may block on the disk or on a commit, so they must not be called on an async
-/// thread. A reader sees at least everything up to the index that [`Reader::applied_index`] has returned, because
+/// thread. A reader sees at least all changes up to the index that [`Reader::applied_index`] has returned, because
 /// changes become visible before the index is raised. It may see later changes as well.
 pub struct Reader {
     view: ArcSwap<InMemoryState>,
@@ -146,7 +146,7 @@ impl Reader {
             .flatten()
     }
 
-    /// A consistent view of all rows at this moment.
+    /// A point-in-time snapshot of all rows.
     pub(super) fn tables_snapshot(&self) -> Result<TablesView, ReadError> {
         self.check_not_reloading(self.tables.view())
     }
@@ -189,7 +189,7 @@ impl Reader {
         self.view.load().store.by_id(id)
     }
 
-    /// Returns a page of the visible configs that match the query, ordered by ID.
+    /// Returns a page of the configs that match the query and that the caller may read, ordered by ID.
     pub fn search(&self, query: &Query, visible: &VisibilityFilter, page: PageRequest) -> Page<Arc<Entry>> {
         self.view.load().store.search(query, visible, page)
     }
@@ -427,7 +427,7 @@ impl Reader {
         self.view.load().sync_task.store(task);
     }
 
-    /// Webhooks, syntax rules and quotas, from memory.
+    /// The settings documents, such as webhooks, syntax rules and quotas, from memory.
     pub fn documents(&self) -> Arc<Documents> {
         self.view.load().documents.load_full()
     }
@@ -486,7 +486,7 @@ impl Reader {
         self.reloading.store(reloading, Ordering::SeqCst);
     }
 
-    /// A consistent view of the tables at this moment.
+    /// A consistent point-in-time view of the tables.
     fn tables(&self) -> Result<TablesView, ReadError> {
         let view = self.tables.view();
         self.check_not_reloading(view)

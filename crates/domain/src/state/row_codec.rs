@@ -124,7 +124,8 @@ pub(super) struct HistoryRowRange {
     pub(super) oldest: u64,
     /// Sequence number that the next history row will get.
     pub(super) next: u64,
-    /// Day of the newest row. The table of history days has a row for each day on which this config has history rows.
+    /// Day of the newest history row, in days since the Unix epoch. The table of history days has a row for each day on
+    /// which this config has history rows.
     pub(super) day: u64,
 }
 

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::Pattern;
 
-/// Maximum number of patterns of a namespace.
+/// Maximum number of Data ID patterns in the syntax rules of a namespace.
 pub const PATTERNS_MAX: usize = 100;
 
 /// How a config with a syntax error is handled.
@@ -68,7 +68,7 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// The mode for a config.
+    /// The syntax check mode for a config.
     pub fn mode_for_data_id(&self, data_id: &str) -> Mode {
         let mut patterns = self.patterns.iter();
         let found = patterns.find(|rule| Pattern::blur(&rule.data_id).matches(data_id));

@@ -70,7 +70,7 @@ enum Node {
     Array { last: usize },
 }
 
-/// The keys defined so far. Values are checked, but not stored.
+/// The TOML keys defined so far. Values are checked, but not stored.
 struct KeyValidator<'s> {
     source: Source<'s>,
     /// Whether an error has occurred. The parser continues, but only the first error is reported.

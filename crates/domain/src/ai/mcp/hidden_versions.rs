@@ -85,7 +85,7 @@ impl McpServerSummary {
         })
     }
 
-    /// All versions with their states, hidden versions first.
+    /// All versions with their states, draft and offline versions first.
     pub fn version_states(&self) -> impl Iterator<Item = (&str, State)> {
         let published = self.versions().map(|version| (version, State::Online));
         self.hidden_versions().chain(published)
@@ -99,7 +99,7 @@ impl McpServerSummary {
             .map(|(version, _)| version)
     }
 
-    /// The time at which a hidden version entered its current state.
+    /// The time at which a draft or offline version entered its current state.
     pub fn hidden_since(&self, version: &str) -> Option<&str> {
         let mut all = array_field(&self.0, HIDDEN_VERSIONS_FIELD)
             .iter()
@@ -108,7 +108,7 @@ impl McpServerSummary {
         string_field(found, "release_date")
     }
 
-    /// Adds a hidden version, or hides a published one.
+    /// Adds a draft or offline version, or hides a published version from clients.
     pub fn hide_version(&mut self, version: &str, state: State, now_ms: i64) {
         self.remove_hidden_version(version);
         if !self.remove_version(version) {

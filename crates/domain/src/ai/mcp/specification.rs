@@ -17,13 +17,13 @@ const DIRECT_ENDPOINT_FIELD: &str = "directEndpoint";
 /// Reason why an `endpointSpecification` is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidEndpointSpec {
-    /// The type is unknown.
+    /// The endpoint type is not supported.
     #[error("endpointSpecification.type must be DIRECT or REF")]
     Type,
-    /// A reference is incomplete.
+    /// The service reference is incomplete.
     #[error("endpointSpecification.data of type REF requires namespaceId, groupName and serviceName")]
     Reference,
-    /// An address is incomplete.
+    /// The direct address is incomplete.
     #[error("endpointSpecification.data of type DIRECT requires address and port")]
     Address,
 }

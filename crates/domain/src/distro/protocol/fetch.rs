@@ -1,4 +1,4 @@
-//! Compares the digests of peers with this node's data and fetches buckets that differ.
+//! Compares the digests of peers with this node's instance records, and fetches the service buckets that differ.
 
 use std::collections::BTreeSet;
 
@@ -13,14 +13,14 @@ use crate::distro::message::{Message, OriginDigest};
 /// queue.
 const BUCKETS_PER_REQUEST: usize = 16;
 
-/// Buckets of one origin node that are being fetched from a peer.
+/// Service buckets of one origin node that are being fetched from a peer.
 #[derive(Debug)]
 pub(super) struct BucketFetch {
-    /// Buckets not yet requested.
+    /// Service buckets not yet requested.
     pending: BTreeSet<usize>,
-    /// Buckets already requested.
+    /// Service buckets already requested.
     requested: BTreeSet<usize>,
-    /// Partially received buckets, each with its last received record.
+    /// Partially received service buckets, each with the key of its last received instance record.
     partial: Vec<(usize, RecordKey)>,
     /// The lowest revision up to which the received buckets of services are complete.
     through: Revision,
@@ -129,7 +129,8 @@ impl Distro {
         }
     }
 
-    /// Requests the next differing buckets. Once all are received, updates the known revision and ends the fetch.
+    /// Requests the next service buckets whose digests differ. Once all are received, advances the replica's revision
+    /// and ends the fetch.
     pub(super) fn request_buckets(&mut self, now_ms: u64, registry: &mut Registry, from: u64) {
         let Some(peer) = self.peers.get_mut(&from) else {
             return;

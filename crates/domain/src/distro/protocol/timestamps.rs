@@ -9,7 +9,7 @@ use crate::naming::{Registry, Timestamp};
 use super::{Distro, PEER_TIMEOUT_MS};
 use crate::distro::message::Message;
 
-/// Maximum number of timestamps in a message.
+/// Maximum number of service timestamps in a message.
 const TIMESTAMPS_PER_MESSAGE_MAX: usize = 1_024;
 /// Interval at which service timestamps are sent, in milliseconds. The timestamp of a constantly changing service is
 /// sent once per interval.

@@ -291,7 +291,8 @@ fn wiped_node_waits_for_clients_as_long_as_peers() {
                 .set_reregistration_deadline(now_ms + REREGISTRATION_WAIT_MS)
         });
     }
-    // The node restarts either immediately, or long after the other nodes have found that no node has complete data.
+    // The node restarts either immediately, or long after the other nodes have found that no node has complete instance
+    // data.
     for after_ms in [100, 8_000] {
         nodes.advance_time(after_ms);
         nodes.start_node(3, 3);
@@ -333,7 +334,7 @@ fn timestamps_exceed_intermediate_timestamps_of_other_nodes() {
     for id in 1..=3 {
         assert!(stamp(&mut nodes, id) > between, "node {id}");
     }
-    // A member that was down when a timestamp was sent receives it later.
+    // A member that was down when a service timestamp was sent receives it later.
     nodes.stop_node(2);
     nodes.register(3, &Owner::Connection("c".into()), 3);
     nodes.advance_time(3_000);

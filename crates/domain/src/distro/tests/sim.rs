@@ -32,9 +32,9 @@ const SIMULATED_SERVICE_COUNT: u64 = 6;
 const STEP_MS: u64 = 100;
 /// Amount by which a node's logical clock for instance lists jumps ahead on restart, in milliseconds.
 const RESTART_CLOCK_LEAD_MS: u64 = 60_000;
-/// Faults and client changes are injected until this time.
+/// Faults and client changes are injected until this simulated time, in milliseconds.
 const FAULT_PHASE_MS: u64 = 120_000;
-/// Time after which all nodes must agree.
+/// Time within which all nodes must converge on the same instance lists, in milliseconds.
 const CONVERGENCE_MS: u64 = 90_000;
 
 struct Node {
@@ -49,7 +49,7 @@ struct Node {
     stamps: BTreeMap<ServiceKey, Timestamp>,
     /// True if the disk was lost.
     wiped: bool,
-    /// Saved records of the node's previous run, until they are restored or discarded.
+    /// Persisted instance records of the node's previous run, until they are restored or discarded.
     last_known: Option<Batch>,
 }
 
@@ -89,12 +89,12 @@ struct DistroSimulation {
     connections: u64,
     /// For each distinct instance list of a service, the highest timestamp with which any node has served it.
     highest_timestamps: BTreeMap<ServiceKey, BTreeMap<HealthByPort, Timestamp>>,
-    /// The state of a service that each node showed at the last check.
+    /// The timestamps that each node reported for each service at the last check.
     last_views: BTreeMap<(u64, ServiceKey), Option<(Timestamp, Timestamp)>>,
     services: Vec<ServiceKey>,
     /// Maximum number of clients at a time. With a small value, nodes often have no clients.
     clients_max: usize,
-    /// True if nodes persist their records.
+    /// True if nodes persist their instance records.
     persists_records: bool,
     trace: bool,
 }
@@ -413,7 +413,7 @@ impl DistroSimulation {
                 node.distro.on_disconnected(id);
             }
         }
-        // Changes that were not sent to any peer are lost; these instances expire.
+        // A deregistration that has not reached every peer may be lost; such an instance expires instead.
         for client in &mut self.clients {
             client.deregistered = client.deregistered.filter(|(_, by)| *by != id || all_told);
         }

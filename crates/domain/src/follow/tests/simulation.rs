@@ -20,8 +20,8 @@ use crate::naming::{Instance, MetadataPatch, OverridePatch};
 
 /// Duration of a step, in milliseconds.
 const STEP_MS: u64 = 100;
-/// Time within which both registries converge after a change, in milliseconds. It allows for a registration
-/// that is hidden by an unknown operator override.
+/// Time within which both registries converge after a change, in milliseconds. It allows for a registration that is
+/// masked by an operator override that the registry sync worker has not seen.
 const CONVERGENCE_MS: u64 = 3_500;
 /// Time within which both registries converge after a fault, in milliseconds. A lost write is retried after
 /// 10 s, and a restart delays removals by 30 s.

@@ -19,7 +19,7 @@ use super::super::view::View;
 pub struct DnsService {
     /// Key of the service.
     pub key: ServiceKey,
-    /// Computed lazily by the first reader after the registry is unlocked, because it takes milliseconds for a large
+    /// Computed lazily by the first DNS query after the registry is unlocked, because it takes milliseconds for a large
     /// service.
     targets: LazyLock<Targets, Box<dyn FnOnce() -> Targets + Send>>,
 }

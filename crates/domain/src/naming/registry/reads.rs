@@ -12,7 +12,7 @@ use super::super::view::{Filter, ServiceCounts, ServiceSnapshot, View};
 use super::{InstanceKind, Registry};
 
 impl Registry {
-    /// Returns a reader's view of a service; `None` if the service is unknown or was removed.
+    /// Returns a consumer's view of a service; `None` if this node does not know the service or it was removed.
     pub fn view(&self, service: &ServiceKey, filter: &Filter) -> Option<View> {
         Some(self.services.get(service)?.view(filter))
     }
@@ -22,14 +22,15 @@ impl Registry {
         Some(self.services.get(service)?.snapshot())
     }
 
-    /// Returns two timestamps of a service: that of its last visible change, and the current one; `None` if the service
-    /// is unknown. The first changes whenever the instance list does; the second may advance without any change.
+    /// Returns two timestamps of a service: that of its last visible change, and the current one; `None` if this node
+    /// does not know the service. The first changes whenever the instance list does; the second may advance without any
+    /// change.
     pub fn service_timestamps(&self, service: &ServiceKey) -> Option<(Timestamp, Timestamp)> {
         let service = self.services.get(service)?;
         Some((service.content_timestamp, service.stamp))
     }
 
-    /// Number of known services.
+    /// Number of services known to this node.
     pub fn service_count(&self) -> usize {
         self.services.len()
     }
@@ -40,7 +41,7 @@ impl Registry {
         entry.map(InstanceEntry::highest_timestamp).unwrap_or_default()
     }
 
-    /// Returns the origin of the winning record of an instance.
+    /// Returns the origin node of an instance's winning record, the one with the highest timestamp.
     pub fn newest_record_origin(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Origin> {
         Some(self.instance_entry(service, endpoint)?.winning_record()?.origin)
     }
@@ -73,7 +74,7 @@ impl Registry {
         }
     }
 
-    /// Returns a reader's view of an instance.
+    /// Returns a consumer's view of an instance.
     pub fn instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<InstanceView> {
         self.services.get(service)?.instance_view(endpoint)
     }
@@ -121,7 +122,7 @@ impl Registry {
         Some(&self.services.get(service)?.overlay)
     }
 
-    /// Returns the kind of instances in a service; `None` if it accepts either kind.
+    /// Returns whether a service has ephemeral or persistent instances; `None` if it accepts either kind.
     ///
     /// A registration is validated only against the local state of its node. So a service can get both kinds if they
     /// are registered concurrently on two nodes, or on both sides of a network partition. In that case the replicated

@@ -17,7 +17,7 @@ pub(in crate::naming) struct ServiceIndex {
     services: BTreeMap<Box<str>, BTreeMap<Box<str>, BTreeSet<ServiceKey>>>,
     /// Number of visible instances of all services, including disabled and unhealthy ones.
     pub(super) instances: usize,
-    /// Approximate memory of the instances of all services, including those that readers do not see.
+    /// Approximate memory of the instances of all services, including those that consumers do not see.
     pub(in crate::naming) entry_bytes: usize,
     count: usize,
     /// The listed services by DNS name; `None` if this node does not serve DNS.
@@ -25,7 +25,7 @@ pub(in crate::naming) struct ServiceIndex {
 }
 
 impl ServiceIndex {
-    /// Sets whether a service appears in lists.
+    /// Sets whether a service appears in service lists.
     pub(super) fn set_listed(&mut self, key: &ServiceKey, listed: bool) {
         if let Some(dns) = &mut self.dns {
             dns.set_service_exists(key, listed);
@@ -118,7 +118,7 @@ impl Registry {
         self.index.services.keys().map(|id| NamespaceId::new(id))
     }
 
-    /// True for a service that appears in lists.
+    /// True for a service that appears in service lists.
     pub fn is_listed(&self, service: &ServiceKey) -> bool {
         self.services.get(service).is_some_and(Service::is_listed)
     }
@@ -156,7 +156,7 @@ impl Registry {
         (connections.saturating_sub(self.adopted_connection_count()), kept)
     }
 
-    /// Number of services that appear in lists.
+    /// Number of services that appear in service lists.
     pub fn listed_service_count(&self) -> usize {
         self.index.count
     }

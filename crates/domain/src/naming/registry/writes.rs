@@ -64,7 +64,7 @@ impl Registry {
         }
     }
 
-    /// Writes a record of this node with a timestamp above those of all known records of the instance.
+    /// Writes an instance record of this node with a timestamp above those of all known records of the instance.
     pub(in crate::naming) fn write_superseding_record(
         &mut self,
         now_ms: u64,
@@ -81,7 +81,7 @@ impl Registry {
         self.write_local_record(now_ms, service, endpoint, owner, stamp, body);
     }
 
-    /// Modifies the registry entry of an instance and emits events if the change is visible to readers. The service's
+    /// Modifies the registry entry of an instance and emits events if the change is visible to consumers. The service's
     /// new timestamp is then at least `stamp`.
     pub(in crate::naming) fn update_instance_entry(
         &mut self,
@@ -148,7 +148,7 @@ pub(in crate::naming) struct ViewUpdater<'a> {
 }
 
 impl ViewUpdater<'_> {
-    /// Modifies the registry entry of an instance and emits events if the change is visible to readers; see
+    /// Modifies the registry entry of an instance and emits events if the change is visible to consumers; see
     /// [`Registry::update_instance_entry`].
     pub(in crate::naming) fn update_instance_entry(
         &mut self,

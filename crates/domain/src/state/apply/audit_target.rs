@@ -1,4 +1,4 @@
-//! Looks up the details of an audit row that the command does not contain in the state machine.
+//! Reads from the state machine those details of an audit row that the command does not contain.
 
 use super::{ApplyError, PendingChanges};
 use crate::ai::change::VersionChange;

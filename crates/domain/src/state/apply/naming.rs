@@ -39,7 +39,7 @@ impl RowCache {
         })
     }
 
-    /// Keys that begin with `prefix`, in order.
+    /// Row keys that begin with `prefix`, in order.
     fn keys(&self, tables: &Tables, table: Table, prefix: &[u8]) -> Result<Vec<Vec<u8>>, StorageError> {
         let mut keys = BTreeMap::new();
         for row in tables.scan(table, prefix) {
@@ -53,7 +53,7 @@ impl RowCache {
             .collect())
     }
 
-    /// Returns whether any key begins with `prefix`; stops at the first one.
+    /// Returns whether any row key begins with `prefix`; stops at the first one.
     pub(super) fn has_key_with_prefix(
         &self,
         tables: &Tables,
@@ -65,7 +65,7 @@ impl RowCache {
         }
         for row in tables.scan(table, prefix) {
             let place = (table, row?.0.to_vec());
-            // If the key is cached, its deletion is pending: cached keys that still exist were handled above.
+            // If the row key is cached, its deletion is pending: cached keys that still exist were handled above.
             if !self.0.contains_key(&place) {
                 return Ok(true);
             }

@@ -22,7 +22,7 @@ use crate::state::{Feature, State, audit};
 /// Whether a change is allowed without an approved proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ApprovalRequirement {
-    /// No rule requires approval.
+    /// No approval rule applies to the change.
     NotRequired,
     /// A rule requires approval, but the author declared an emergency.
     Emergency,
@@ -527,7 +527,7 @@ pub(super) fn record_credential_change(
     Ok(pending.write(rows::CREDENTIAL_CHANGE_INDEXES, user.as_bytes().to_vec(), row)?)
 }
 
-/// Adds the config names and the reason of a proposal to an audit row.
+/// Sets the target (the first config and the proposal ID) and the reason in the audit row of a proposal.
 pub(super) fn add_proposal_to_audit_row(
     pending: &mut PendingChanges,
     id: u64,

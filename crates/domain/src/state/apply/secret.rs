@@ -11,8 +11,8 @@ use crate::state::outcome::Outcome;
 use crate::state::{State, encode_secret, row_codec};
 
 impl State {
-    /// IMPORTANT: all earlier entries must have been committed, because the users of the secret are read from the
-    /// reader and the tables.
+    /// IMPORTANT: the changes of all earlier log entries must already be stored and visible, because the configs and
+    /// proposals that use the secret are read from the `Reader` and the tables.
     pub(super) fn apply_secret_edit(
         &mut self,
         pending: &mut PendingChanges,
@@ -49,7 +49,7 @@ impl State {
         Ok(Outcome::SecretDone(number))
     }
 
-    /// Marks the versions that a successful publish has pinned explicitly as released.
+    /// Marks as released the secret versions that a successful publish has pinned explicitly.
     pub(super) fn release_secret_versions(
         &mut self,
         pending: &mut PendingChanges,

@@ -1,4 +1,4 @@
-//! Encoding of secrets, of operations on them, and of the pins that a publish requests.
+//! Encoding of secrets, of operations on them, and of the secret versions that a publish requests to pin.
 
 use bytes::Bytes;
 use prost::Message;
@@ -39,7 +39,7 @@ pub(super) fn from_wire(edit: wire::SecretEdit) -> Result<(SecretId, SecretEdit)
         .ok_or(INVALID_SECRET)
 }
 
-/// Encodes a secret as it is stored in the tables and sent to a read-only replica.
+/// Encodes a secret as it is stored in the tables and sent to a cluster that mirrors this one in read-only mode.
 pub fn encode_secret(secret: &Secret) -> Bytes {
     secret_to_wire(secret).encode_to_vec().into()
 }

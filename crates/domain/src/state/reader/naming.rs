@@ -65,7 +65,7 @@ impl Reader {
     }
 
     /// Calls `found` for all replicated naming data in a consistent view, and returns the log index of that view. To
-    /// load a registry without gaps: start buffering change events, apply everything from this method, then apply the
+    /// load a registry without gaps: start buffering change events, apply all values from this method, then apply the
     /// buffered events with an index above the returned one.
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-//! Reading proposals and their rules.
+//! Reading proposals and approval rules.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Reading secrets, and finding what uses them.
+//! Reads secrets, and finds the configs and proposals that use them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -53,8 +53,8 @@ impl Reader {
             .collect()
     }
 
-    /// The versions that open proposals pin. Contains 0 if a proposal refers to the secret without changing its
-    /// version.
+    /// The versions of a secret that open proposals pin. Contains 0 if a proposal refers to the secret without changing
+    /// its version.
     pub(in crate::state) fn pinned_by_proposals(&self, id: &SecretId) -> Result<BTreeSet<u64>, ReadError> {
         let open = self
             .proposals()?

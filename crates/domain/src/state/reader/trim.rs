@@ -67,7 +67,8 @@ impl Reader {
         self.check_not_reloading(first)
     }
 
-    /// Returns the oldest rows that together occupy `bytes` in the tables; `None` if the entire history is smaller.
+    /// Returns the oldest history rows that together occupy `bytes` in the tables; `None` if the entire history is
+    /// smaller.
     ///
     /// # Errors
     /// See [`ReadError`].

@@ -22,7 +22,7 @@ pub(in crate::state) const TABLES: [Table; 5] = [USERS, ROLES, PERMISSIONS, AUTH
 
 const INITIALIZED_KEY: &str = "begun";
 const CLUSTER_SECRET_KEY: &str = "secret";
-/// Key of the row with the token signing secrets other than the cluster secret. Since feature level 3.
+/// Key of the row with the token signing secrets other than the cluster-generated one. Since feature level 3.
 const ADDITIONAL_SECRETS_KEY: &str = "secrets";
 const AUTH_REQUIRED_KEY: &str = "logins";
 /// Key of the row with the log index of the last user or permission change. Since feature level 5.

@@ -25,7 +25,7 @@ const INSTANCES_TABLE_NAME: &str = "naming instances";
 const OVERRIDES_TABLE_NAME: &str = "naming overrides";
 const SWITCHES_TABLE_NAME: &str = "naming switches";
 
-/// Common prefix of the keys of everything that belongs to a service. No key of another service begins with it.
+/// Common key prefix of the cluster, instance and override rows of a service. No key of another service begins with it.
 pub(in crate::state) fn service_key_prefix(service: &ServiceKey) -> Vec<u8> {
     let mut key = Vec::with_capacity(service.as_bytes().len() + 32);
     key.put_slice(service.as_bytes());
@@ -85,7 +85,7 @@ fn read_endpoint_key(key: &[u8], table: &'static str) -> Result<(ServiceKey, End
     Ok((service, endpoint))
 }
 
-/// Splits a key into the service and the rest. The first zero byte ends the namespace, the second one the service.
+/// Splits a row key into the service and the rest. The first zero byte ends the namespace, the second one the service.
 fn split_service_key<'a>(key: &'a [u8], table: &'static str) -> Result<(ServiceKey, &'a [u8]), RowError> {
     let malformed = || row_error(table)("malformed row key");
     let mut zeros = key.iter().enumerate().filter(|(_, byte)| **byte == 0);

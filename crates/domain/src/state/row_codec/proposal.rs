@@ -1,4 +1,4 @@
-//! Rows of proposals and their rules.
+//! Rows of proposals and approval rules.
 
 use bytes::Bytes;
 use prost::Message;

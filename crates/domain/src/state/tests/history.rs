@@ -152,7 +152,7 @@ fn each_config_keeps_its_newest_rows() {
         );
     }
     assert_eq!(history_contents(&node), ["18", "17", "16", "15", "14"]);
-    // A lower limit takes effect with the next publish; a limit of 0 keeps no history rows.
+    // A lower history limit takes effect with the next publish; a limit of 0 keeps no history rows.
     let _outcome = run_command(&mut node, &mut log, put_with_history_limit("20", 20, 2));
     assert_eq!(history_contents(&node), ["19", "18"]);
     let _outcome = run_command(&mut node, &mut log, put_with_history_limit("21", 21, 0));
@@ -337,7 +337,7 @@ fn history_trim_estimate_covers_only_requested_bytes() {
         let _outcome = run_command(&mut node, &mut log, publish_command("d", &text, day * DAY_MS));
     }
     node.state().sync().expect("synced");
-    // The first row has no content of its own, and each later one has 80,000 bytes.
+    // The first history row has no content of its own, and each later one has 80,000 bytes.
     let oldest = node
         .reader()
         .estimate_history_trim(100_000)

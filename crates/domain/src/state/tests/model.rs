@@ -1,5 +1,5 @@
 //! Compares the state with a naive model while applying random commands. The model follows the documented behaviour
-//! with plain maps and keeps everything.
+//! with plain maps, and keeps all its data in memory.
 
 use std::collections::BTreeMap;
 

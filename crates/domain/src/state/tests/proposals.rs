@@ -11,8 +11,8 @@ use crate::model::{Md5, NamespaceId};
 use crate::proposal::{Approvals, EMERGENCY_ROLE, Edit, ProposalError, ProposedRules, Rule, ScheduledTime};
 use crate::state::{Author, AuthorType, Command, FEATURE_LEVEL_MAX, Outcome, ProposalEdit};
 
-/// Users with the role `dev`, which may write everything in the default namespace. `eve` may bypass approvals
-/// in an emergency.
+/// Users with the role `dev`, which may write all resources in the default namespace. `eve` may bypass approvals in an
+/// emergency.
 const USERS: [&str; 4] = ["ann", "bob", "cat", "eve"];
 
 pub(super) fn run_as_author(node: &mut Node, log: &mut Log, author: &Author, command: &Command) -> Outcome {

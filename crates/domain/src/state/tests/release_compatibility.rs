@@ -153,8 +153,8 @@ fn count_command_kinds(entries: &[Entry]) -> usize {
         .len()
 }
 
-/// Generates the log after the bootstrap entry: random commands over a few names, and commands at the limits. It starts
-/// at feature level 1, where commands of later levels are rejected.
+/// Generates the log after the bootstrap entry: random commands over a few names, and commands at the size and count
+/// limits. It starts at feature level 1, where commands of later levels are rejected.
 fn log_with_every_command_kind(seed: u64, level: u32) -> Vec<Entry> {
     const COMMAND_COUNT: usize = 3_000;
     const FEATURE_LEVEL_UPGRADE_POSITION: usize = 100;
@@ -236,7 +236,7 @@ impl ReleasedServer {
         }
     }
 
-    /// Stops the server with a signal, so that it stores everything applied.
+    /// Stops the server with a signal, so that it flushes all applied changes.
     fn stop(&mut self) {
         let pid = Pid::from_child(&self.process);
         kill_process(pid, Signal::TERM).expect("it runs");

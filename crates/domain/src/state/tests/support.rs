@@ -75,7 +75,7 @@ pub(super) fn publish_command_without_md5() -> wire::envelope::Command {
     })
 }
 
-/// Returns the session ID for one run of a node, identified by its start counter `boot`.
+/// Returns the deduplication session ID for one run of a node, identified by its start counter `boot`.
 pub(super) fn session(node: u64, boot: u64) -> OperationId {
     OperationId {
         node: NodeId(node),
@@ -195,7 +195,7 @@ impl Node {
         (node, Log::new(founding))
     }
 
-    /// Returns a bootstrapped node with the session of node 1 open.
+    /// Returns a bootstrapped node with the deduplication session of node 1 open.
     pub(super) fn with_session() -> (Node, Log) {
         let (mut node, mut log) = Node::new_bootstrapped();
         let entry = log.append_command(Command::OpenSession);

@@ -33,7 +33,7 @@ impl DistroSimulation {
                 client.transport = ClientTransport::Connected { to: None, next_ms: 0 };
             }
         }
-        // Records must be persisted on their node and replicated to the others.
+        // Instance records must be persisted on their node and replicated to the others.
         self.advance_time(40_000);
         for id in 1..=SIMULATED_NODE_COUNT {
             self.crash(id, false);

@@ -9,7 +9,7 @@ use crate::naming::{Instance, InstanceOverride};
 
 /// The metadata key that marks an instance registered by the registry sync worker.
 pub(super) const SIMULATED_SYNC_MARKER_KEY: &str = "mark";
-/// Delay until a change appears in lists, in milliseconds.
+/// Delay until a change appears in instance lists, in milliseconds.
 const LIST_DELAY_MS: u64 = 500;
 /// Heartbeat timeout after which instances of HTTP clients are removed, in milliseconds.
 const HEARTBEAT_TIMEOUT_MS: u64 = 30_000;
@@ -28,7 +28,7 @@ pub(super) enum Client {
 #[derive(Clone, Debug)]
 pub(super) struct Record {
     instance: Arc<Instance>,
-    /// Whether the registry sync worker wrote the record.
+    /// Whether the registry sync worker made the registration.
     pub(super) is_copy: bool,
     registered_ms: u64,
     last_heartbeat_ms: u64,
@@ -36,8 +36,8 @@ pub(super) struct Record {
 
 #[derive(Debug, Default)]
 pub(super) struct Nacos {
-    /// Whether the server behaves like Nacos 2 and later: each client has its own record, and operator edits are stored
-    /// separately.
+    /// Whether the server behaves like Nacos 2 and later: each client has its own registration, and operator edits are
+    /// stored separately.
     pub(super) keeps_edits: bool,
     pub(super) now_ms: u64,
     pub(super) records: BTreeMap<(Endpoint, Client), Record>,
@@ -45,7 +45,7 @@ pub(super) struct Nacos {
     edits: BTreeMap<Endpoint, (InstanceOverride, Option<u64>)>,
     /// Time at which one of two clients at the same address last deregistered.
     duplicate_removed_ms: BTreeMap<Endpoint, u64>,
-    /// The instances that lists currently return.
+    /// The instances that list requests currently return.
     shown: Vec<(Endpoint, Client, Arc<Instance>)>,
     /// Time of the next list refresh.
     next_refresh_ms: Option<u64>,
@@ -95,7 +95,7 @@ impl Nacos {
         Some(record)
     }
 
-    /// Handles a heartbeat. Returns false if the instance is unknown.
+    /// Handles a heartbeat. Returns false if the instance is not registered.
     pub(super) fn heartbeat(&mut self, endpoint: &Endpoint, client: Client) -> bool {
         let record = self.records.get_mut(&(endpoint.clone(), client));
         record
@@ -162,7 +162,7 @@ impl Nacos {
         }
     }
 
-    /// Whether a record is too recent to appear in lists, so that no other client can know of it.
+    /// Whether a registration is too recent to appear in instance lists, so that no other client can know of it.
     pub(super) fn is_too_new_to_be_listed(&self, record: &Record) -> bool {
         self.now_ms <= record.registered_ms + LIST_DELAY_MS
     }
