@@ -109,7 +109,7 @@ pub struct AppendRequest {
     pub commit: Index,
 }
 
-/// The reply to an [`Append`].
+/// The reply to an [`AppendRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AppendReply {
     /// The follower's log matches the leader's up to an index, and this part is durable.

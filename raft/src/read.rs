@@ -51,7 +51,7 @@ impl LeaderReads {
     /// Queues a read.
     ///
     /// # Errors
-    /// [`Refusal::Overloaded`] if too many reads are pending.
+    /// [`RejectionReason::Overloaded`] if too many reads are pending.
     pub(crate) fn add(
         &mut self,
         reader: PendingRead,

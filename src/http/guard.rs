@@ -331,7 +331,7 @@ fn describe_unauthorized_request<'a>(
 }
 
 impl Call<'_> {
-    /// Checks the permission for a resource in a route of class [`Access::Checked`].
+    /// Checks the permission for a resource in a route of class [`RouteAccess::Checked`].
     pub(super) fn check_permission(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
         self.permissions().check_permission(resource, action)
     }

@@ -38,7 +38,7 @@ pub(super) enum ResponseBody {
     Counted(Box<ResponseBody>, Arc<ExpensiveReadPermit>),
 }
 
-/// A chunk of a [`Content::Counted`] body that holds the read permit until it is written to the socket.
+/// A chunk of a [`ResponseBody::Counted`] body that holds the read permit until it is written to the socket.
 struct BytesWithPermit {
     bytes: Bytes,
     _permit: Arc<ExpensiveReadPermit>,

@@ -31,7 +31,7 @@ pub(super) struct PageWithUnavailableServices<Services> {
     lost: Vec<LostServiceJson>,
     /// Total number of services that have lost all their instances, including those omitted from the list.
     lost_count: usize,
-    /// Services whose last instance disappeared less than 30 s ago. They are lost unless it returns.
+    /// Services whose last instance disappeared less than 30 s ago. Its client may still reconnect.
     disconnected: Vec<LostServiceJson>,
     /// Services whose last instance was deregistered in the last 30 minutes.
     deregistered: Vec<LostServiceJson>,

@@ -25,7 +25,7 @@ pub(super) enum ExistenceCheck {
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct ObjectRequests {
+pub(super) struct SampleCrudRequests {
     pub(super) write: Option<SampleRequest>,
     pub(super) probe: ExistenceCheck,
     pub(super) remove: Option<SampleRequest>,
@@ -39,15 +39,15 @@ const SAMPLE_AGENT_CARD: &str = r#"{"name": "NAME", "version": "1.0.0", "protoco
 /// Returns the sample requests for an object kind. They assume that every namespace has a config and a service named
 /// `base`, and that a user and a role named `base` exist.
 #[rustfmt::skip]
-pub(super) fn requests_for_kind(kind: StoredKind) -> ObjectRequests {
+pub(super) fn requests_for_kind(kind: StoredKind) -> SampleCrudRequests {
     use SampleRequest::{Http, Program};
     use StoredKind as K;
-    let http = |write, probe: &'static str, remove: &'static str| ObjectRequests {
+    let http = |write, probe: &'static str, remove: &'static str| SampleCrudRequests {
         write: Some(Http(write)),
         probe: if probe.is_empty() { ExistenceCheck::Counted } else { ExistenceCheck::Names(Http(probe)) },
         remove: (!remove.is_empty()).then_some(Http(remove)),
     };
-    let program = |write, input, probe, remove| ObjectRequests {
+    let program = |write, input, probe, remove| SampleCrudRequests {
         write: Some(Program(write, input)),
         probe: ExistenceCheck::Names(Program(probe, "")),
         remove: Some(Program(remove, "")),
@@ -68,9 +68,9 @@ pub(super) fn requests_for_kind(kind: StoredKind) -> ObjectRequests {
             "GET /v3/admin/cs/config/beta?namespaceId=NS&groupName=g&dataId=base",
             "DELETE /v3/admin/cs/config/beta?namespaceId=NS&groupName=g&dataId=base",
         ),
-        K::History => ObjectRequests {
+        K::History => SampleCrudRequests {
             probe: ExistenceCheck::Names(Http("GET /v3/admin/cs/history/list?namespaceId=NS&groupName=g&dataId=base&pageNo=1&pageSize=9")),
-            ..ObjectRequests::default()
+            ..SampleCrudRequests::default()
         },
         K::McpServer => program("mcp put -n NS", SAMPLE_MCP_SERVER, "mcp get NAME -n NS", "mcp rm NAME -n NS"),
         K::Agent => program("agent put -n NS", SAMPLE_AGENT_CARD, "agent get NAME -n NS", "agent rm NAME -n NS"),
@@ -92,7 +92,7 @@ pub(super) fn requests_for_kind(kind: StoredKind) -> ObjectRequests {
             "",
             "",
         ),
-        K::Proposal => ObjectRequests {
+        K::Proposal => SampleCrudRequests {
             write: Some(Program("config propose NAME -n NS -m NS-NAME", "text")),
             probe: ExistenceCheck::Counted,
             remove: Some(Http("PUT /v3/console/rnacos/proposals?id=ID&action=withdraw")),
@@ -139,6 +139,6 @@ pub(super) fn requests_for_kind(kind: StoredKind) -> ObjectRequests {
         ),
         // The server itself writes memberships, sessions, signing secrets and audit rows. The other kinds
         // would affect all later requests, or last only as long as a connection; separate tests write them.
-        K::Membership | K::Session | K::SigningSecret | K::Audit | K::LoginSetting | K::Follow | K::Lock => ObjectRequests::default(),
+        K::Membership | K::Session | K::SigningSecret | K::Audit | K::LoginSetting | K::Follow | K::Lock => SampleCrudRequests::default(),
     }
 }

@@ -124,7 +124,7 @@ impl Discovery {
             ResponseLookup::Job(job) => job,
         };
         if job.is_slow() && is_on_worker_thread() {
-            return tokio::task::block_in_place(|| self.render_one_at_a_time(*job));
+            return tokio::task::block_in_place(|| self.render_response_under_lock(*job));
         }
         let json = job.render_response();
         self.cache_response(*job, &json);
@@ -133,7 +133,7 @@ impl Discovery {
 
     /// Renders a large response, one at a time. Any number of clients that read large services with different filters
     /// thus occupy a single CPU, and the other worker threads remain free.
-    fn render_one_at_a_time(&self, job: RenderJob) -> SharedJson {
+    fn render_response_under_lock(&self, job: RenderJob) -> SharedJson {
         let _turn = self
             .slow_render_lock
             .lock()
