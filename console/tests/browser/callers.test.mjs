@@ -96,12 +96,9 @@ test('an HTTP client that shuts down after a config change is shown with that ch
   await isAccessible(page);
   await go(page, 'service/public/DEFAULT_GROUP/billing');
   await page.getByText('The last instance, 127.0.0.1:80, was deregistered').waitFor();
-  await page.getByRole('button', { name: 'Show diff' }).waitFor();
-  await at.server.call('POST', '/nacos/v1/ns/instance', instance);
+  await page.getByText('Possible cause: the last instance of billing').waitFor();
   await go(page, '');
-  await page.reload();
-  await page.getByRole('heading', { name: 'Recent activity' }).waitFor();
-  await page.getByText(/^\d+ services/).waitFor();
-  assert.equal(await page.getByText('billing has no instances').count(), 0);
+  await page.getByRole('button', { name: 'Dismiss billing' }).click();
+  await page.getByRole('heading', { name: 'billing has no instances' }).waitFor({ state: 'detached' });
   assert.deepEqual(wrong, []);
 });

@@ -84,6 +84,8 @@ test('a peer failure is reported, and the console works while a quorum remains',
   assert.equal(await at.nodes[1].read('written.txt'), 'by two of three');
 
   await at.server.call('DELETE', '/nacos/v1/ns/instance', { serviceName: 'payment', ip: '10.9.0.1', port: 80, ephemeral: false });
+  await go(page, '');
+  await page.getByRole('button', { name: 'Dismiss payment' }).click();
   await go(page, 'clients');
   await page.getByText('Clients of node 3 are not listed because it did not respond.').waitFor();
   await go(page, 'activity');

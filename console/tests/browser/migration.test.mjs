@@ -84,7 +84,7 @@ test('a source registry is synced, and its remaining clients are listed', async 
   await page.getByRole('dialog').getByText(/^Writes to the remote registry: \d/).waitFor();
   await isAccessible(page);
   await confirm(page, 'Start sync');
-  await page.getByText('In sync').waitFor({ timeout: 60_000 });
+  await page.getByText('In sync', { exact: true }).waitFor({ timeout: 60_000 });
   // Its node reports every 10 s.
   await page.getByText('0 of 1 instances migrated').waitFor({ timeout: 60_000 });
   await page.getByText('10.0.0.1:80').waitFor();
@@ -101,7 +101,7 @@ test('a source registry is synced, and its remaining clients are listed', async 
   await page.getByRole('button', { name: 'Pause' }).click();
   await page.getByText('Paused: synced data is kept').waitFor();
   await page.getByRole('button', { name: 'Resume' }).click();
-  await page.getByText('In sync').waitFor();
+  await page.getByText('In sync', { exact: true }).waitFor();
   await page.getByRole('button', { name: 'Finish…' }).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByRole('button', { name: 'Finish' }).click();

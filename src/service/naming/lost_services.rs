@@ -266,8 +266,9 @@ impl UnavailableServices {
         lost.map(|lost| lost.service.clone()).collect()
     }
 
-    /// Removes a service from the lost-service list of this node.
+    /// Removes a service from the lists of this node.
     pub(in crate::service) fn dismiss(&self, service: &ServiceKey) {
+        lock(&self.deregistered).remove(service);
         self.lock()
             .resolve_outage(service, clock::wall_ms(), OutageResolution::Dismissed);
     }

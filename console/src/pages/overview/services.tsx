@@ -29,6 +29,18 @@ function OpenService({ service }: { service: ServiceHit | Lost }) {
   );
 }
 
+function Dismiss({ service }: { service: Lost }) {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const attempt = useAttempt();
+  if (!useRights().one('w', 'naming', service.namespaceId, service.groupName, service.name)) return null;
+  return (
+    <button type="button" className="button" aria-label={t('Dismiss {{name}}', { name: service.name })} onClick={() => void attempt(() => dismiss(service).then(refresh))}>
+      {t('Dismiss')}
+    </button>
+  );
+}
+
 /** `count`: all lost services, of which the server lists only the latest. */
 export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
   const { t } = useTranslation();
@@ -48,11 +60,7 @@ export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
           facts={<LostFacts one={one} />}
           actions={
             <>
-              {canDismiss(one) && (
-                <button type="button" className="button" aria-label={t('Dismiss {{name}}', { name: one.name })} onClick={() => act(() => dismiss(one))}>
-                  {t('Dismiss')}
-                </button>
-              )}
+              <Dismiss service={one} />
               <OpenService service={one} />
             </>
           }
@@ -85,7 +93,18 @@ export function LostServices({ lost, count }: { lost: Lost[]; count: number }) {
 export function EmptiedServices({ services }: { services: Emptied[] }) {
   const { t } = useTranslation();
   return services.slice(0, FEW).map(one => (
-    <Problem key={idOf(one)} title={t('{{name}} has no instances', { name: one.name })} isWarning facts={<EmptiedFacts one={one} />} actions={<OpenService service={one} />}>
+    <Problem
+      key={idOf(one)}
+      title={t('{{name}} has no instances', { name: one.name })}
+      isWarning
+      facts={<EmptiedFacts one={one} />}
+      actions={
+        <>
+          {one.isDeregistered && <Dismiss service={one} />}
+          <OpenService service={one} />
+        </>
+      }
+    >
       <Cause linksChanges service={nameOf(one)} sinceMs={one.atMs} read={one.configs} />
     </Problem>
   ));
