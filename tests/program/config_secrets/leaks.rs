@@ -174,7 +174,7 @@ fn backup_has_no_token_key_if_one_is_configured() {
             .contains("RNACOS_TOKEN_SECRET_KEY")
     );
     site.admin("backup backup", "");
-    for row in BackupFile::open(&site.path("backup")).unwrap().rows().unwrap() {
+    for row in BackupFile::open(site.path("backup")).unwrap().rows().unwrap() {
         let (table, key, _) = row.unwrap();
         assert_ne!(StoredKind::for_row(table, &key), Some(StoredKind::SigningSecret));
     }

@@ -129,7 +129,7 @@ impl Registry {
     /// log takes precedence on every node, and the service is persistent. Its ephemeral instances stay visible as long
     /// as their clients keep them alive, but no new ones are accepted.
     ///
-    /// [`Registry::listed_service_kind`] also covers a service that has just lost its last instance.
+    /// [`Registry::last_known_service_kind`] also covers a service that has just lost its last instance.
     pub fn service_kind(&self, service: &ServiceKey) -> Option<InstanceKind> {
         let service = self.services.get(service)?;
         let ephemeral = match service.is_ephemeral() {
