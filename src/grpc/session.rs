@@ -1,4 +1,4 @@
-//! One client connection: its unary requests and its registration.
+//! Handles the setup and the unary requests of one gRPC connection.
 
 use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -478,7 +478,7 @@ impl Proposal {
         });
     }
 
-    /// Closes the proposal because it has stayed outdated.
+    /// Closes a stale proposal: its configs have changed, and it was not updated in time.
     pub fn close_as_outdated(&mut self, who: Actor<'_>) {
         self.finish(ProposalStatus::Withdrawn, who);
         "it was closed: it is outdated, and nobody has changed it for 30 days".clone_into(&mut self.error);

@@ -39,8 +39,8 @@ pub fn check(data: &[u8]) {
 }
 
 fn check_frame_stream(data: &[u8]) {
-    // Allow twice the received bytes, since the last chunk stays in memory while it is copied into the message. Also
-    // allow the memory reserved for a partial message, which must not depend on the declared length.
+    // Allow three times the received bytes, since the last chunk stays in memory while it is copied into the message.
+    // Also allow the memory reserved for a partial message, which must not depend on the declared length.
     let bound = 3 * data.len() + (64 << 10) + FIXED_OVERHEAD_BYTES;
     let (whole, end) = assert_memory_limit("frames", bound, || split_frames(data, data.len().max(1)));
     let size = 1 + usize::from(data.len() as u8 % 7);

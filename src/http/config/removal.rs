@@ -1,4 +1,4 @@
-//! Removes configs, their gray versions, and several configs by ID.
+//! Routes that delete a config, a gray version, or a batch of configs by ID.
 
 use std::sync::Arc;
 

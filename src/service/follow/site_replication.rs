@@ -74,11 +74,9 @@ async fn query_source_cluster(client: &mut Client) -> client::Result<SiteInfo> {
     serde_json::from_value(response).map_err(|error| ClientError::Refused(error.to_string()))
 }
 
-/// Checks that the cluster `id` can copy the namespaces of a registry sync task. Returns the ID of the remote
-/// site.
+/// Checks that the local cluster (`id`) can replicate the task's namespaces. Returns the ID of the primary cluster.
 ///
-/// # Errors
-/// The remote registry does not respond, is not a cluster of this version, or does not own one of the namespaces.
+/// # Errors The remote cluster does not respond, has an incompatible version, or is not the primary of every namespace.
 pub(super) async fn check_source_cluster(client: &mut Client, task: &SyncTask, id: &str) -> Result<String> {
     let wrong = |reason: String| Err(SyncError::NeedsOperator(reason));
     if task.namespaces.is_empty() {

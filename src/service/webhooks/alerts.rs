@@ -1,9 +1,9 @@
-//! Alerts that the leader raises in addition to changes: services without instances, unreachable nodes, blocked logins,
-//! and failed backups.
+//! Webhook alerts that the leader sends in addition to change events: services without instances, unreachable nodes,
+//! blocked logins, and failed backups.
 //!
 //! Alerts have no audit log rows. A message reports the alerts that were raised or resolved since the previous message.
-//! The alerts that the receiver has accepted are stored with the webhook's delivery position, up to a size limit. A new
-//! leader may therefore repeat an alert, but never omits one.
+//! The alerts that the receiver has accepted are stored with the webhook's delivery position, up to a size limit.
+//! Delivery is therefore at least once: a new leader may resend an alert.
 
 use std::collections::BTreeSet;
 

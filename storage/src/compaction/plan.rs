@@ -20,7 +20,7 @@ const COMPACTION_TRIGGER_BYTES: u64 = 256 << 20;
 const LOW_RESOURCE_COMPACTION_BYTES_MIN: u64 = 64 << 20;
 const LOW_RESOURCE_COMPACTION_BYTES_MAX: u64 = 192 << 20;
 
-/// Disk space counts as scarce if less than this amount would remain after reserving space for the next compaction.
+/// Low disk space threshold: the minimum free space after reserving space for the next compaction.
 pub(super) const COMPACTION_HEADROOM_BYTES: u64 = 4 * COMPACTION_TRIGGER_BYTES;
 
 /// Maximum memory that a range scan may need. Above this, an idle node compacts its sorted runs to reduce the memory

@@ -1,5 +1,5 @@
-//! Deletes tables of the log that contain only removed entries. This runs on a separate thread, because it waits for a
-//! running compaction, and the log writer must not block.
+//! Deletes SSTables of the Raft log that contain only truncated entries. This runs on a separate thread, because it
+//! waits for a running compaction, and the log writer must not block.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -43,7 +43,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         case(
             "user=shop&connections=1",
             400,
-            "connections cannot be limited by user",
+            "per-user connection limits are not supported",
         ),
         case(
             format!("user={}&writes=1", string_of_length(257)),

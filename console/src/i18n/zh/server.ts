@@ -18,7 +18,7 @@ export const server: Record<string, string> = {
   'the duration of a client limit must be at least 1 second': '限流规则至少持续一秒',
   'a client limit requires a maximum number of requests, writes or connections': '限流规则需要请求数、写入数或连接数',
   'a client limit requires an address or a user': '限流规则需要地址或用户',
-  'connections cannot be limited by user: limit them by address only': '连接不属于某个用户：请只按地址限制连接数',
+  'per-user connection limits are not supported: use a per-address limit': '连接不属于某个用户：请只按地址限制连接数',
   'the address of a client limit must be an IP address or a CIDR range such as 10.0.7.0/24': '限流规则的地址应为 IP 地址或网段，例如 10.0.7.0/24',
   'the client limit has no effect yet: no user or API token has this name': '限流规则暂不生效：没有该名称的用户或 API 令牌',
   'the client limit has no effect: administrators are exempt from limits': '限流规则不生效：管理员不受限流规则约束',

@@ -86,8 +86,8 @@ pub enum Message {
         origin: Origin,
         /// Indexes of the service buckets.
         buckets: Vec<usize>,
-        /// Requests the instance records after this key, which implies a single bucket. `None` starts at the
-        /// first record.
+        /// Pagination cursor: requests the instance records after this key. If set, the request covers one bucket.
+        /// `None` starts at the first record.
         after: Option<RecordKey>,
     },
     /// Response to [`Message::RequestBuckets`]: one page of a service bucket. The next page must be requested

@@ -50,7 +50,7 @@ impl Limit {
             return Err("a client limit requires a maximum number of requests, writes or connections");
         }
         if self.connections.is_some() && !self.user.is_empty() {
-            return Err("connections cannot be limited by user: limit them by address only");
+            return Err("per-user connection limits are not supported: use a per-address limit");
         }
         Ok(())
     }
