@@ -179,7 +179,7 @@ impl Server {
     pub async fn prepared(&self) -> anyhow::Result<()> {
         let is_prepared = |reader: Arc<Reader>| {
             let directory = reader.access_directory();
-            let has_logins = directory.is_initialized() && directory.generated_secret().is_some();
+            let has_logins = directory.is_initialized() && directory.generated_signing_secret().is_some();
             let needs_logins = self.settings.access.first_administrator.is_some();
             reader.feature_level() >= self.feature_level && (has_logins || !needs_logins)
         };
@@ -361,7 +361,7 @@ fn serve_grpc(
         from.stopping.clone(),
     );
     from.observers
-        .disconnect_on_reload(Arc::clone(gateway.connections()));
+        .disconnect_clients_on_registry_reset(Arc::clone(gateway.connections()));
     let counters = Arc::clone(&services.operation.metrics.grpc);
     from.ports.certificates.watch_for_changes(from.stopping);
     listener.serve(Some(server), gateway.clone(), counters, from.stopping, network);

@@ -27,7 +27,7 @@ const ADMIN_PASSWORD_ENV: (&str, &str) = ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD
 /// Username with which the applications log in.
 const APPLICATION_USER: &str = "application";
 /// Maximum time until the server lists an idle unauthenticated connection.
-const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
+const UNAUTHENTICATED_LIST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for which the applications run after each step.
 const OBSERVATION_PERIOD: Duration = Duration::from_secs(5);
 
@@ -52,7 +52,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &AuthRolloutPlan) ->
     }
     let client = Client::new(cluster.addresses()[0], HEAL_TIMEOUT);
     let mut administrator = Administrator::log_in(client).await?;
-    sleep(LISTING_TIMEOUT * plan.timeout_multiplier).await;
+    sleep(UNAUTHENTICATED_LIST_TIMEOUT * plan.timeout_multiplier).await;
     let (noted, known) = (
         administrator.unauthenticated_clients(0).await?,
         applications.expected_unauthenticated(),

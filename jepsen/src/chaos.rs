@@ -48,7 +48,7 @@ mod version_order;
 const REGISTER_CLIENT_COUNT: usize = 12;
 
 /// Client index of the first listener in the operation history. The final reads and writes use the index before it.
-const FIRST_LISTENER: usize = REGISTER_CLIENT_COUNT + 1;
+const FIRST_LISTENER_INDEX: usize = REGISTER_CLIENT_COUNT + 1;
 
 /// Number of clients that write unique keys to check durability.
 const LEDGER_WRITER_COUNT: usize = 3;
@@ -145,7 +145,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &ChaosPla
     let mut nemesis = Nemesis::new(plan.seed, &faults, plan.nodes);
     let clients = Clients::start(REGISTER_CLIENT_COUNT, &addresses, plan.seed, &registers, &history);
     let writers = Writers::start(&ledger, &addresses, LEDGER_WRITER_COUNT, LEDGER_WRITE_RATE);
-    let listeners = Listeners::start(FIRST_LISTENER, &addresses, plan.seed, &registers, &history);
+    let listeners = Listeners::start(FIRST_LISTENER_INDEX, &addresses, plan.seed, &registers, &history);
     let end = Instant::now() + plan.duration;
     let latest = end + plan.limits.max_extension;
     let mut ground = FaultTargets {

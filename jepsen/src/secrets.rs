@@ -104,7 +104,7 @@ fn key_file(spec: &NodeSpec) -> PathBuf {
 
 /// Whether a running server supports secrets. Fails if it does not respond, so that a slow server is not mistaken for
 /// an old one.
-pub(crate) async fn are_supported(spec: &NodeSpec) -> anyhow::Result<bool> {
+pub(crate) async fn server_supports_secrets(spec: &NodeSpec) -> anyhow::Result<bool> {
     let page = match Session::anonymous(spec).call("GET", "/metrics", &[]).await {
         Outcome::Done(Reply { status: 200, body }) => body,
         Outcome::Done(Reply { status: 404, .. }) => return Ok(false),
@@ -115,7 +115,10 @@ pub(crate) async fn are_supported(spec: &NodeSpec) -> anyhow::Result<bool> {
 
 /// Creates [`APPLICATION_USER`], and logs it in to each node. The administrator also gets its role, so that SDK clients
 /// with that login can read secrets.
-pub(crate) async fn create_applications(admin: &Session, specs: &[NodeSpec]) -> anyhow::Result<Vec<Session>> {
+pub(crate) async fn create_application_sessions(
+    admin: &Session,
+    specs: &[NodeSpec],
+) -> anyhow::Result<Vec<Session>> {
     let user = [("username", APPLICATION_USER), ("password", PASSWORD)];
     admin.request_ok("POST", "/nacos/v1/auth/users", &user).await?;
     for user in [APPLICATION_USER, ADMIN] {
@@ -144,18 +147,18 @@ pub(crate) async fn create_applications(admin: &Session, specs: &[NodeSpec]) -> 
 /// The two steps are separate log entries, and the server may retry the release. So, unlike with a publish, the outcome
 /// is unknown after any error response.
 pub(crate) async fn set(admin: &Session, secret: &str, value: u32) -> Outcome<u64> {
-    send_value(admin, SECRETS_PATH, secret, value).await
+    post_secret_value(admin, SECRETS_PATH, secret, value).await
 }
 
 /// Stores a secret value in a proposal that is never published. It is the newest version, but must reach no
 /// application. A config must use the secret, or the value is released immediately.
 pub(crate) async fn propose(admin: &Session, secret: &str, value: u32) -> anyhow::Result<()> {
-    let outcome = send_value(admin, &format!("{SECRETS_PATH}?propose=true"), secret, value).await;
+    let outcome = post_secret_value(admin, &format!("{SECRETS_PATH}?propose=true"), secret, value).await;
     anyhow::ensure!(outcome.is_success(), "proposing a value of {secret}: {outcome:?}");
     Ok(())
 }
 
-async fn send_value(admin: &Session, target: &str, secret: &str, value: u32) -> Outcome<u64> {
+async fn post_secret_value(admin: &Session, target: &str, secret: &str, value: u32) -> Outcome<u64> {
     let body = json!({"name": secret, "value": format!("{VALUE_MARKER}{value}")}).to_string();
     match admin
         .send("POST", target, "Content-Type: application/json\r\n", &body)

@@ -164,8 +164,8 @@ pub async fn run(plan: &RegistrySyncPlan) -> anyhow::Result<SyncResults> {
     fill_configs(plan, there_at).await?;
     let half = plan.services / 2;
     // The instances stay registered as long as these connections are open.
-    let _there = register_all(there_at, 0..half, plan).await?;
-    let _here = register_all(here_at, half..plan.services, plan).await?;
+    let _there = register_service_instances(there_at, 0..half, plan).await?;
+    let _here = register_service_instances(here_at, half..plan.services, plan).await?;
 
     let pids = [here.pids(), there.pids()];
     let before = pids
@@ -245,7 +245,7 @@ async fn fill_configs(plan: &RegistrySyncPlan, at: SocketAddr) -> anyhow::Result
 }
 
 /// Registers the instances of some services. Each connection can register one instance per service.
-async fn register_all(
+async fn register_service_instances(
     at: SocketAddr,
     services: std::ops::Range<u32>,
     plan: &RegistrySyncPlan,

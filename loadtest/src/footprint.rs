@@ -67,7 +67,11 @@ pub struct StartupStats {
 /// Publishes the configs to the node at `plan.addresses`, waits, and measures its memory and disk usage. `plan.pids`
 /// and `dir` are its processes and data directory. Fails if publishing fails. Configs that cannot be read back are only
 /// counted.
-pub async fn fill_and_measure(plan: &LoadPlan, dir: &Path, settle: Duration) -> anyhow::Result<Footprint> {
+pub async fn publish_configs_and_measure(
+    plan: &LoadPlan,
+    dir: &Path,
+    settle: Duration,
+) -> anyhow::Result<Footprint> {
     let addresses = resolve_addresses(&plan.addresses)?;
     let contents = ContentGenerator::new(plan.seed, plan.size);
     let before = procfs::usage(&plan.pids)?;

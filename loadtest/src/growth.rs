@@ -40,7 +40,7 @@ pub type NodePair<'a> = [&'a mut GrowingServer; 2];
 /// Adds `count` configs to the large node and to the empty reference node, and compares all costs.
 pub async fn grow_and_compare(mut nodes: NodePair<'_>, count: u32) -> anyhow::Result<GrowthStep> {
     let insert = compare_inserts(&mut nodes, count).await?;
-    let mut step = compare_filled_nodes(nodes, QUERY_SAMPLE_COUNT).await?;
+    let mut step = compare_populated_nodes(nodes, QUERY_SAMPLE_COUNT).await?;
     step.costs.insert(0, insert);
     Ok(step)
 }
@@ -48,7 +48,7 @@ pub async fn grow_and_compare(mut nodes: NodePair<'_>, count: u32) -> anyhow::Re
 /// Compares a node restored from a backup with a populated reference node. This one step takes as many query samples as
 /// all measured growth steps together.
 pub async fn compare_restored_node(nodes: NodePair<'_>) -> anyhow::Result<GrowthStep> {
-    compare_filled_nodes(nodes, QUERY_SAMPLE_COUNT * MEASURED_STEPS as usize).await
+    compare_populated_nodes(nodes, QUERY_SAMPLE_COUNT * MEASURED_STEPS as usize).await
 }
 
 /// Compares the cost of inserts by total CPU time, because a median over batches would exclude flushes and compactions.
@@ -72,7 +72,7 @@ async fn compare_inserts(nodes: &mut NodePair<'_>, count: u32) -> anyhow::Result
     ))
 }
 
-async fn compare_filled_nodes(nodes: NodePair<'_>, query_slices: usize) -> anyhow::Result<GrowthStep> {
+async fn compare_populated_nodes(nodes: NodePair<'_>, query_slices: usize) -> anyhow::Result<GrowthStep> {
     wait_until_idle(&nodes).await?;
     let memory = [nodes[0].bytes_per_config()?, nodes[1].bytes_per_config()?];
     // Limit the number of updates, so that the reference node stays small.

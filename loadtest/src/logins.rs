@@ -345,7 +345,7 @@ async fn measure_read_cpu(
 
 /// Sends the requests that `ask` builds at a constant rate over several connections, whether or not earlier
 /// requests have completed.
-async fn call_at_constant_rate<Ask>(
+async fn send_at_constant_rate<Ask>(
     address: SocketAddr,
     per_second: f64,
     ask: Ask,
@@ -389,7 +389,7 @@ async fn measure_login_flood(
     names: usize,
 ) -> anyhow::Result<LoginFloodResult> {
     let request = read_request(admin);
-    let reads = call_at_constant_rate(plan.with_auth.address, READS_PER_SECOND, move |_| request.clone());
+    let reads = send_at_constant_rate(plan.with_auth.address, READS_PER_SECOND, move |_| request.clone());
     let wrong = move |number: u64| {
         let name = format!("nobody{}", number % names.max(1) as u64);
         let mut request = Vec::new();
@@ -402,7 +402,7 @@ async fn measure_login_flood(
     } else {
         FAILED_LOGINS_PER_SECOND
     };
-    let (reads, logins) = tokio::join!(reads, call_at_constant_rate(plan.with_auth.address, rate, wrong));
+    let (reads, logins) = tokio::join!(reads, send_at_constant_rate(plan.with_auth.address, rate, wrong));
     Ok(LoginFloodResult {
         names,
         logins: logins?.0,

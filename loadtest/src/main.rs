@@ -494,7 +494,7 @@ async fn run_footprint(arguments: FootprintArguments) -> anyhow::Result<()> {
     let found = match (&arguments.address, arguments.pid, &arguments.dir) {
         (Some(address), Some(pid), Some(dir)) => {
             let plan = footprint_plan(&arguments, address, pid);
-            footprint::fill_and_measure(&plan, dir, settle).await?
+            footprint::publish_configs_and_measure(&plan, dir, settle).await?
         }
         _ => footprint_of_spawned_server(&arguments, settle).await?,
     };
@@ -523,7 +523,7 @@ async fn footprint_of_spawned_server(
     tokio::time::sleep(MEMORY_SAMPLE_DELAY).await;
     let plan = footprint_plan(arguments, &address, child.pid());
     let empty = footprint::measure_start(&plan, &dir, seconds, false).await?;
-    let mut found = footprint::fill_and_measure(&plan, &dir, settle).await?;
+    let mut found = footprint::publish_configs_and_measure(&plan, &dir, settle).await?;
     found.empty = Some(empty);
     let ended = child.terminate(SHUTDOWN_TIMEOUT)?;
     anyhow::ensure!(ended.is_some(), "the server did not exit after SIGTERM");

@@ -45,7 +45,7 @@ struct ServerArguments {
 }
 
 /// The servers to be tested: their names, addresses and processes.
-struct TestedServer {
+struct BenchmarkTarget {
     name: String,
     addresses: Vec<String>,
     pids: Vec<u32>,
@@ -68,22 +68,22 @@ impl ServerArguments {
     }
 
     /// Starts all servers at the same time, for short alternating measurements.
-    async fn start_all(&self, scratch: &ScratchDir) -> anyhow::Result<Vec<TestedServer>> {
+    async fn start_all(&self, scratch: &ScratchDir) -> anyhow::Result<Vec<BenchmarkTarget>> {
         let Some(comparison) = self.load_comparison()? else {
             return Ok(vec![self.external_server()]);
         };
         let mut all = Vec::new();
         for (number, peer) in comparison.peers.iter().enumerate() {
             let directory = scratch.path().join(format!("peer{}", number + 1));
-            all.push(TestedServer::from_running(
+            all.push(BenchmarkTarget::from_running(
                 RunningServer::start(peer, &directory).await?,
             ));
         }
         Ok(all)
     }
 
-    fn external_server(&self) -> TestedServer {
-        TestedServer {
+    fn external_server(&self) -> BenchmarkTarget {
+        BenchmarkTarget {
             name: self.address.join(","),
             addresses: self.address.clone(),
             pids: self.pid.clone(),
@@ -100,7 +100,7 @@ impl ServerArguments {
     }
 }
 
-impl TestedServer {
+impl BenchmarkTarget {
     fn from_running(running: RunningServer) -> Self {
         Self {
             name: running.peer.name.clone(),
@@ -149,7 +149,7 @@ pub(crate) async fn run_simulation(arguments: SimulationArguments) -> anyhow::Re
             };
             for peer in &comparison.peers {
                 let scratch = ScratchDir::new(None, "loadtest-company")?;
-                let tested = TestedServer::from_running(RunningServer::start(peer, scratch.path()).await?);
+                let tested = BenchmarkTarget::from_running(RunningServer::start(peer, scratch.path()).await?);
                 are_well &= run_simulation_on_server(&arguments, *applications, tested).await?;
             }
         }
@@ -164,7 +164,7 @@ pub(crate) async fn run_simulation(arguments: SimulationArguments) -> anyhow::Re
 async fn run_simulation_on_server(
     arguments: &SimulationArguments,
     applications: usize,
-    mut tested: TestedServer,
+    mut tested: BenchmarkTarget,
 ) -> anyhow::Result<bool> {
     let plan = SimulationPlan {
         name: tested.name,
@@ -295,7 +295,7 @@ pub(crate) async fn run_bulk_registration(arguments: BulkRegistrationArguments) 
             };
             for peer in &comparison.peers {
                 let scratch = ScratchDir::new(None, "loadtest-fill")?;
-                let tested = TestedServer::from_running(RunningServer::start(peer, scratch.path()).await?);
+                let tested = BenchmarkTarget::from_running(RunningServer::start(peer, scratch.path()).await?);
                 missing += run_bulk_registration_on_server(&arguments, *over, tested).await?;
             }
         }
@@ -307,7 +307,7 @@ pub(crate) async fn run_bulk_registration(arguments: BulkRegistrationArguments) 
 async fn run_bulk_registration_on_server(
     arguments: &BulkRegistrationArguments,
     protocol: RegistrationProtocol,
-    mut tested: TestedServer,
+    mut tested: BenchmarkTarget,
 ) -> anyhow::Result<u64> {
     let plan = BulkRegistrationPlan {
         name: tested.name.clone(),

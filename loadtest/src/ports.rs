@@ -27,7 +27,7 @@ pub fn free_port_pairs(count: usize) -> io::Result<Vec<u16>> {
     };
     let found: Vec<u16> = std::iter::repeat_with(next)
         .take(total)
-        .filter(|port| pair_is_free(*port))
+        .filter(|port| is_port_pair_free(*port))
         .take(count)
         .collect();
     if found.len() < count {
@@ -39,7 +39,7 @@ pub fn free_port_pairs(count: usize) -> io::Result<Vec<u16>> {
     Ok(found)
 }
 
-fn pair_is_free(http: u16) -> bool {
+fn is_port_pair_free(http: u16) -> bool {
     [http, http + GRPC_OFFSET]
         .iter()
         .all(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok())
@@ -53,7 +53,7 @@ mod tests {
     fn pair_with_used_port_is_not_free() {
         let first = free_port_pairs(1).expect("free ports")[0];
         let _grpc = TcpListener::bind((Ipv4Addr::LOCALHOST, first + GRPC_OFFSET)).expect("was free");
-        assert!(!pair_is_free(first));
+        assert!(!is_port_pair_free(first));
     }
 
     #[test]

@@ -684,7 +684,7 @@ impl Raft {
             return;
         }
         if let (Role::Follower(_), Some(leader)) = (&self.role, self.leader()) {
-            self.core.reply_installed(leader, meta);
+            self.core.reply_snapshot_installed(leader, meta);
         }
     }
 

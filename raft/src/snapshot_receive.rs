@@ -64,11 +64,11 @@ impl Core {
             return;
         }
         if self.log_covers_snapshot(&chunk.meta) {
-            self.reply_installed(from, &chunk.meta);
+            self.reply_snapshot_installed(from, &chunk.meta);
             return;
         }
         if self.is_installing_snapshot() {
-            self.reply_installing(from, &chunk);
+            self.reply_snapshot_installing(from, &chunk);
             return;
         }
         if self.space == DiskSpaceLevel::Critical {
@@ -104,7 +104,7 @@ impl Core {
 
     /// Confirms to the leader that the snapshot file is complete and being installed. If the chunk belongs to a
     /// different snapshot, no reply is sent, and the leader retries.
-    fn reply_installing(&mut self, to: NodeId, chunk: &SnapshotChunk) {
+    fn reply_snapshot_installing(&mut self, to: NodeId, chunk: &SnapshotChunk) {
         if self
             .receiving
             .as_ref()
@@ -231,7 +231,7 @@ impl Core {
 
     /// Reports the snapshot as installed. This is an acknowledgement, so it is sent after all writes so far are
     /// durable.
-    pub(crate) fn reply_installed(&mut self, to: NodeId, meta: &SnapshotMeta) {
+    pub(crate) fn reply_snapshot_installed(&mut self, to: NodeId, meta: &SnapshotMeta) {
         // A snapshot only contains committed entries, so a log that contains its last entry is committed up to there.
         if self.log.contains_entry(meta.last) {
             self.advance_commit_index(meta.last.index);

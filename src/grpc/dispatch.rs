@@ -100,7 +100,7 @@ impl Call {
         if self.client.is_evacuated.load(Relaxed) {
             self.gateway.readiness.check_not_lagging()?;
         }
-        if self.client.is_redirected_for_key() {
+        if self.client.is_redirected_for_missing_key() {
             let reason = "this node cannot decrypt the secrets of a config; use another node";
             return Err(engine::error::Error::Unavailable(reason.to_owned()).into());
         }

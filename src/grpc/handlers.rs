@@ -56,7 +56,7 @@ pub(super) fn push_service(client: &Client, service: &ServiceKey) {
 
 /// Called before the stream of a client ends.
 pub(super) fn on_stream_ending(client: &Client) {
-    config::trigger_reconnect(client);
+    config::notify_to_trigger_reconnect(client);
 }
 
 /// Suspends pushes of the configs, services and fuzzy watch matches that the client may not read, and resumes

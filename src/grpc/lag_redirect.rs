@@ -25,7 +25,7 @@ const BACKOFF_MIN: Duration = Duration::from_secs(5);
 const BACKOFF_MAX: Duration = Duration::from_secs(300);
 /// How long a client stays marked as redirected because of a missing encryption key, in seconds. Each periodic check
 /// renews the mark.
-const MISSING_KEY_MARK_S: i64 = 3;
+const MISSING_KEY_REDIRECT_TTL_S: i64 = 3;
 
 /// Remote address, reported address and application name.
 type ApplicationKey = (IpAddr, Box<str>, Box<str>);
@@ -90,8 +90,8 @@ pub(super) async fn redirect_clients_without_secret_key(gateway: Arc<Gateway>) {
             clients.retain(|client| ids.contains(&*client.id));
             clients.retain(|client| {
                 let is_due = backoffs.is_due(application_key(client), now);
-                if is_due || client.is_redirected_for_key() {
-                    client.mark_redirected_for_key();
+                if is_due || client.is_redirected_for_missing_key() {
+                    client.mark_redirected_for_missing_key();
                 }
                 is_due
             });
@@ -104,15 +104,15 @@ pub(super) async fn redirect_clients_without_secret_key(gateway: Arc<Gateway>) {
 impl Client {
     /// Whether the client was asked to reconnect because this node is missing an encryption key, and that request has
     /// not expired.
-    pub(super) fn is_redirected_for_key(&self) -> bool {
+    pub(super) fn is_redirected_for_missing_key(&self) -> bool {
         let until_s = self.missing_key_until_s.load(Relaxed);
         until_s != 0 && i64::from(until_s) > clock::wall_ms() / 1_000
     }
 
     /// Makes the client's health checks and listen requests fail for a few seconds. Some SDKs reconnect only after such
     /// a failure.
-    pub(super) fn mark_redirected_for_key(&self) {
-        let until_s = u32::try_from(clock::wall_ms() / 1_000 + MISSING_KEY_MARK_S);
+    pub(super) fn mark_redirected_for_missing_key(&self) {
+        let until_s = u32::try_from(clock::wall_ms() / 1_000 + MISSING_KEY_REDIRECT_TTL_S);
         self.missing_key_until_s.store(until_s.unwrap_or(0), Relaxed);
     }
 }

@@ -11,7 +11,7 @@ use std::marker::PhantomData;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
 use super::param_recorder::ParameterRecorder;
-use super::reply::CodedJson;
+use super::reply::ResultEnvelope;
 use super::routes::{Call, Route, Verb};
 
 /// Returns the schema of a type, and adds the definitions that it refers to.
@@ -84,12 +84,12 @@ pub fn requires_description(route: &Route) -> bool {
 
 /// The schema of an error in API v3.
 pub fn error_schema(generator: &mut SchemaGenerator) -> Schema {
-    CodedJson::<String, Option<String>>::json_schema(generator)
+    ResultEnvelope::<String, Option<String>>::json_schema(generator)
 }
 
 /// Describes a JSON response in the API v3 envelope.
 pub(super) const fn v3_json<T: JsonSchema>() -> Response {
-    Response::Json(CodedJson::<String, T>::json_schema)
+    Response::Json(ResultEnvelope::<String, T>::json_schema)
 }
 
 /// Describes a JSON response without an envelope.

@@ -71,7 +71,7 @@ pub(super) fn json_with_status(
 
 /// A response with an explicit Nacos result code, for errors whose usual code differs or is undefined.
 pub(super) fn with_result_code(status: StatusCode, code: i32, message: &str, data: impl Serialize) -> Reply {
-    json_with_status(status, JSON, &CodedJson { code, message, data })
+    json_with_status(status, JSON, &ResultEnvelope { code, message, data })
 }
 
 /// Builds a 200 response with a JSON Lines body, which is streamed while `write` runs.
@@ -135,7 +135,7 @@ pub(super) fn disable_caching(headers: &mut HeaderMap) {
 /// `{"code":…,"message":…,"data":…}`: results of most API versions.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
-pub(super) struct CodedJson<Message, Data> {
+pub(super) struct ResultEnvelope<Message, Data> {
     /// 200 (Nacos 1) or 0 (Nacos 2 and 3) means success; see `api_code` for others.
     pub code: i32,
     /// Short message for the Nacos result code.
@@ -145,7 +145,7 @@ pub(super) struct CodedJson<Message, Data> {
 }
 
 /// `{"code":200,"message":null,"data":…}`, used by Nacos 1 and in parts of Nacos 2.
-pub(super) type RestResult<Data> = CodedJson<Option<&'static str>, Data>;
+pub(super) type RestResult<Data> = ResultEnvelope<Option<&'static str>, Data>;
 
 impl<Data> RestResult<Data> {
     /// A successful result without a message.
@@ -159,7 +159,7 @@ impl<Data> RestResult<Data> {
 }
 
 /// `{"code":0,"message":"success","data":…}` of Nacos 2 and 3.
-pub(super) type ResultV2<Data> = CodedJson<&'static str, Data>;
+pub(super) type ResultV2<Data> = ResultEnvelope<&'static str, Data>;
 
 impl<Data> ResultV2<Data> {
     /// A successful result.

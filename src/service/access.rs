@@ -270,10 +270,10 @@ impl Access {
         who: &Identity,
         needs: &AccessRequirement<'_>,
     ) -> Result<(), AccessDenied> {
-        self.check_permission_with_directory(|| self.state.access_directory(), who, needs)
+        self.check_permission_in_user_directory(|| self.state.access_directory(), who, needs)
     }
 
-    fn check_permission_with_directory(
+    fn check_permission_in_user_directory(
         &self,
         directory: impl FnOnce() -> Arc<Directory>,
         who: &Identity,

@@ -29,7 +29,7 @@ use serde_json::value::RawValue;
 pub use self::agents::{AgentRelease, Agents};
 pub use self::find::AiSearchHit;
 use self::index::McpIndex;
-pub use self::mcp::{McpClientKind, McpServers, ServerJson};
+pub use self::mcp::{McpClientKind, McpServerJson, McpServers};
 pub use self::mcp_changes::{McpRelease, McpReleaseMode};
 use self::resources::{AiResourceIndex, AiResources};
 pub use self::store::{AiStore, parse_namespace};
@@ -78,7 +78,7 @@ impl AiRegistry {
     /// # Errors
     /// The node has not caught up in time.
     pub async fn wait_until_ready(&self) -> Result<()> {
-        self.readiness.wait_until_log_readable().await
+        self.readiness.wait_until_replicated_data_readable().await
     }
 }
 

@@ -107,13 +107,15 @@ pub enum PatternWatchResult {
 /// Sends fuzzy watch notifications to a client.
 pub trait FuzzyPusher: Sized {
     /// Sends a push when the future is first polled. Completes with true if the client has acknowledged it.
-    fn send_notification(&self, push: FuzzyNotice)
-    -> impl Future<Output = bool> + Send + 'static + use<Self>;
+    fn send_notification(
+        &self,
+        push: FuzzyNotification,
+    ) -> impl Future<Output = bool> + Send + 'static + use<Self>;
 }
 
 /// A fuzzy watch notification for a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum FuzzyNotice {
+pub enum FuzzyNotification {
     /// One batch of the diff between the names that the client knew and the existing ones.
     Batch {
         /// The watched pattern.
@@ -210,7 +212,7 @@ impl Services {
         loop {
             while let Some((subject, _)) = teller.outbox.take_next_push() {
                 let exists = |key: &K| K::exists(self, key);
-                match teller.build_notice(&subject, exists) {
+                match teller.build_notification(&subject, exists) {
                     Some((notice, sent)) => in_flight.add((subject, sent), pusher.send_notification(notice)),
                     None => teller.outbox.cancel_sent_push(&subject),
                 }
@@ -550,18 +552,18 @@ impl<K: Watchable> FuzzyNotifier<K> {
 
     /// Builds the push for a queued key from the current state, with the names that it reports. `None` if the
     /// watch has ended or was replaced, or if the client may no longer read the name.
-    fn build_notice(
+    fn build_notification(
         &self,
         subject: &FuzzyPushKey<K>,
         exists: impl Fn(&K) -> bool,
-    ) -> Option<(FuzzyNotice, Vec<(K, bool)>)> {
+    ) -> Option<(FuzzyNotification, Vec<(K, bool)>)> {
         match subject {
             FuzzyPushKey::Change(key) => {
                 let mut watches = self.patterns.values();
                 watches.find(|known| known.is_watched_and_visible(key))?;
                 let now = exists(key);
                 Some((
-                    FuzzyNotice::Change(key.group_key(), now),
+                    FuzzyNotification::Change(key.group_key(), now),
                     vec![(key.clone(), now)],
                 ))
             }
@@ -571,7 +573,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
                 let keys = sync.batches.get(*batch)?.iter();
                 let keys = keys.filter(|key| known.is_watched_and_visible(key));
                 let sent: Vec<_> = keys.map(|key| (key.clone(), exists(key))).collect();
-                let notice = FuzzyNotice::Batch {
+                let notice = FuzzyNotification::Batch {
                     pattern: Arc::clone(text),
                     initializing: sync.initializing,
                     contexts: sent
@@ -585,7 +587,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
             FuzzyPushKey::Finish(text, number) => {
                 self.active_sync(text, *number)?;
                 let pattern = Arc::clone(text);
-                Some((FuzzyNotice::Finished { pattern }, Vec::new()))
+                Some((FuzzyNotification::Finished { pattern }, Vec::new()))
             }
         }
     }

@@ -78,7 +78,7 @@ impl Services {
                 encode_json(&self.configs.listeners.handle_listened_configs_query(&ip))
             }
             PeerQuery::ClientMetrics(asked) => {
-                self.configs.check_client_caches_visible(&asked).ok()?;
+                self.configs.check_may_query_client_caches(&asked).ok()?;
                 encode_json(&self.clients.local_metrics(&asked).await)
             }
             PeerQuery::Observed {} => encode_json(&self.access.unauthorized_requests.recent_summaries()),
@@ -105,7 +105,7 @@ impl Services {
                     &ip,
                 ))
             }
-            PeerQuery::Deliveries(hook) => encode_json(&self.operation.webhooks.attempts.for_hook(&hook)),
+            PeerQuery::Deliveries(hook) => encode_json(&self.operation.webhooks.attempts.for_webhook(&hook)),
             PeerQuery::Troubles {} => encode_json(&local_alerts(
                 &self.access,
                 &self.operation.backups,

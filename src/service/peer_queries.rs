@@ -30,7 +30,7 @@ const PEER_QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Queries a node for the listeners of a config that do not have permission to read these secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct ListenerCheck {
+pub(super) struct SecretListenerPermissionQuery {
     pub(super) namespace: String,
     pub(super) group: String,
     pub(super) data_id: String,
@@ -189,7 +189,7 @@ pub(super) enum PeerQuery {
     /// The fingerprints of the node's encryption keys for secrets.
     SecretKeys {},
     /// The listeners of a config that do not have permission to read its secrets.
-    SecretListeners(ListenerCheck),
+    SecretListeners(SecretListenerPermissionQuery),
     /// The clients that are connected over gRPC. Returns a list.
     Clients {
         /// Substring that the client's address, application, version or ID must contain.

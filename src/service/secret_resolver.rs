@@ -104,7 +104,7 @@ impl SecretResolver {
         if !is_allowed {
             return Err(denied.into());
         }
-        let content = self.insert_values(version, &values)?;
+        let content = self.substitute_secret_values(version, &values)?;
         let md5 = self.cached_md5(version, &values, || Ok(Md5::of(&content)))?;
         Ok((Bytes::from_owner(content), md5))
     }
@@ -113,7 +113,7 @@ impl SecretResolver {
     fn resolved_md5(&self, version: &SelectedVersion) -> Result<Md5> {
         let values = self.pinned_values(version)?;
         self.cached_md5(version, &values, || {
-            Ok(Md5::of(&self.insert_values(version, &values)?))
+            Ok(Md5::of(&self.substitute_secret_values(version, &values)?))
         })
     }
 
@@ -154,7 +154,11 @@ impl SecretResolver {
         version.pins().iter().map(look_up).collect()
     }
 
-    fn insert_values(&self, version: &SelectedVersion, values: &PinnedValues) -> Result<Zeroizing<Vec<u8>>> {
+    fn substitute_secret_values(
+        &self,
+        version: &SelectedVersion,
+        values: &PinnedValues,
+    ) -> Result<Zeroizing<Vec<u8>>> {
         let decrypted = values
             .iter()
             .map(|(id, value)| Ok((id.name.as_str(), self.decrypt(id, value)?)));

@@ -107,7 +107,7 @@ impl Store {
         &self,
         counted: &mut Option<FullCompactionEstimate>,
     ) -> Result<Option<BlockedCompaction>, StorageError> {
-        if self.verifier.is_state_damaged() {
+        if self.verifier.has_corrupt_state_file() {
             return Ok(None);
         }
         if self.disk_budget.is_low_on_space() {

@@ -269,7 +269,7 @@ pub(crate) fn open(dir: &Path, cache_bytes: u64, has_worker: bool) -> fjall::Res
 /// [`StorageError::Poisoned`] if the write failed after its manifest became the current one. The disk and this process
 /// then disagree about the tables, and a restart is required.
 pub(crate) fn remove_unfinished_tables(tree: &LsmTree, first: u64) -> Result<(), StorageError> {
-    let manifest = manifest_in_use(tree)?;
+    let manifest = read_and_verify_active_manifest(tree)?;
     for path in dir::list(&tree.keyspace.path().join("tables"))? {
         let is_new = dir::file_number(&path).is_some_and(|number| number >= first);
         if is_new && manifest.tables.iter().all(|table| table.path != path) {
@@ -281,7 +281,7 @@ pub(crate) fn remove_unfinished_tables(tree: &LsmTree, first: u64) -> Result<(),
 
 /// Reads the manifest from disk, and fails if it differs from the one that this process uses. See
 /// [`remove_unfinished_tables`].
-pub(crate) fn manifest_in_use(tree: &LsmTree) -> Result<Manifest, StorageError> {
+pub(crate) fn read_and_verify_active_manifest(tree: &LsmTree) -> Result<Manifest, StorageError> {
     let manifest = Manifest::read(tree.keyspace.path())?.ok();
     let in_use = manifest.filter(|manifest| manifest.number == tree.manifest_number());
     in_use.ok_or(StorageError::Poisoned)

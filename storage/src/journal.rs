@@ -126,7 +126,7 @@ fn continue_scan<'a>(
         match parse_batch(rest, scan.last_sequence()) {
             Ok(batch) => {
                 let items = rest.get(batch.items.clone()).unwrap_or_default();
-                walk_items(items, on_item);
+                for_each_batch_item(items, on_item);
                 position += batch.length;
                 scan.add(&batch);
             }
@@ -194,7 +194,7 @@ fn len_without_trailing_zeros(bytes: &[u8]) -> usize {
     if bytes.first().is_some_and(|first| *first != 0) {
         // Fast path: in the middle of a fjall journal file, a batch usually starts here, so there is no need to search
         // for the end.
-        if parse_start(bytes).is_some() {
+        if parse_start_marker(bytes).is_some() {
             return bytes.len();
         }
     }
@@ -210,7 +210,7 @@ struct ParsedBatch {
     length: usize,
 }
 
-fn parse_start(bytes: &[u8]) -> Option<(u32, u64)> {
+fn parse_start_marker(bytes: &[u8]) -> Option<(u32, u64)> {
     let (start, _) = bytes.split_first_chunk::<START_MARKER_BYTES>()?;
     let mut fields = FieldReader(start);
     (fields.u8() == TAG_START).then(|| (fields.u32(), fields.u64()))
@@ -218,7 +218,7 @@ fn parse_start(bytes: &[u8]) -> Option<(u32, u64)> {
 
 /// Parses the batch at the start of `bytes`. Its sequence number must be higher than `after`.
 fn parse_batch(bytes: &[u8], after: Option<u64>) -> Result<ParsedBatch, &'static str> {
-    let (count, sequence) = parse_start(bytes).ok_or("corrupt WAL batch start marker")?;
+    let (count, sequence) = parse_start_marker(bytes).ok_or("corrupt WAL batch start marker")?;
     if !is_next_sequence(sequence, after) {
         return Err("WAL batch sequence number out of order");
     }
@@ -291,7 +291,7 @@ fn next_item<'a>(fields: &mut FieldReader<'a>) -> Result<Option<BatchItem<'a>>, 
     }))
 }
 
-fn walk_items<'a>(items: &'a [u8], on_item: &mut dyn FnMut(BatchItem<'a>)) {
+fn for_each_batch_item<'a>(items: &'a [u8], on_item: &mut dyn FnMut(BatchItem<'a>)) {
     let mut fields = FieldReader(items);
     while !fields.0.is_empty() {
         match next_item(&mut fields) {
@@ -315,7 +315,7 @@ fn count_intact_batches(bytes: &[u8]) -> u64 {
     let mut found = 0;
     let mut position = 0;
     while let Some(rest) = bytes.get(position..).filter(|rest| !rest.is_empty()) {
-        let plausible = parse_start(rest).is_some_and(|(count, sequence)| {
+        let plausible = parse_start_marker(rest).is_some_and(|(count, sequence)| {
             let marker = rest.get(START_MARKER_BYTES).copied();
             count > 0 && is_next_sequence(sequence, None) && matches!(marker, Some(TAG_ITEM | TAG_CLEAR))
         });
@@ -341,7 +341,7 @@ fn count_intact_batches(bytes: &[u8]) -> u64 {
 
 /// Number of bytes that [`parse_batch`] will read.
 fn batch_parse_cost(bytes: &[u8]) -> usize {
-    let Some((count, _)) = parse_start(bytes) else {
+    let Some((count, _)) = parse_start_marker(bytes) else {
         return 0;
     };
     let mut fields = FieldReader(bytes.get(START_MARKER_BYTES..).unwrap_or_default());
@@ -414,7 +414,7 @@ impl DatabaseKind {
 
 /// Repairs that the journals of a database need before fjall may open it.
 #[derive(Clone, Debug, Default)]
-pub struct JournalRepairs {
+pub struct JournalRepairPlan {
     /// fjall journal files with an unacknowledged write at the end (`wal/`), or with rows that can be restored from the
     /// log (`state/`).
     pub torn: Vec<JournalTruncation>,
@@ -441,7 +441,7 @@ pub struct JournalTruncation {
     pub batches_after: u64,
 }
 
-impl JournalRepairs {
+impl JournalRepairPlan {
     /// Returns whether synced data was lost.
     pub fn is_damaged(&self) -> bool {
         !self.damaged.is_empty() || !self.other_corruption.is_empty()
@@ -474,8 +474,8 @@ impl JournalRepairs {
 ///
 /// # Errors
 /// A directory or file cannot be read.
-pub fn scan_journals(dir: &Path, database: DatabaseKind) -> Result<JournalRepairs, StorageError> {
-    let mut result = JournalRepairs::default();
+pub fn scan_journals(dir: &Path, database: DatabaseKind) -> Result<JournalRepairPlan, StorageError> {
+    let mut result = JournalRepairPlan::default();
     let journals = list_journals(dir)?;
     if journals.is_empty() && database == DatabaseKind::Wal {
         result.other_corruption.push("no journal found".to_owned());

@@ -212,7 +212,7 @@ impl Wal {
     pub(crate) fn indices_after_index(&self, index: Index) -> Result<Vec<u64>, StorageError> {
         self.with_keyspaces(|open| {
             let rows = open.rows_after_index(index);
-            rows.map(|row| Ok(key_index(&row.key()?))).collect()
+            rows.map(|row| Ok(log_index_from_key(&row.key()?))).collect()
         })
     }
 
@@ -222,7 +222,7 @@ impl Wal {
         let walked = self.with_keyspaces(|open| {
             for row in open.rows_after_index(base.id.index) {
                 let (key, value) = row.into_inner()?;
-                if let Err(reason) = chain.push(key_index(&key), &Bytes::from(value), keep_above) {
+                if let Err(reason) = chain.push(log_index_from_key(&key), &Bytes::from(value), keep_above) {
                     chain.break_reason = Some(reason);
                     break;
                 }
@@ -243,7 +243,9 @@ impl Wal {
             let dropped = open.log.drop_tables_below_key(&first.0.to_be_bytes());
             Ok(
                 match dropped.map_err(|source| StorageError::wal(&self.dir, source)) {
-                    Err(error) if error.is_disk_full() => database::manifest_in_use(&open.log).map(drop),
+                    Err(error) if error.is_disk_full() => {
+                        database::read_and_verify_active_manifest(&open.log).map(drop)
+                    }
                     dropped => dropped,
                 },
             )
@@ -304,7 +306,7 @@ impl Keyspaces {
     }
 }
 
-fn key_index(key: &[u8]) -> u64 {
+fn log_index_from_key(key: &[u8]) -> u64 {
     // Keys always have 8 bytes. Any other key becomes index 0, which always fails the log's continuity check.
     key.try_into().map_or(0, u64::from_be_bytes)
 }
@@ -352,7 +354,7 @@ impl LogReader {
             for row in view.range(&open.log.keyspace, keys) {
                 let (key, value) = row.into_inner()?;
                 bytes += value.len();
-                rows.push((Index(key_index(&key)), Bytes::from(value)));
+                rows.push((Index(log_index_from_key(&key)), Bytes::from(value)));
                 if bytes > bytes_max {
                     break;
                 }

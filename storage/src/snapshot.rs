@@ -39,7 +39,7 @@ const SPACE_CHECK_INTERVAL_BYTES: u64 = 16 << 20;
 const ROW_OVERHEAD_BYTES: usize = 8;
 
 /// Names of the temporary files of snapshots that are being created or received.
-const CREATION_TEMP_FILE: &str = "making.tmp";
+const NEW_SNAPSHOT_TEMP_FILE: &str = "making.tmp";
 const RECEIVE_TEMP_FILE: &str = "receiving.tmp";
 
 /// Callback that receives the complete key and the value of a row.
@@ -79,7 +79,9 @@ impl Snapshots {
             let path = entry.map_err(error)?.path();
             match path.extension().and_then(|extension| extension.to_str()) {
                 // Delete the temporary file of an unfinished snapshot.
-                Some("tmp") if path.ends_with(CREATION_TEMP_FILE) || path.ends_with(RECEIVE_TEMP_FILE) => {
+                Some("tmp")
+                    if path.ends_with(NEW_SNAPSHOT_TEMP_FILE) || path.ends_with(RECEIVE_TEMP_FILE) =>
+                {
                     dir::remove(&path)?
                 }
                 Some("snapshot") => match SnapshotFile::open(&path) {
@@ -157,7 +159,7 @@ impl Snapshots {
         configuration: &Configuration,
         fill: impl FnOnce(&mut RowCallback<'_>) -> Result<(), E>,
     ) -> Result<SnapshotMeta, E> {
-        let tmp = self.0.dir.join(CREATION_TEMP_FILE);
+        let tmp = self.0.dir.join(NEW_SNAPSHOT_TEMP_FILE);
         let created = self.write(&tmp, point, configuration, fill);
         if created.is_err() {
             remove_unfinished_file(&tmp);

@@ -437,7 +437,7 @@ impl Store {
     /// Does not block.
     pub(crate) fn flush_to_free_space(&self) -> Result<(), StorageError> {
         // Skip the flush if compaction is impossible, because sorted runs would only accumulate.
-        if self.lock_buffers().blocked_compaction.is_none() && !self.verifier.is_state_damaged() {
+        if self.lock_buffers().blocked_compaction.is_none() && !self.verifier.has_corrupt_state_file() {
             self.seal_buffer_if_large_enough(1)?;
         }
         Ok(())
@@ -553,7 +553,7 @@ impl Store {
                 let gathering = Arc::clone(&layers.active);
                 drop(layers);
                 let frees_space = self.estimate_overwritten_bytes(&gathering) >= GARBAGE_BYTES_MIN;
-                if !self.verifier.is_state_damaged() {
+                if !self.verifier.has_corrupt_state_file() {
                     self.seal_buffer_if_large_enough(if frees_space { 1 } else { IDLE_FLUSH_BYTES_MIN })?;
                 }
                 continue;
@@ -570,7 +570,7 @@ impl Store {
     fn wait_for_disk_space(&self, gather: &WriteBuffer) -> bool {
         let bytes = gather.bytes() as u64;
         loop {
-            let (levels, is_damaged) = (self.tree.levels(), self.verifier.is_state_damaged());
+            let (levels, is_damaged) = (self.tree.levels(), self.verifier.has_corrupt_state_file());
             let mut room = self.disk_budget.check_space_for_flush(bytes);
             if room.is_err() && self.disk_budget.is_compacting() {
                 // Wait for the running compaction, which frees disk space when it finishes.
@@ -619,7 +619,7 @@ impl Store {
         }
         self.changed.notify_all();
         if let Some(no_room) = no_room {
-            let reason = match self.verifier.is_state_damaged() {
+            let reason = match self.verifier.has_corrupt_state_file() {
                 true => "corrupt tables cannot be compacted".to_owned(),
                 false => no_room.to_string(),
             };

@@ -86,14 +86,14 @@ impl Verifier {
     }
 
     /// Returns whether the state is known to have a corrupt file.
-    pub fn is_state_damaged(&self) -> bool {
+    pub fn has_corrupt_state_file(&self) -> bool {
         !self.lock_state().report.state.is_empty()
     }
 
     /// Determines whether corruption explains a failed read. Verifies all files at full speed, unless corruption is
     /// already known. Performs blocking I/O.
     pub fn verify_now(&self) -> VerificationReport {
-        if !self.is_state_damaged() {
+        if !self.has_corrupt_state_file() {
             self.run_pass(&mut |_| ControlFlow::Continue(()));
         }
         self.latest_report()

@@ -244,7 +244,7 @@ fn running_member_detects_bit_flip_and_repair_keeps_files() {
         "it waits until the others can do without it"
     );
     wait_until("the damage is found", || {
-        node.tables.verifier().is_state_damaged()
+        node.tables.verifier().has_corrupt_state_file()
     });
     assert!(node.tables.verifier().latest_report().state[0].contains(table.to_str().unwrap()));
     node.close();

@@ -19,10 +19,10 @@ fn md5(content: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_sdk_routes_resolve_and_only_with_both_permissions() {
+async fn secrets_resolve_only_on_sdk_routes_with_both_permissions() {
     for settings in ["", "RNACOS_ENABLE_OPEN_API_AUTH=true\n"] {
         let site = Site::start(settings);
-        let app = site.create_application();
+        let app = site.create_application_user();
         let without_secret = site.create_user("wildcard", &["prod:*:* rw"]);
         let without_config = site.create_user("secret-only", &["prod:*:secret/* rw"]);
         let params = "namespaceId=prod&group=DEFAULT_GROUP&groupName=DEFAULT_GROUP&dataId=app.yaml";
@@ -64,7 +64,7 @@ async fn only_sdk_routes_resolve_and_only_with_both_permissions() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rotation_is_one_release_that_notifies_and_can_be_reverted() {
     let site = Site::start("");
-    let app = site.create_application();
+    let app = site.create_application_user();
     site.admin("config put other.yaml - -n prod", STORED);
     site.post(&format!(
         "{SDK_ROUTE}&tag=canary&content=gray:%20%24%7Brnacos.secret.db%7D"
@@ -96,9 +96,9 @@ async fn rotation_is_one_release_that_notifies_and_can_be_reverted() {
 }
 
 #[test]
-fn rollback_keeps_current_value() {
+fn rollback_keeps_current_secret_value() {
     let site = Site::start("");
-    let app = site.create_application();
+    let app = site.create_application_user();
     site.admin("secret set db -n prod", "second");
     assert!(
         site.admin("config rollback app.yaml -n prod", "")
@@ -131,7 +131,7 @@ fn rollback_keeps_current_value() {
 fn approval_rule_applies_to_rotation() {
     let site = Site::start("");
     let (app, reviewer) = (
-        site.create_application(),
+        site.create_application_user(),
         site.create_user("reviewer", &["prod:*:* rw"]),
     );
     site.admin("namespace approvals prod 1", "");
@@ -180,7 +180,7 @@ fn approval_rule_applies_to_rotation() {
 fn only_adding_a_reference_needs_write_permission() {
     let site = Site::start("");
     let (app, editor) = (
-        site.create_application(),
+        site.create_application_user(),
         site.create_user("editor", &["prod:*:* rw"]),
     );
     site.run(
@@ -255,7 +255,7 @@ async fn new_reference_is_rejected_while_listener_would_be_denied() {
 #[test]
 fn references_stay_literal_in_namespace_without_secrets() {
     let site = Site::start("");
-    let (app, route) = (site.create_application(), SDK_ROUTE.replace("prod", "test"));
+    let (app, route) = (site.create_application_user(), SDK_ROUTE.replace("prod", "test"));
     site.admin("config put app.yaml - -n test", STORED);
     assert_eq!(site.read_route("", &route).unwrap(), STORED);
     assert!(
@@ -335,7 +335,7 @@ fn invalid_input_changes_nothing() {
 fn key_file_is_reloaded_and_missing_key_is_unavailable() {
     let site = Site::start("");
     let (app, old) = (
-        site.create_application(),
+        site.create_application_user(),
         fs::read_to_string(site.path("key")).unwrap(),
     );
     let new = site.admin("secret new-key", "");

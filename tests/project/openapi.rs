@@ -139,7 +139,7 @@ fn infer_schema(values: &[&Value]) -> Value {
 }
 
 /// Describes an operation that Nacos also has.
-fn recorded_operation(route: &Route, exchanges: &[RecordedExchange]) -> Value {
+fn describe_recorded_operation(route: &Route, exchanges: &[RecordedExchange]) -> Value {
     let seen: Vec<_> = exchanges
         .iter()
         .filter(|exchange| matches_route(route, exchange))
@@ -257,7 +257,7 @@ fn describe_operation(route: &Route, exchanges: &[RecordedExchange], schemas: &S
     );
     let mut operation = match own {
         Some(own) => operations::render_operation(route, own, schemas),
-        None => recorded_operation(route, exchanges),
+        None => describe_recorded_operation(route, exchanges),
     };
     let variables = path_template(route.path).1.into_iter();
     let variables = variables

@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::ldap::{ldap_account, login_token, server_with_settings};
 use support::accounts::{access_token_for, assert_matches_fixture, create_user};
 use support::grpc_node::Client;
-use support::mock_ldap::MockDirectory;
+use support::mock_ldap::MockLdapServer;
 use support::test_server::{HttpResponse, TestServer};
 
 const APPROVAL_REQUIRED_MESSAGE: &str = "others must approve this change first";
@@ -391,7 +391,7 @@ async fn run_config_command(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_emergency_override_bypasses_approval_rule() {
-    let directory = MockDirectory::start_with_entries(&[
+    let directory = MockLdapServer::start_with_entries(&[
         ldap_account("lin", "hers", "shop"),
         ldap_account("night", "dark", "ops"),
     ])
@@ -621,7 +621,7 @@ fn every_config_route_has_approval_test() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dry_run_reports_changes_that_need_approval() {
-    let directory = MockDirectory::start_with_entries(&[]).await;
+    let directory = MockLdapServer::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
     let admin = bearer_header(&access_token_for(&server, "nacos").await);
     let bind = write_path("", "POST", "/v1/auth/roles", "role=ROLE_EMERGENCY&username=nacos");
@@ -651,7 +651,7 @@ async fn dry_run_reports_changes_that_need_approval() {
 /// The full path of a change from the first draft to the clients, with a second user as the approver.
 #[tokio::test(flavor = "multi_thread")]
 async fn proposal_is_approved_published_and_audited() {
-    let directory = MockDirectory::start_with_entries(&[]).await;
+    let directory = MockLdapServer::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
     let admin_token = access_token_for(&server, "nacos").await;
     let admin = bearer_header(&admin_token);

@@ -143,7 +143,7 @@ async fn grant_permission(server: &TestServer, admin: &str, role: &str, resource
     assert_eq!(granted.status, 200, "{granted:?}");
 }
 
-async fn send_auth_delete(server: &TestServer, admin: &str, target: &str) {
+async fn delete_via_auth_api(server: &TestServer, admin: &str, target: &str) {
     let request = format!("DELETE /nacos/v1/auth/{target}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
     assert_eq!(server.send_raw(request).await.status, 200);
 }
@@ -162,7 +162,7 @@ pub(crate) async fn wait_for_permission_check(server: &TestServer, admin: &str) 
         let listeners =
             format!("/nacos/v1/cs/configs/listener?dataId={name}&group=g&tenant=dev&accessToken={admin}");
         assert!(server.get(&listeners).await.body.contains("10.1.2.3"));
-        send_auth_delete(server, admin, &format!("users?username={name}")).await;
+        delete_via_auth_api(server, admin, &format!("users?username={name}")).await;
         wait_until("the listener is removed", async || {
             !server.get(&listeners).await.body.contains("10.1.2.3")
         })
@@ -302,7 +302,7 @@ async fn forbidden_config_does_not_block_others_and_is_pushed_once_allowed() {
     // A newly granted permission triggers a notification without a new request from the client.
     grant_permission(&server, &admin, "of-reader", "dev:g:config/b").await;
     app.expect_change_and_read("b").await;
-    send_auth_delete(
+    delete_via_auth_api(
         &server,
         &admin,
         "permissions?role=of-reader&resource=dev:g:config/b&action=r",
@@ -416,7 +416,7 @@ async fn expired_token_stays_valid_on_connection_that_used_it() {
     let put = format!("PUT /nacos/v1/auth/users?{form}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
     assert_eq!(server.send_raw(put).await.status, 200);
     assert_eq!(changed.read("a").await.body["errorCode"], 403);
-    send_auth_delete(&server, &admin, "users?username=stays").await;
+    delete_via_auth_api(&server, &admin, "users?username=stays").await;
     assert_eq!(app.read("a").await.body["errorCode"], 403);
     server.close().await;
 }

@@ -161,7 +161,7 @@ async fn exceeded_limits_are_reported_and_change_nothing() {
 /// Dubbo uses compare-and-set to publish its interface-to-application mapping. `casMd5: 0` means that no
 /// mapping exists yet.
 #[tokio::test(flavor = "multi_thread")]
-async fn cas_md5_of_absent_content_writes_once() {
+async fn cas_create_if_absent_succeeds_only_once() {
     let server = TestServer::start_ready(&[]).await;
     let publish = |content: &str, md5: &str| {
         let form = format!("dataId=org.example.Api&group=mapping&content={content}");

@@ -5,7 +5,7 @@ use serde_json::Value;
 use proto::nacos::config::ConfigQueryRequest;
 use support::accounts::{PASSWORD, access_token_for, admin_token, login_form, post_with_token};
 use support::grpc_node::Client;
-use support::mock_ldap::{self, BASE_DN, MockDirectory, MockEntry};
+use support::mock_ldap::{self, BASE_DN, MockEntry, MockLdapServer};
 use support::test_server::{HttpResponse, TestServer};
 
 const LOGIN_PATH: &str = "/nacos/v1/auth/login";
@@ -25,11 +25,11 @@ pub(crate) fn ldap_account(uid: &str, password: &str, group: &str) -> MockEntry 
 }
 
 /// Starts a server that requires authentication everywhere and uses this LDAP directory.
-async fn start_ldap_auth_server(directory: &MockDirectory) -> TestServer {
+async fn start_ldap_auth_server(directory: &MockLdapServer) -> TestServer {
     server_with_settings(directory, &[]).await
 }
 
-pub(crate) async fn server_with_settings(directory: &MockDirectory, more: &[(&str, &str)]) -> TestServer {
+pub(crate) async fn server_with_settings(directory: &MockLdapServer, more: &[(&str, &str)]) -> TestServer {
     let url = format!("ldap://{}", directory.address);
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
@@ -84,7 +84,7 @@ async fn list_users(server: &TestServer, admin: &str) -> Vec<Value> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ldap_groups_map_to_roles_with_local_permissions() {
-    let directory = MockDirectory::start_with_entries(&[ldap_account("Ann", "one", "shop")]).await;
+    let directory = MockLdapServer::start_with_entries(&[ldap_account("Ann", "one", "shop")]).await;
     let test_server = start_ldap_auth_server(&directory).await;
     let admin = access_token_for(&test_server, "nacos").await;
     // No user has the role yet; it is only named in the settings.
@@ -182,7 +182,7 @@ async fn local_user_is_authenticated_only_locally() {
         ldap_account("nacos", "theirs", "ops"),
         ldap_account("ann", "theirs", "ops"),
     ];
-    let directory = MockDirectory::start_with_entries(&entries).await;
+    let directory = MockLdapServer::start_with_entries(&entries).await;
     let test_server = start_ldap_auth_server(&directory).await;
     let admin = access_token_for(&test_server, "nacos").await;
     let asked = directory.request_counts();
@@ -240,7 +240,7 @@ async fn local_user_is_authenticated_only_locally() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_and_locked_users_are_rejected() {
-    let directory = MockDirectory::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
+    let directory = MockLdapServer::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
     let test_server = start_ldap_auth_server(&directory).await;
     let admin = access_token_for(&test_server, "nacos").await;
     for (user, password) in [("ann", "wrong"), ("eve", "one"), ("*", "one"), ("ann", "%20")] {
@@ -291,7 +291,7 @@ async fn unknown_and_locked_users_are_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ldap_outage_does_not_lock_out_users() {
-    let directory = MockDirectory::start_with_entries(&[
+    let directory = MockLdapServer::start_with_entries(&[
         ldap_account("ann", "one", "ops"),
         ldap_account("bob", "two", "ops"),
     ])
@@ -311,7 +311,7 @@ async fn ldap_outage_does_not_lock_out_users() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn first_administrator_must_be_local() {
-    let directory = MockDirectory::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
+    let directory = MockLdapServer::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
     let url = format!("ldap://{}", directory.address);
     let settings = [
         ("RNACOS_LDAP_URL", url.as_str()),

@@ -4,7 +4,8 @@
 mod helpers;
 
 use self::helpers::{
-    CONFIGS_PATH, LISTENER_PATH, Node, PartitionProxy, listening_entry, namespaced_listening_entry, poll_form,
+    CONFIGS_PATH, LISTENER_PATH, Node, PartitionProxy, build_long_poll_form, listening_configs_entry,
+    namespaced_listening_entry,
 };
 use support::wait::wait_until;
 
@@ -15,19 +16,22 @@ async fn change_wakes_poll_and_reports_only_changed_config() {
     let client = node.client();
     client.publish("", "a", "1").await;
     client.publish("", "b", "1").await;
-    let poll = client
-        .spawn_poll(&(listening_entry("a", "1") + &listening_entry("b", "1") + &listening_entry("none", "")));
+    let poll = client.spawn_poll(
+        &(listening_configs_entry("a", "1")
+            + &listening_configs_entry("b", "1")
+            + &listening_configs_entry("none", "")),
+    );
     client.wait_for_pending_polls(1).await;
     client.publish("", "other", "1").await;
     client.publish("", "b", "2").await;
     assert_eq!(poll.await.unwrap(), "b|g;");
     client.wait_for_pending_polls(0).await;
 
-    let poll = client.spawn_poll(&(listening_entry("a", "1") + &listening_entry("none", "")));
+    let poll = client.spawn_poll(&(listening_configs_entry("a", "1") + &listening_configs_entry("none", "")));
     client.wait_for_pending_polls(1).await;
     client.remove("a").await;
     assert_eq!(poll.await.unwrap(), "a|g;", "a removal is a change");
-    let poll = client.spawn_poll(&listening_entry("none", ""));
+    let poll = client.spawn_poll(&listening_configs_entry("none", ""));
     client.wait_for_pending_polls(1).await;
     client.publish("", "none", "1").await;
     assert_eq!(poll.await.unwrap(), "none|g;", "so is a first publish");
@@ -43,14 +47,14 @@ async fn every_namespace_spelling_is_accepted_and_echoed() {
     let client = node.client();
     client.publish("", "a", "1").await;
     client.publish("dev", "a", "1").await;
-    let all = listening_entry("a", "0")
+    let all = listening_configs_entry("a", "0")
         + &namespaced_listening_entry("public", "a", "0")
         + &namespaced_listening_entry("dev", "a", "0")
         + &namespaced_listening_entry("", "a", "0");
     assert_eq!(client.poll(&all).await, "a|g;a|g|public;a|g|dev;a|g;");
 
     let public = client.spawn_poll(&namespaced_listening_entry("public", "a", "1"));
-    let blank = client.spawn_poll(&listening_entry("a", "1"));
+    let blank = client.spawn_poll(&listening_configs_entry("a", "1"));
     let dev = client.spawn_poll(&namespaced_listening_entry("dev", "a", "1"));
     client.wait_for_pending_polls(3).await;
     client.publish("public", "a", "2").await;
@@ -69,9 +73,9 @@ async fn gray_versions_wake_only_matching_clients() {
     client.publish("", "a", "1").await;
     let chosen = client.with_header("x-forwarded-for", "10.0.0.1");
     let tagged = client.with_header("vipserver-tag", "t1");
-    let beta = chosen.spawn_poll(&listening_entry("a", "1"));
-    let tag = tagged.spawn_poll(&listening_entry("a", "1"));
-    let formal = client.spawn_poll(&listening_entry("a", "1"));
+    let beta = chosen.spawn_poll(&listening_configs_entry("a", "1"));
+    let tag = tagged.spawn_poll(&listening_configs_entry("a", "1"));
+    let formal = client.spawn_poll(&listening_configs_entry("a", "1"));
     client.wait_for_pending_polls(3).await;
     let publish = format!("{CONFIGS_PATH}?group=g&dataId=a");
     let with_ips = client.with_header("betaips", "10.0.0.1");
@@ -86,7 +90,7 @@ async fn gray_versions_wake_only_matching_clients() {
     assert_eq!(tag.await.unwrap(), "a|g;");
 
     // Clients that get a gray version are not notified of a change to the stable version.
-    let beta = chosen.spawn_poll(&listening_entry("a", "beta"));
+    let beta = chosen.spawn_poll(&listening_configs_entry("a", "beta"));
     client.wait_for_pending_polls(2).await;
     client.publish("", "a", "2").await;
     assert_eq!(formal.await.unwrap(), "a|g;");
@@ -106,15 +110,17 @@ async fn one_poll_handles_thousands_of_configs() {
     let names = (0..3_000).map(|number| format!("d{number}"));
     let has: String = names
         .clone()
-        .map(|name| listening_entry(&name, if name == "d2999" { "1" } else { "" }))
+        .map(|name| listening_configs_entry(&name, if name == "d2999" { "1" } else { "" }))
         .collect();
     let poll = client.spawn_poll(&has);
     client.wait_for_pending_polls(1).await;
     client.publish("", "d1234", "1").await;
     assert_eq!(poll.await.unwrap(), "d1234|g;");
-    let wrong: String = names.map(|name| listening_entry(&name, "wrong")).collect();
+    let wrong: String = names
+        .map(|name| listening_configs_entry(&name, "wrong"))
+        .collect();
     assert_eq!(client.poll(&wrong).await.matches(';').count(), 3_000);
-    let too_many = listening_entry("a", "").repeat(10_001);
+    let too_many = listening_configs_entry("a", "").repeat(10_001);
     let rejected = client.poll_without_waiting(&too_many).await;
     assert_eq!(
         (rejected.status, rejected.body.as_str()),
@@ -122,7 +128,7 @@ async fn one_poll_handles_thousands_of_configs() {
     );
     assert_eq!(
         client
-            .poll_without_waiting(&listening_entry("a", "").repeat(10_000))
+            .poll_without_waiting(&listening_configs_entry("a", "").repeat(10_000))
             .await
             .status,
         200
@@ -143,7 +149,7 @@ async fn no_update_is_lost_under_concurrent_publishes() {
             tokio::spawn(async move {
                 let (mut has, mut seen) = ("0-0".to_owned(), 0);
                 while has != "last" {
-                    assert_eq!(client.poll(&listening_entry("a", &has)).await, "a|g;");
+                    assert_eq!(client.poll(&listening_configs_entry("a", &has)).await, "a|g;");
                     has = client.read("a").await.expect("it is there");
                     seen += 1;
                 }
@@ -176,7 +182,8 @@ async fn listeners_and_their_configs_are_reported() {
     let node = Node::start(&[]).await;
     let client = node.client().with_header("x-forwarded-for", "10.0.0.7");
     client.publish("", "a", "1").await;
-    let poll = client.spawn_poll(&(listening_entry("a", "1") + &namespaced_listening_entry("dev", "b", "")));
+    let poll =
+        client.spawn_poll(&(listening_configs_entry("a", "1") + &namespaced_listening_entry("dev", "b", "")));
     client.wait_for_pending_polls(1).await;
     let ask = async |target: &str| client.send("GET", target, "").await.body;
     let md5 = "c4ca4238a0b923820dcc509a6f75849b";
@@ -203,7 +210,7 @@ async fn listeners_and_their_configs_are_reported() {
 async fn disconnected_client_is_removed() {
     let node = Node::start(&[]).await;
     let client = node.client();
-    let poll = client.spawn_poll(&listening_entry("a", ""));
+    let poll = client.spawn_poll(&listening_configs_entry("a", ""));
     client.wait_for_pending_polls(1).await;
     poll.abort();
     client.wait_for_pending_polls(0).await;
@@ -221,7 +228,7 @@ async fn shutdown_ends_polls_immediately() {
     let node = Node::start(&[]).await;
     let client = node.client();
     let polls: Vec<_> = (0..3)
-        .map(|_| client.spawn_poll(&listening_entry("a", "")))
+        .map(|_| client.spawn_poll(&listening_configs_entry("a", "")))
         .collect();
     client.wait_for_pending_polls(3).await;
     // `stop` fails if requests are still in flight after the shutdown timeout, which is shorter than a poll.
@@ -259,16 +266,26 @@ async fn malformed_poll_is_rejected_and_headers_set_timeout() {
     let never = client.with_header("long-pulling-timeout", "never");
     assert_eq!(
         never
-            .send("POST", LISTENER_PATH, &poll_form(&listening_entry("a", "1")))
+            .send(
+                "POST",
+                LISTENER_PATH,
+                &build_long_poll_form(&listening_configs_entry("a", "1"))
+            )
             .await
             .status,
         400
     );
 
-    let unchanged = client.poll_without_waiting(&listening_entry("a", "1")).await;
+    let unchanged = client
+        .poll_without_waiting(&listening_configs_entry("a", "1"))
+        .await;
     assert_eq!((unchanged.status, unchanged.body.as_str()), (200, ""));
     let short = client
-        .send("POST", LISTENER_PATH, &poll_form(&listening_entry("a", "0")))
+        .send(
+            "POST",
+            LISTENER_PATH,
+            &build_long_poll_form(&listening_configs_entry("a", "0")),
+        )
         .await;
     assert_eq!(short.body, "a%02g%01\n");
     let header = |name: &str| short.headers.get(name).and_then(|value| value.to_str().ok());
@@ -306,7 +323,7 @@ async fn lagging_follower_does_not_report_stale_content_as_change() {
         follower.read("a").await.as_deref() == Some("1")
     })
     .await;
-    let poll = follower.spawn_poll(&listening_entry("a", "1"));
+    let poll = follower.spawn_poll(&listening_configs_entry("a", "1"));
     follower.wait_for_pending_polls(1).await;
     writer.publish("", "a", "2").await;
     assert_eq!(poll.await.unwrap(), "a|g;");
@@ -319,17 +336,19 @@ async fn lagging_follower_does_not_report_stale_content_as_change() {
     link.set_partitioned(true);
     writer.publish("", "a", "3").await;
     assert_eq!(follower.read("a").await.as_deref(), Some("2"), "it lags");
-    let reported = follower.poll_without_waiting(&listening_entry("a", "3")).await;
+    let reported = follower
+        .poll_without_waiting(&listening_configs_entry("a", "3"))
+        .await;
     assert_eq!(reported.status, 503, "{}", reported.body);
     assert_eq!(
         follower
-            .poll_without_waiting(&listening_entry("a", "2"))
+            .poll_without_waiting(&listening_configs_entry("a", "2"))
             .await
             .body,
         "",
         "nothing differs as far as it knows"
     );
-    let poll = follower.spawn_poll(&listening_entry("a", "3"));
+    let poll = follower.spawn_poll(&listening_configs_entry("a", "3"));
     follower.wait_for_pending_polls(1).await;
     link.set_partitioned(false);
     wait_until("the follower catches up", async || {

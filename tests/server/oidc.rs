@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use proto::nacos::config::ConfigQueryRequest;
 use support::accounts::{PASSWORD, access_token_for, admin_token, create_user, login_form, post_with_token};
 use support::grpc_node::Client;
-use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
+use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockOidcProvider};
 use support::test_server::{HttpResponse, TestServer};
 
 const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
@@ -15,7 +15,7 @@ const USERS_PATH: &str = "/nacos/v3/console/rnacos/access/users";
 const OIDC_LOGIN_PATH: &str = "/v3/auth/oidc/login?here=1";
 
 /// Starts a server that requires authentication everywhere and uses this provider.
-async fn start_oidc_auth_server(provider: &MockProvider, more: &[(&str, &str)]) -> TestServer {
+async fn start_oidc_auth_server(provider: &MockOidcProvider, more: &[(&str, &str)]) -> TestServer {
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
@@ -61,7 +61,7 @@ impl Browser {
     }
 
     /// Runs the login flow through the provider. Returns the console page that it finally redirects to.
-    async fn log_in(&mut self, server: &TestServer, provider: &MockProvider) -> String {
+    async fn log_in(&mut self, server: &TestServer, provider: &MockOidcProvider) -> String {
         let away = self.get(server, OIDC_LOGIN_PATH).await;
         let given = provider.log_in(location_header(&away));
         let query = form_urlencoded::Serializer::new(String::new())
@@ -121,7 +121,7 @@ async fn listed_user(server: &TestServer, admin: &str, name: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn login_flow_uses_registered_address_and_returns_to_own_page() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let test_server = start_oidc_auth_server(&provider, &[]).await;
     // A login that starts at another address is first redirected to the address that is registered with the provider.
     let response = test_server.get("/nacos/v3/auth/oidc/login?page=/configs").await;
@@ -181,7 +181,7 @@ async fn login_flow_uses_registered_address_and_returns_to_own_page() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_determine_permissions_at_each_login() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let test_server = start_oidc_auth_server(&provider, &[]).await;
     let admin = access_token_for(&test_server, "nacos").await;
     let mut ann = Browser::default();
@@ -241,7 +241,7 @@ async fn groups_determine_permissions_at_each_login() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn external_account_cannot_take_existing_user_name() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let test_server = start_oidc_auth_server(&provider, &[]).await;
     let admin = access_token_for(&test_server, "nacos").await;
     post_with_token(&test_server, "/nacos/v1/auth/users", &login_form("Bob"), &admin).await;
@@ -267,7 +267,7 @@ async fn external_account_cannot_take_existing_user_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sessions_survive_unresponsive_provider() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let test_server = start_oidc_auth_server(&provider, &[]).await;
     let mut ann = Browser::default();
     ann.log_in(&test_server, &provider).await;
@@ -296,7 +296,7 @@ async fn sessions_survive_unresponsive_provider() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn first_administrator_cannot_come_from_provider() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     provider.set_claims(json!({"preferred_username": "ann", "groups": ["ops"]}));
     let settings = [
         ("RNACOS_OIDC_ISSUER", provider.issuer()),
@@ -318,7 +318,7 @@ async fn first_administrator_cannot_come_from_provider() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn applications_authenticate_with_provider_tokens() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let test_server = start_oidc_auth_server(&provider, &[]).await;
     let admin = access_token_for(&test_server, "nacos").await;
     let grant = "role=shop&resource=public:*:*&action=rw";
@@ -386,7 +386,7 @@ async fn applications_authenticate_with_provider_tokens() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn user_gets_group_roles_not_client_roles() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let test_server = start_oidc_auth_server(&provider, &[]).await;
     let admin = access_token_for(&test_server, "nacos").await;
     let grant = "role=shop&resource=public:*:*&action=rw";
@@ -433,7 +433,7 @@ async fn user_gets_group_roles_not_client_roles() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sso_only_mode_limits_passwords_to_applications() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let test_server = start_oidc_auth_server(&provider, &[("RNACOS_PASSWORD_LOGIN", "false")]).await;
     let admin = access_token_for(&test_server, "nacos").await;
     let shop = create_user(&test_server, &admin, "shop", "*:*:*", "rw").await;

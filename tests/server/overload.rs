@@ -470,7 +470,7 @@ async fn instances_behind_failed_proxy_are_kept_until_clients_update_them() {
 
 /// The only worker is blocked until the high-priority task has responded, so only the standby thread can have run it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn urgent_work_runs_while_workers_are_blocked() {
+async fn high_priority_task_runs_while_workers_are_blocked() {
     let (begin, started) = tokio::sync::oneshot::channel();
     let (ask, asked) = tokio::sync::oneshot::channel();
     let (response, answered) = std::sync::mpsc::sync_channel(1);

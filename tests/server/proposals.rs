@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::ldap::{ldap_account, login_token, server_with_settings};
 use engine::clock;
 use support::accounts::{access_token_for, create_user};
-use support::mock_ldap::MockDirectory;
+use support::mock_ldap::MockLdapServer;
 use support::test_server::TestServer;
 
 const PROPOSALS_PATH: &str = "/v3/console/rnacos/proposals";
@@ -78,7 +78,7 @@ fn assert_rejection_contains(response: Result<Value, String>, part: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn setting_approval_rule_reports_its_effects() {
-    let directory = MockDirectory::start_with_entries(&[]).await;
+    let directory = MockLdapServer::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
     let admin = admin_client(&server).await;
     let missing = admin
@@ -126,7 +126,7 @@ async fn setting_approval_rule_reports_its_effects() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn read_only_user_has_proposal_limit_and_rejected_content_is_kept() {
-    let directory = MockDirectory::start_with_entries(&[]).await;
+    let directory = MockLdapServer::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
     let admin = admin_client(&server).await;
     let reader = Client(
@@ -173,7 +173,7 @@ async fn read_only_user_has_proposal_limit_and_rejected_content_is_kept() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_scheduled_changes_both_apply_or_second_is_rejected() {
-    let directory = MockDirectory::start_with_entries(&[]).await;
+    let directory = MockLdapServer::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
     let admin = admin_client(&server).await;
     let off = admin.propose("sale: off", Some(3_500)).await.expect("a time");
@@ -201,7 +201,7 @@ async fn two_scheduled_changes_both_apply_or_second_is_rejected() {
 #[tokio::test(flavor = "multi_thread")]
 async fn approval_is_invalidated_only_if_account_is_deleted() {
     let people = ["ann", "bob", "cat"].map(|name| ldap_account(name, "right", "ops"));
-    let directory = MockDirectory::start_with_entries(&people).await;
+    let directory = MockLdapServer::start_with_entries(&people).await;
     let server = server_with_settings(&directory, &[]).await;
     let admin = admin_client(&server).await;
     let mut approvers = Vec::new();

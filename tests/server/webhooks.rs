@@ -46,17 +46,17 @@ impl ReceivedMessage {
 }
 
 #[derive(Clone)]
-struct MockReceiver {
+struct MockWebhookReceiver {
     url: String,
     behavior: Arc<Mutex<ReceiverBehavior>>,
     received: Arc<Mutex<Vec<ReceivedMessage>>>,
 }
 
-impl MockReceiver {
-    async fn open() -> MockReceiver {
+impl MockWebhookReceiver {
+    async fn open() -> MockWebhookReceiver {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("its address");
-        let receiver = MockReceiver {
+        let receiver = MockWebhookReceiver {
             url: format!("http://{address}/hook?token=hidden"),
             behavior: Arc::new(Mutex::new(ReceiverBehavior::Accepts)),
             received: Arc::default(),
@@ -161,7 +161,7 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
     let server = TestServer::start_ready(&settings).await;
-    let receiver = MockReceiver::open().await;
+    let receiver = MockWebhookReceiver::open().await;
     publish(&server, "before", "0").await;
     let filter = "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%2C%22dataId%22%3A%22a*%22%7D";
     let created = add_webhook(&server, &receiver.url, filter).await;
@@ -259,7 +259,7 @@ async fn size_limited_receiver_gets_smaller_messages() {
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
     let server = TestServer::start_ready(&settings).await;
-    let receiver = MockReceiver::open().await;
+    let receiver = MockWebhookReceiver::open().await;
     *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::SizeLimited(30);
     publish(&server, "before", "0").await;
     add_webhook(
@@ -295,7 +295,7 @@ async fn import_is_delivered_completely_across_leader_restart() {
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
     let server = TestServer::start_in_directory(Arc::clone(&dir), &settings).await;
-    let receiver = MockReceiver::open().await;
+    let receiver = MockWebhookReceiver::open().await;
     server
         .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
         .await;
@@ -345,7 +345,7 @@ async fn chat_messages_are_localized_and_omit_config_content() {
     let warn =
         "PUT /nacos/v3/console/rnacos/syntax?mode=warn HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n";
     assert_eq!(server.send_raw(warn).await.status, 200);
-    let receiver = MockReceiver::open().await;
+    let receiver = MockWebhookReceiver::open().await;
     add_webhook(&server, &receiver.url, "&form=slack").await;
     add_webhook(&server, &receiver.url, "&form=slack&language=zh").await;
     publish(&server, "a.yaml", "sk-live%3A%201%0Ask-live%3A%202").await;
@@ -371,7 +371,7 @@ async fn chat_messages_are_localized_and_omit_config_content() {
 async fn sequence_numbers_do_not_repeat_after_restore() {
     let (files, receiver) = (
         tempfile::tempdir().expect("a directory"),
-        MockReceiver::open().await,
+        MockWebhookReceiver::open().await,
     );
     let number_of_a_change = async |server: &TestServer, data_id: &str| {
         add_webhook(
@@ -420,7 +420,7 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
 async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
     let (server, receiver) = (
         TestServer::start_ready(&SETTINGS).await,
-        MockReceiver::open().await,
+        MockWebhookReceiver::open().await,
     );
     *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Busy;
     // The `%` of `%23` is escaped again, because the URL is sent as a form field.

@@ -46,7 +46,7 @@ impl Context {
         let known = server
             .profile
             .as_deref()
-            .map(|name| profile::read_and_validate(name, has_url_flag))
+            .map(|name| profile::read_and_validate_profile(name, has_url_flag))
             .transpose()
             .map_err(Failure::Failed)?
             .unwrap_or_default();

@@ -174,13 +174,14 @@ async fn export_to_registry(
     }
     let mut target = TargetRegistry::open(client, context.client.clone(), kind, base).await?;
     if how.policy == ConflictPolicyArg::Abort {
-        let planned = copy_items(&mut context.client, &mut target, how, prunes, secrets, true).await?;
+        let planned =
+            copy_items_to_target(&mut context.client, &mut target, how, prunes, secrets, true).await?;
         if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
             let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
             return Ok(output(&planned, context.json, true).with_failure_exit_code(is_no));
         }
     }
-    let mut report = copy_items(
+    let mut report = copy_items_to_target(
         &mut context.client,
         &mut target,
         how,
@@ -217,7 +218,7 @@ async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(),
 }
 
 /// Reads all items from the rnacos server and writes them to the target registry.
-async fn copy_items(
+async fn copy_items_to_target(
     source_client: &mut Client,
     target: &mut TargetRegistry,
     how: &MigrationOptions,

@@ -3,7 +3,7 @@
 use http::Method;
 use serde_json::Value;
 
-use crate::arguments::limit::{LimitCommand, NewLimit};
+use crate::arguments::limit::{ClientLimitArgs, LimitCommand};
 use crate::{CommandResult, Context, Output};
 use domain::model::format_date_time;
 use engine::settings::Settings;
@@ -71,7 +71,7 @@ async fn list(mut context: Context) -> CommandResult {
     Ok(Output::table(context.json, &found, head, &rows))
 }
 
-async fn add(mut context: Context, limit: &NewLimit) -> CommandResult {
+async fn add(mut context: Context, limit: &ClientLimitArgs) -> CommandResult {
     context.confirm_write("add a limit")?;
     let figure = |figure: Option<u32>| figure.map(|figure| figure.to_string());
     let fields = [

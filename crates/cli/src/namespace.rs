@@ -132,7 +132,7 @@ async fn show_approval_rules(mut context: Context, id: &str) -> CommandResult {
                 text(rule, "groupName"),
                 text(rule, "dataId"),
                 rule["approvals"].to_string(),
-                string_items(&found["approvers"][at]).join(", "),
+                json_string_array(&found["approvers"][at]).join(", "),
             ]
         })
         .collect();
@@ -140,7 +140,7 @@ async fn show_approval_rules(mut context: Context, id: &str) -> CommandResult {
     Ok(Output::table(context.json, &found, head, &rows))
 }
 
-fn string_items(list: &Value) -> Vec<&str> {
+fn json_string_array(list: &Value) -> Vec<&str> {
     list.as_array()
         .into_iter()
         .flatten()
@@ -260,8 +260,8 @@ fn describe_rules(id: &str, rules: &[Value]) -> String {
 fn describe_rule_effects(meant: &Value, at: usize, arguments: &str) -> String {
     let mut text = String::new();
     let (approvers, left_open) = (
-        string_items(&meant["approvers"][at]),
-        string_items(&meant["leftOpen"]),
+        json_string_array(&meant["approvers"][at]),
+        json_string_array(&meant["leftOpen"]),
     );
     if !approvers.is_empty() {
         text.push_str(&format!("\neligible approvers: {}", approvers.join(", ")));
@@ -282,7 +282,7 @@ fn describe_rule_effects(meant: &Value, at: usize, arguments: &str) -> String {
 }
 
 fn format_warnings(response: &Value) -> String {
-    let lines = string_items(&response["warnings"]).into_iter();
+    let lines = json_string_array(&response["warnings"]).into_iter();
     lines.map(|warning| format!("\nwarning: {warning}")).collect()
 }
 

@@ -84,7 +84,10 @@ const PROFILE_VARIABLES: [&str; 9] = [
 ///
 /// # Errors
 /// Same as [`read`]. Also fails if the profile has no URL or an invalid value.
-pub(crate) fn read_and_validate(name: &str, has_url: bool) -> Result<BTreeMap<String, String>, String> {
+pub(crate) fn read_and_validate_profile(
+    name: &str,
+    has_url: bool,
+) -> Result<BTreeMap<String, String>, String> {
     let mut values = read(name)?;
     for unknown in values
         .keys()

@@ -116,7 +116,7 @@ fn request_params(change: &WebhookOptions) -> Vec<(&'static str, String)> {
     fields
 }
 
-fn borrow_params<'a>(params: &'a [(&'static str, String)]) -> Vec<(&'a str, &'a str)> {
+fn as_str_pairs<'a>(params: &'a [(&'static str, String)]) -> Vec<(&'a str, &'a str)> {
     params.iter().map(|(name, value)| (*name, &**value)).collect()
 }
 
@@ -151,7 +151,7 @@ async fn add(mut context: Context, url: &str, change: &WebhookOptions) -> Comman
     let params = [vec![("url", url.to_owned())], request_params(change)].concat();
     let created = context
         .client
-        .request_extension(Method::POST, WEBHOOKS_API_PATH, &borrow_params(&params))
+        .request_extension(Method::POST, WEBHOOKS_API_PATH, &as_str_pairs(&params))
         .await?;
     if context.json {
         return Ok(Output::json(&created));
@@ -179,7 +179,7 @@ async fn send_webhook_change(
     params.push(("number", number.to_string()));
     context
         .client
-        .request_extension(verb, WEBHOOKS_API_PATH, &borrow_params(&params))
+        .request_extension(verb, WEBHOOKS_API_PATH, &as_str_pairs(&params))
         .await?;
     Ok(Output::success(context.json, format!("{done} webhook {number}")))
 }

@@ -117,7 +117,7 @@ impl Attributes {
             effect: first_field_as_string(row, &["effect"]),
             schema: first_field_as_string(row, &["schema"]),
             encrypted_data_key: Some(first_field_as_string(row, &["encryptedDataKey"])),
-            secret_versions: secret_versions_of(row),
+            secret_versions: parse_secret_versions(row),
         }
     }
 
@@ -142,7 +142,7 @@ impl Attributes {
                 .get("encryptedDataKey")
                 .is_some()
                 .then(|| first_field_as_string(row, &["encryptedDataKey"])),
-            secret_versions: secret_versions_of(&row["attributes"]),
+            secret_versions: parse_secret_versions(&row["attributes"]),
         }
     }
 
@@ -248,6 +248,6 @@ impl Attributes {
     }
 }
 
-fn secret_versions_of(row: &Value) -> SecretPins {
+fn parse_secret_versions(row: &Value) -> SecretPins {
     SecretPins::deserialize(&row["secretVersions"]).unwrap_or_default()
 }

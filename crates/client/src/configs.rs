@@ -160,7 +160,7 @@ impl Client {
             })
             .await?;
         if let Some(done) = done {
-            return require_true(&done, "failed to publish the config");
+            return check_response_is_true(&done, "failed to publish the config");
         }
         // r-nacos and Nacos before 2.3 do not support conditional publishing. Checking here narrows the window in which
         // a concurrent change could be overwritten.
@@ -227,12 +227,12 @@ impl Client {
                     .await?
             }
         };
-        require_true(&done, "failed to delete the config")
+        check_response_is_true(&done, "failed to delete the config")
     }
 }
 
 /// Converts a `false` response, which some routes return on failure, into an error.
-pub(super) fn require_true(response: &Value, otherwise: &str) -> Result<()> {
+pub(super) fn check_response_is_true(response: &Value, otherwise: &str) -> Result<()> {
     if *response == Value::Bool(false) {
         return Err(ClientError::Refused(otherwise.to_owned()));
     }

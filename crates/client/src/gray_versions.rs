@@ -2,7 +2,7 @@
 
 use http::Method;
 
-use super::configs::{require_true, v1_config_params, v3_config_params};
+use super::configs::{check_response_is_true, v1_config_params, v3_config_params};
 use super::transport::ApiRequest;
 use super::{Attributes, Client, ResourceKey, Result};
 
@@ -48,7 +48,7 @@ impl Client {
             headers: &headers,
         };
         if let Some(done) = self.send_v3_request(asked).await? {
-            return require_true(&done, "failed to publish the gray version");
+            return check_response_is_true(&done, "failed to publish the gray version");
         }
         if self.needs_grpc(attributes).await? {
             let mut fields = attributes.form_fields("config_tags");
@@ -86,6 +86,6 @@ impl Client {
                     .take()
             }
         };
-        require_true(&done, "failed to delete the gray version")
+        check_response_is_true(&done, "failed to delete the gray version")
     }
 }

@@ -27,7 +27,7 @@ pub use self::body::Body;
 #[cfg(feature = "grpc")]
 pub(crate) use self::connect::open_http2_stream;
 pub use self::connect::open_socket;
-pub use self::happy_eyeballs::first_success;
+pub use self::happy_eyeballs::first_successful_attempt;
 pub use self::tls::{Tls, TlsFiles};
 pub use self::url::{Url, UrlCredentials};
 use domain::model::with_causes;

@@ -8,7 +8,8 @@ use super::{Attributes, Client, ClientError, Credentials, Result, first_field_as
 use domain::model::validate::{self, AttributeLimits};
 
 /// Reason why an encrypted config is not copied to a server that cannot store its data key.
-pub const DATA_KEYS_UNSUPPORTED_REASON: &str = "the config uses client-side encryption, but the target server cannot store its encrypted data key";
+pub const DATA_KEYS_UNSUPPORTED_REASON: &str =
+    "the config uses client-side encryption, but the target server cannot store its encrypted data key";
 
 /// The first Nacos version whose API v1 accepts the data key of an encrypted config.
 const NACOS_MIN_VERSION_FOR_V1_DATA_KEYS: (u32, u32) = (2, 3);

@@ -4,7 +4,7 @@ use http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::configs::require_true;
+use super::configs::check_response_is_true;
 use super::{Client, Result, first_field_as_string};
 
 /// An entry in a server's namespace list.
@@ -102,7 +102,7 @@ impl Client {
                     .await?
             }
         };
-        require_true(&done, "failed to update the namespace")
+        check_response_is_true(&done, "failed to update the namespace")
     }
 
     /// Creates a namespace.
@@ -126,7 +126,7 @@ impl Client {
                     .await?
             }
         };
-        require_true(&done, "failed to create the namespace; it may already exist")
+        check_response_is_true(&done, "failed to create the namespace; it may already exist")
     }
 
     /// Deletes a namespace.
@@ -145,6 +145,6 @@ impl Client {
                     .await?
             }
         };
-        require_true(&done, "failed to delete the namespace")
+        check_response_is_true(&done, "failed to delete the namespace")
     }
 }

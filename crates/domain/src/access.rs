@@ -28,6 +28,8 @@ pub use jwt::{Jwt, JwtHeader};
 pub use password::{PasswordError, PasswordHash};
 pub use renewal::{ConsoleSessionClaims, RevokedSessions};
 pub use resource::{Action, Actions, Kind, Resource};
-pub use secrets::{CONFIGURED_SECRETS_MAX, RetiredSecret, SECRET_LENGTH_MAX, SecretsChange, TokenSecrets};
+pub use secrets::{
+    CONFIGURED_SIGNING_SECRETS_MAX, RetiredSecret, SECRET_LENGTH_MAX, SigningSecretsChange, TokenSecrets,
+};
 pub use token::{Claims, KeyError, TokenError, TokenKeys, encode_base64};
 pub use visibility::VisibilityFilter;

@@ -25,12 +25,12 @@ pub const NAME_LENGTH_MAX: usize = 128;
 /// Maximum number of secrets that one config version refers to.
 pub const SECRETS_PER_CONFIG_MAX: usize = 100;
 /// Number of newest versions of a secret that are retained even if no config or proposal pins them.
-pub const RECENT_VERSIONS: usize = 5;
+pub const RETAINED_RECENT_VERSIONS: usize = 5;
 /// Maximum number of versions of a secret, including the pinned ones. They must fit into one log entry.
 pub const VERSIONS_MAX: usize = 100;
 
 /// Size of the authentication tag at the end of a ciphertext, in bytes.
-pub const TAG_BYTES: usize = 16;
+pub const AUTH_TAG_BYTES: usize = 16;
 
 /// Whether this is a valid secret name: letters, digits, `.`, `_` and `-`.
 pub fn is_valid_name(name: &str) -> bool {
@@ -95,7 +95,7 @@ pub struct EncryptedValue {
 impl EncryptedValue {
     /// Size of the decrypted value, in bytes.
     pub fn plaintext_len(&self) -> usize {
-        self.ciphertext.len().saturating_sub(TAG_BYTES)
+        self.ciphertext.len().saturating_sub(AUTH_TAG_BYTES)
     }
 }
 
@@ -138,7 +138,9 @@ impl Secret {
         let mut newer = self.versions.len();
         self.versions.retain(|version| {
             newer -= 1;
-            newer < RECENT_VERSIONS || version.number == self.released || pinned.contains(&version.number)
+            newer < RETAINED_RECENT_VERSIONS
+                || version.number == self.released
+                || pinned.contains(&version.number)
         });
         number
     }

@@ -22,7 +22,7 @@ use domain::model::{Attributes, ConfigKey};
 use domain::secret::SecretId;
 pub use domain::state::backup::BackupRow;
 pub use domain::state::backup::BackupScope;
-use domain::state::backup::{decode_backup_row, has_secret, restored_row};
+use domain::state::backup::{backup_row_to_stored_row, decode_backup_row, has_secret};
 use domain::state::{FEATURE_LEVEL_MAX, RowError};
 
 /// Manifest of a backup.
@@ -249,7 +249,7 @@ impl Backup {
             now_ms: u64::try_from(clock::wall_ms()).unwrap_or_default(),
         };
         storage::backup::restore(dir, &self.file, &new, |row, start| {
-            restored_row(row, start, new.now_ms)
+            backup_row_to_stored_row(row, start, new.now_ms)
         })?;
         Ok(new.cluster_id)
     }

@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use crate::tls::Reloadable;
-use domain::secret::{EncryptedValue, KeyFingerprint, SecretId, TAG_BYTES};
+use domain::secret::{AUTH_TAG_BYTES, EncryptedValue, KeyFingerprint, SecretId};
 
 /// Size of an encryption key, in bytes.
 const KEY_BYTES: usize = 32;
@@ -124,7 +124,7 @@ impl KeyRing {
     /// Encrypts a value of a secret. `None` if this node does not have the encryption key.
     pub fn encrypt(&self, key: KeyFingerprint, id: &SecretId, value: &[u8]) -> Option<EncryptedValue> {
         let (cipher, nonce) = (self.key(key)?, rand::random());
-        let mut buffer = Vec::with_capacity(value.len() + TAG_BYTES);
+        let mut buffer = Vec::with_capacity(value.len() + AUTH_TAG_BYTES);
         buffer.extend_from_slice(value);
         cipher
             .seal_in_place_append_tag(

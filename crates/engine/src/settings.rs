@@ -32,7 +32,7 @@ pub use self::external_auth::{
     CALLBACK_PATHS, Company, GroupRoles, Ldap, LdapLogin, LdapUrl, Oidc, Provider, StoredSecret,
 };
 pub use self::nacos::nacos_variables_markdown;
-pub use self::proxy::{DirectHosts, Proxy};
+pub use self::proxy::{NoProxyHosts, Proxy};
 pub use self::sources::{CLI_VARIABLES, Mistake, Mistakes, Sources, ValueSource};
 pub use self::table::{
     SETTINGS, Setting, UNSUPPORTED_VARIABLES, UnsupportedVariable, find, settings_markdown,
@@ -269,7 +269,7 @@ pub struct Operation {
     /// URL of the proxy for webhooks and for requests to the identity provider.
     pub http_proxy: Option<Secret>,
     /// Hosts that bypass the proxy.
-    pub no_proxy: Option<DirectHosts>,
+    pub no_proxy: Option<NoProxyHosts>,
     /// Log filter in the syntax of `tracing`.
     pub log_filter: String,
     /// Format of log lines.

@@ -69,9 +69,9 @@ impl Protocol {
 }
 
 /// File name of the saved copy of the client CA certificates.
-const CLIENT_CA_COPY_NAME: &str = "clients";
+const CLIENT_CA_FALLBACK_FILE_NAME: &str = "clients";
 
-fn fallback_copy_path(dir: &Path, name: &str) -> PathBuf {
+fn fallback_cert_file_path(dir: &Path, name: &str) -> PathBuf {
     dir.join(format!("certificate-{name}"))
 }
 
@@ -133,14 +133,14 @@ impl Tls {
         Tls::load_with_fallback(files, protocol, None)
     }
 
-    /// Like [`Tls::load`]. If the files are invalid, falls back to the copies that [`Tls::save_fallback_copies`] has
-    /// saved in `dir`.
+    /// Like [`Tls::load`]. If the files are invalid, falls back to the copies that [`Tls::save_fallback_cert_files`]
+    /// has saved in `dir`.
     ///
     /// # Errors
     /// Same as [`Tls::load`], if no last known good copy of these files was saved.
     pub fn load_with_fallback(files: Files, protocol: Protocol, dir: Option<&Path>) -> Result<Tls, TlsError> {
         let kept = |name: &str, files: &[PathBuf], reason: &TlsError| {
-            let contents = fallback_copies::load(&fallback_copy_path(dir?, name), files)?;
+            let contents = fallback_copies::load(&fallback_cert_file_path(dir?, name), files)?;
             error!("failed to load the TLS files; using the saved copy of the previous ones: {reason}");
             Some(contents)
         };
@@ -156,7 +156,9 @@ impl Tls {
             let loaded = Reloadable::load_with_fallback(
                 files.clone(),
                 move || ClientCaBundle::read(&file),
-                |reason| ClientCaBundle::decode(kept(CLIENT_CA_COPY_NAME, &files, reason)?.pop()?).ok(),
+                |reason| {
+                    ClientCaBundle::decode(kept(CLIENT_CA_FALLBACK_FILE_NAME, &files, reason)?.pop()?).ok()
+                },
             );
             loaded.map(Arc::new)
         });
@@ -199,7 +201,7 @@ impl Tls {
 
     /// Sets whether clients must use TLS.
     #[must_use]
-    pub fn with_required(self, required: bool) -> Tls {
+    pub fn with_tls_required(self, required: bool) -> Tls {
         Tls { required, ..self }
     }
 
@@ -271,22 +273,22 @@ impl Tls {
     }
 
     /// Saves copies of the files in use in `dir`, for [`Tls::load_with_fallback`]. Blocks on disk I/O.
-    pub fn save_fallback_copies(&self, dir: &Path) {
+    pub fn save_fallback_cert_files(&self, dir: &Path) {
         fallback_copies::store(
-            &fallback_copy_path(dir, self.protocol.name()),
+            &fallback_cert_file_path(dir, self.protocol.name()),
             &self.pair.get().contents,
         );
         if let Some(clients) = &self.clients {
             fallback_copies::store(
-                &fallback_copy_path(dir, CLIENT_CA_COPY_NAME),
+                &fallback_cert_file_path(dir, CLIENT_CA_FALLBACK_FILE_NAME),
                 std::slice::from_ref(&clients.get().contents),
             );
         }
     }
 
-    /// Deletes the copies that [`Tls::save_fallback_copies`] has saved for a port. Blocks on disk I/O.
-    pub fn delete_fallback_copies(dir: &Path, protocol: Protocol) {
-        fallback_copies::delete(&fallback_copy_path(dir, protocol.name()));
+    /// Deletes the copies that [`Tls::save_fallback_cert_files`] has saved for a port. Blocks on disk I/O.
+    pub fn delete_fallback_cert_files(dir: &Path, protocol: Protocol) {
+        fallback_copies::delete(&fallback_cert_file_path(dir, protocol.name()));
     }
 
     /// Accepts TLS on a connection whose client has begun a TLS handshake.
@@ -302,7 +304,7 @@ impl Tls {
     ///
     /// # Errors
     /// The handshake fails.
-    pub async fn accept_node_or_client(&self, stream: TcpStream) -> std::io::Result<AcceptedTls> {
+    pub async fn accept_peer_or_client(&self, stream: TcpStream) -> std::io::Result<AcceptedTls> {
         let configs = self.configs();
         let Some(clients) = &configs.clients else {
             let stream = self.accept(stream).await?;

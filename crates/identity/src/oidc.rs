@@ -230,7 +230,7 @@ impl OidcAuthenticator {
         if let Err(reason) = token.check_algorithm() {
             return Ok(Err(reason));
         }
-        let keys = self.track_availability(self.provider.keys_containing_id(token.key_id()).await)?;
+        let keys = self.track_availability(self.provider.key_set_with_key_id(token.key_id()).await)?;
         let checked = token.verify(&keys, issuer, now_s());
         if !matches!(
             checked,

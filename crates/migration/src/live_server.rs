@@ -57,7 +57,7 @@ pub async fn read_live_server(
         reader.read_accounts().await?;
     }
     reader.emit_setting_notices(&about).await?;
-    reader.report_unavailable_data(&about).await
+    reader.report_data_not_exposed_by_api(&about).await
 }
 
 /// Reads the data that an rnacos backup does not provide: service settings, persistent instances, prompts and
@@ -271,7 +271,7 @@ impl ServerReader<'_> {
         self.emit(SourceEvent::Notice(topic, None)).await
     }
 
-    async fn report_unavailable_data(&mut self, about: &ServerInfo) -> Result<()> {
+    async fn report_data_not_exposed_by_api(&mut self, about: &ServerInfo) -> Result<()> {
         if self.kind == SourceProduct::Nacos {
             self.emit(SourceEvent::Skipped(skipped_data::skipped_cluster_data(
                 CopyOperation::Import,

@@ -136,7 +136,7 @@ impl DatabaseReader<'_> {
             return Ok(false);
         };
         for row in rows {
-            let name = name_from_row(&row);
+            let name = item_name_from_row(&row);
             let found = match parse_gray_rule(table, &row) {
                 Ok((variant, rule)) if known.insert((name.clone(), variant.clone())) => {
                     match config_content(&row) {
@@ -212,7 +212,7 @@ impl DatabaseReader<'_> {
     }
 }
 
-fn name_from_row(row: &Row) -> ItemName {
+fn item_name_from_row(row: &Row) -> ItemName {
     ItemName::new(
         &string_column(row, "tenant_id"),
         &string_column(row, "group_id"),

@@ -16,7 +16,7 @@ use domain::lock::{Kind, LockEdit, LockKey, LockRequester};
 use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use domain::namespace::NamespaceFields;
 use domain::secret::{
-    EncryptedValue, KeyFingerprint, Secret, SecretEdit, SecretId, SecretVersion, TAG_BYTES,
+    AUTH_TAG_BYTES, EncryptedValue, KeyFingerprint, Secret, SecretEdit, SecretId, SecretVersion,
 };
 use domain::state::{
     BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope, HistoryRetentionBoundary,
@@ -212,7 +212,7 @@ fn arbitrary_secret_command(input: &mut FuzzInput<'_>) -> Command {
         value: EncryptedValue {
             key: KeyFingerprint(input.read_u64().to_le_bytes()),
             nonce: [input.number_below(256) as u8; 12],
-            ciphertext: vec![0; TAG_BYTES + input.number_below(200)].into(),
+            ciphertext: vec![0; AUTH_TAG_BYTES + input.number_below(200)].into(),
         },
         created_ms: input.read_u64() as i64,
         user: input.read_string(),

@@ -287,14 +287,14 @@ impl SimulatedNode {
                 );
                 self.raft.step(Step::Transfer { id, to });
             }
-            20..=23 => self.confirm_writes(1 + input.number_below(3)),
+            20..=23 => self.sync_pending_writes(1 + input.number_below(3)),
             24 => self.apply_committed(input),
             25 => {
                 let index = self.applied.0.saturating_sub(u64::from(input.read_u8() % 4));
                 self.raft.step(Step::Compact(Index(index)));
             }
             26 | 27 => self.complete_disk_read(input),
-            28 => self.complete_snapshot_work(input),
+            28 => self.complete_snapshot_operation(input),
             29 => self
                 .raft
                 .step(Step::Unreachable(NodeId(u64::from(input.read_u8() % 5)))),
@@ -311,7 +311,7 @@ impl SimulatedNode {
                 self.process_effects();
                 self.restart(input.number_below(4));
             }
-            _ => self.confirm_writes(usize::MAX),
+            _ => self.sync_pending_writes(usize::MAX),
         }
     }
 
@@ -431,7 +431,7 @@ impl SimulatedNode {
         }
     }
 
-    fn complete_snapshot_work(&mut self, input: &mut FuzzInput<'_>) {
+    fn complete_snapshot_operation(&mut self, input: &mut FuzzInput<'_>) {
         if let Some(meta) = self.installing.take() {
             (self.applied, self.emitted) = (meta.last.index, meta.last.index);
             self.raft.step(Step::Installed(meta));
@@ -462,7 +462,7 @@ impl SimulatedNode {
     }
 
     /// Makes the oldest pending writes durable, and sends the Raft messages that waited for them.
-    fn confirm_writes(&mut self, count: usize) {
+    fn sync_pending_writes(&mut self, count: usize) {
         let mut confirmed = None;
         for _ in 0..count {
             let Some(persist) = self.queue.pop_front() else {

@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 
 use super::history::{Action, FIRST_SECRET_REGISTER, History, Operation, OperationResult};
 use super::listeners::Listeners;
-use super::{ChaosPlan, ChaosTimeouts, FIRST_LISTENER, version_order};
+use super::{ChaosPlan, ChaosTimeouts, FIRST_LISTENER_INDEX, version_order};
 use crate::api::Outcome;
 use crate::cluster::Cluster;
 use crate::node::NodeSpec;
@@ -92,7 +92,7 @@ impl SecretWorkload {
         report: &mut Report,
     ) -> anyhow::Result<Option<SecretWorkload>> {
         let specs: Vec<NodeSpec> = cluster.nodes.iter().map(|node| node.spec.clone()).collect();
-        if !secrets::are_supported(&specs[0]).await? {
+        if !secrets::server_supports_secrets(&specs[0]).await? {
             report.add_measurement("secrets", "the server does not support them");
             return Ok(None);
         }
@@ -109,10 +109,10 @@ impl SecretWorkload {
             })
         };
         let shared = Arc::new(SharedState {
-            applications: secrets::create_applications(&admins[0], &specs).await?,
+            applications: secrets::create_application_sessions(&admins[0], &specs).await?,
             admins,
             configs: (0..count).map(configs_of).collect(),
-            first_client: FIRST_LISTENER + Listeners::count_for(plan.nodes),
+            first_client: FIRST_LISTENER_INDEX + Listeners::count_for(plan.nodes),
             checker: Arc::default(),
             history: Arc::clone(history),
             versions: Mutex::default(),

@@ -180,7 +180,9 @@ async fn check_degraded_cluster(
     tokio::join!(
         probes::check_cluster_status(trial, bed),
         applications.check_failover(trial, &targets),
-        OptionFuture::from(probe.map(|probe| secret_faults::check_effects(trial, bed, &targets, probe)))
+        OptionFuture::from(
+            probe.map(|probe| secret_faults::check_secret_fault_effects(trial, bed, &targets, probe))
+        )
     );
 }
 
@@ -262,7 +264,7 @@ async fn verify_recovery(
     if let Some(probe) = probe {
         probe.verify(applications).await?;
         for node in bed.nodes() {
-            secret_faults::check_key_report(bed, probe, node, false).await?;
+            secret_faults::check_missing_key_is_reported(bed, probe, node, false).await?;
         }
     }
     schedules.verify_backups(bed).await

@@ -15,8 +15,8 @@ use crate::api::{GROUP, Outcome, Reply, md5_hex};
 use crate::session::{Session, retry};
 
 /// Configs with a scheduled release: one is due during the fault, the other after the test.
-const DUE_RELEASE: (&str, Duration) = ("release-soon", Duration::from_secs(8));
-const FUTURE_RELEASE: (&str, Duration) = ("release-tonight", Duration::from_secs(12 * 3_600));
+const DUE_RELEASE_DATA_ID: (&str, Duration) = ("release-soon", Duration::from_secs(8));
+const FUTURE_RELEASE_DATA_ID: (&str, Duration) = ("release-tonight", Duration::from_secs(12 * 3_600));
 
 /// A config whose history and audit rows must be retained.
 const AUDITED_CONFIG: &str = "audited";
@@ -46,7 +46,7 @@ impl ScheduledJobs {
                 "publish failed"
             );
         }
-        for (key, after) in [FUTURE_RELEASE, DUE_RELEASE] {
+        for (key, after) in [FUTURE_RELEASE_DATA_ID, DUE_RELEASE_DATA_ID] {
             anyhow::ensure!(
                 admin.write(key, Some(OLD_CONTENT)).await.is_success(),
                 "publish failed"
@@ -77,8 +77,8 @@ impl ScheduledJobs {
     /// Checks the scheduled releases, the config history and the audit log on one node.
     pub(super) async fn verify(&self, admin: &Session) -> anyhow::Result<()> {
         for (key, expected) in [
-            (DUE_RELEASE.0, 2),
-            (FUTURE_RELEASE.0, 1),
+            (DUE_RELEASE_DATA_ID.0, 2),
+            (FUTURE_RELEASE_DATA_ID.0, 1),
             (AUDITED_CONFIG, AUDITED_VERSION_COUNT),
         ] {
             let rows = admin.config_history(key).await?.len();
@@ -134,7 +134,7 @@ impl ScheduledJobs {
 /// Waits until the release that is due during the fault has been published.
 pub(super) async fn wait_for_due_release(admin: &Session) -> anyhow::Result<()> {
     retry(AVAILABILITY_TIMEOUT, async || {
-        let content = admin.read(DUE_RELEASE.0).await?;
+        let content = admin.read(DUE_RELEASE_DATA_ID.0).await?;
         anyhow::ensure!(
             content.as_deref() == Some(NEW_CONTENT),
             "the scheduled release was not published"

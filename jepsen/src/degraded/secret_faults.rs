@@ -51,11 +51,13 @@ pub(super) async fn restore_with_wrong_key(bed: &mut Testbed, probe: &SecretProb
     bed.restore_first_node(&backup).await?;
     probe.record_restore(saved)?;
     bed.start_stopped_nodes()?;
-    retry(START_TIMEOUT, || bed.status_of_voters()).await.map(drop)
+    retry(START_TIMEOUT, || bed.require_healthy_voters())
+        .await
+        .map(drop)
 }
 
 /// Checks that the condition has had its effect on secrets, and that the nodes report it.
-pub(super) async fn check_effects(
+pub(super) async fn check_secret_fault_effects(
     trial: &ConditionTest,
     bed: &Testbed,
     targets: &[NodeUnderTest],
@@ -71,7 +73,7 @@ pub(super) async fn check_effects(
             let writer = &targets[(bed.affected + 1) % targets.len()].admin;
             trial
                 .try_operation("rejection of `secret set`", true, || {
-                    check_set_is_rejected(probe, writer)
+                    check_secret_write_is_rejected(probe, writer)
                 })
                 .await;
             trial
@@ -96,7 +98,7 @@ pub(super) async fn check_effects(
     }
     join_all(targets.iter().map(|target| async {
         let lacks_key = trial.condition.lacks_secret_key(target.node == bed.affected);
-        let report = || check_key_report(bed, probe, target.node, lacks_key);
+        let report = || check_missing_key_is_reported(bed, probe, target.node, lacks_key);
         trial.try_operation("report of a missing key", true, report).await;
         let read = || check_other_config_is_served(&probe.applications[target.node]);
         trial.try_operation("read without a secret", true, read).await;
@@ -105,7 +107,7 @@ pub(super) async fn check_effects(
 }
 
 /// Checks that a node's metrics and `cluster status` report a missing encryption key.
-pub(super) async fn check_key_report(
+pub(super) async fn check_missing_key_is_reported(
     bed: &Testbed,
     probe: &SecretProbe,
     node: usize,
@@ -172,7 +174,7 @@ async fn check_local_reads_are_stale(probe: &SecretProbe, target: &NodeUnderTest
     Ok(())
 }
 
-async fn check_set_is_rejected(probe: &SecretProbe, admin: &Session) -> anyhow::Result<()> {
+async fn check_secret_write_is_rejected(probe: &SecretProbe, admin: &Session) -> anyhow::Result<()> {
     let outcome = secrets::set(admin, &probe.rotated.secret, probe.checker.value_to_withhold()).await;
     anyhow::ensure!(
         matches!(&outcome, Outcome::Unknown(response) if response.contains("no key in common")),

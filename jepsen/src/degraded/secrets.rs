@@ -48,7 +48,7 @@ impl SecretProbe {
         sdks: &Applications,
     ) -> anyhow::Result<SecretProbe> {
         let specs: Vec<_> = bed.nodes().map(|node| bed.node_spec(node).clone()).collect();
-        let applications = secrets::create_applications(admin, &specs).await?;
+        let applications = secrets::create_application_sessions(admin, &specs).await?;
         let (rotated, checker) = (SecretConfig::new("rotated-secret", "rotated"), Arc::default());
         let contents = WriteTracker::default();
         let initial_value = retry(AVAILABILITY_TIMEOUT, || set(admin, &rotated, &checker, &contents)).await?;

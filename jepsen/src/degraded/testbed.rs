@@ -58,7 +58,7 @@ impl InitialData {
             Ok(())
         })
         .await?;
-        let supports_secrets = secrets::are_supported(&node.spec).await?;
+        let supports_secrets = secrets::server_supports_secrets(&node.spec).await?;
         node.terminate(START_TIMEOUT).await?;
         Ok(InitialData {
             server: server.to_owned(),
@@ -194,12 +194,12 @@ impl Testbed {
     }
 
     pub(super) async fn check_healthy(&self) -> anyhow::Result<()> {
-        self.status_of_voters().await?.require_success().map(drop)
+        self.require_healthy_voters().await?.require_success().map(drop)
     }
 
     /// Checks that all nodes are voters and pass their health check. Returns the output of `cluster status`, which may
     /// still report a problem.
-    pub(super) async fn status_of_voters(&self) -> anyhow::Result<CliOutput> {
+    pub(super) async fn require_healthy_voters(&self) -> anyhow::Result<CliOutput> {
         for node in self.nodes() {
             Session::anonymous(self.node_spec(node))
                 .request_ok("GET", "/health", &[])

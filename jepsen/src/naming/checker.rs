@@ -89,7 +89,7 @@ pub struct Findings {
 }
 
 /// A registration whose instance must appear in instance lists.
-struct CheckedRegistration<'r> {
+struct RequiredRegistration<'r> {
     registration: &'r Registration,
     acknowledged: Micros,
     /// Time until which the instance must be listed; `MAX` if the registration never ended.
@@ -259,7 +259,7 @@ fn registration_to_check<'r>(
     record: &'r RunRecord,
     problems: &FaultPeriods,
     registration: &'r Registration,
-) -> Option<CheckedRegistration<'r>> {
+) -> Option<RequiredRegistration<'r>> {
     let acknowledged = registration.acknowledged?;
     if registration.expires < CHECKED_HEARTBEAT_TIMEOUT_MIN {
         return None;
@@ -281,7 +281,7 @@ fn registration_to_check<'r>(
         }
         Some(end) => end.asked,
     };
-    Some(CheckedRegistration {
+    Some(RequiredRegistration {
         registration,
         acknowledged,
         until,

@@ -77,7 +77,7 @@ async fn measure_config_memory(
         ..operations::load_plan(server, Workload::Read, Duration::ZERO, 0)
     };
     let empty_mib = procfs::usage(&plan.pids)?.rss_bytes as f64 / f64::from(1 << 20);
-    let full = footprint::fill_and_measure(&plan, server.directory(0), options.settle).await?;
+    let full = footprint::publish_configs_and_measure(&plan, server.directory(0), options.settle).await?;
     anyhow::ensure!(
         full.unreadable == 0,
         "configs that could not be read back: {}",

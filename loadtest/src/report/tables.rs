@@ -8,7 +8,7 @@ pub(super) const TIMEOUT_LABEL: &str = "timeout";
 /// Renders a section for the benchmarks page, which shows neither the baseline nor ratios.
 pub(super) fn render_for_docs(section: Section, results: &SectionResults) -> String {
     let tables = match section {
-        Section::ClusterApplications => table_by_size(results),
+        Section::ClusterApplications => table_by_application_count(results),
         _ => tables_by_server(results, &Server::SHOWN_IN_DOCS, &[]),
     };
     tables + &footer(results, &Server::SHOWN_IN_DOCS)
@@ -44,7 +44,7 @@ fn tables_by_server(results: &SectionResults, servers: &[Server], against: &[Ser
 }
 
 /// Renders only rnacos, with one column for each number of applications.
-fn table_by_size(results: &SectionResults) -> String {
+fn table_by_application_count(results: &SectionResults) -> String {
     let mut text = header(
         "rnacos",
         distinct(results.rows.iter().map(|row| row.table.clone())),

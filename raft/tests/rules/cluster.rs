@@ -260,10 +260,10 @@ impl Cluster {
     }
 
     pub(crate) fn step(&mut self, id: u64, input: Input) {
-        self.pass_input(NodeId(id), input);
+        self.step_node(NodeId(id), input);
     }
 
-    fn pass_input(&mut self, id: NodeId, input: Input) {
+    fn step_node(&mut self, id: NodeId, input: Input) {
         let Some(node) = self.nodes.get_mut(&id).filter(|node| node.is_up) else {
             return;
         };
@@ -381,14 +381,14 @@ impl Cluster {
                 self.add_transcript_line(format!("{from}->{to} {text} LOST"));
             } else {
                 self.add_transcript_line(format!("{from}->{to} {text}"));
-                self.pass_input(to, Input::Message(message));
+                self.step_node(to, Input::Message(message));
             }
         }
     }
 
     pub(crate) fn tick(&mut self, id: u64, count: u32) {
         for _ in 0..count {
-            self.pass_input(NodeId(id), Input::Tick);
+            self.step_node(NodeId(id), Input::Tick);
         }
     }
 
@@ -397,7 +397,7 @@ impl Cluster {
         for _ in 0..ticks {
             let ids: Vec<NodeId> = self.nodes.keys().copied().collect();
             for id in ids {
-                self.pass_input(id, Input::Tick);
+                self.step_node(id, Input::Tick);
             }
             self.deliver_all_messages();
         }

@@ -40,7 +40,7 @@ impl World {
                 "members that keep up with the writes",
             )?;
         }
-        self.shorten_follower_log()?;
+        self.maybe_truncate_follower_log()?;
         self.quiet = true;
         self.run_until_done(|world| world.is_cluster_settled(), "a settled cluster")?;
         self.check_final_state()?;
@@ -61,7 +61,7 @@ impl World {
 
     /// Occasionally truncates a follower's log. Only the current leader can detect this loss, and no other fault is
     /// active that could replace that leader.
-    fn shorten_follower_log(&mut self) -> CheckResult {
+    fn maybe_truncate_follower_log(&mut self) -> CheckResult {
         let leader = self.leader();
         let at = self.rng.next_below(self.nodes.len() as u64) as usize;
         if leader.is_some() && leader != Some(at) && self.rng.one_in(4) {

@@ -3,8 +3,8 @@
 mod listen;
 
 pub(in crate::grpc) use listen::{
-    listens_to_forbidden_config, notify_all_until_first_listen, recheck_listener_permissions,
-    trigger_reconnect,
+    listens_to_forbidden_config, notify_all_until_first_listen, notify_to_trigger_reconnect,
+    recheck_listener_permissions,
 };
 
 use std::borrow::Cow;
@@ -141,10 +141,10 @@ async fn resolve_secrets(
     );
     let resolved = configs.resolve_secrets(who, stored).await;
     if matches!(resolved, Err(Error::Unavailable(_)))
-        && !call.client.is_redirected_for_key()
+        && !call.client.is_redirected_for_missing_key()
         && configs.releases.resolver.is_resolvable_only_elsewhere(key).await
     {
-        call.client.mark_redirected_for_key();
+        call.client.mark_redirected_for_missing_key();
         call.client.request_reconnect(None);
     }
     resolved

@@ -22,7 +22,7 @@ use crate::grpc::guard::{self, PermissionCheck};
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::access::AccessRequirement;
 use crate::service::access::permission_recheck::PermissionRecheckCounts;
-use crate::service::fuzzy::{FuzzyNotice, FuzzyPusher, FuzzyWatch, PatternWatchResult};
+use crate::service::fuzzy::{FuzzyNotification, FuzzyPusher, FuzzyWatch, PatternWatchResult};
 use domain::access::VisibilityFilter;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 
@@ -204,11 +204,14 @@ impl<K: FuzzyMessages> FuzzyWatchState<K> {
 struct FuzzyStreamPusher<K>(Arc<Client>, PhantomData<fn() -> K>);
 
 impl<K: FuzzyMessages> FuzzyPusher for FuzzyStreamPusher<K> {
-    fn send_notification(&self, notice: FuzzyNotice) -> impl Future<Output = bool> + Send + 'static + use<K> {
+    fn send_notification(
+        &self,
+        notice: FuzzyNotification,
+    ) -> impl Future<Output = bool> + Send + 'static + use<K> {
         let client = Arc::clone(&self.0);
         async move {
             let pushed = match &notice {
-                FuzzyNotice::Change(key, exists) => {
+                FuzzyNotification::Change(key, exists) => {
                     let push = client.push(ACK_TIMEOUT, |id| K::change_message(id, key, *exists));
                     push.await
                 }

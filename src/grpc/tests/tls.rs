@@ -136,7 +136,7 @@ async fn plaintext_is_rejected_when_tls_is_required() {
     install_certificate(&files, "first");
     let tls = Tls::load(files, Protocol::Http2)
         .expect("a certificate")
-        .with_required(true);
+        .with_tls_required(true);
     let (port, address) = TestGrpcServer::start_on_socket(Some(Arc::new(tls)));
     let mut clear = Client::connect(address).await;
     let rejected = clear.health_check().await.status();

@@ -16,12 +16,12 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
-    Get    "/mcp"         get_for_operators;
+    Get    "/mcp"         get_server_for_operators;
     Post   "/mcp"         create;
     Put    "/mcp"         update;
     Delete "/mcp"         delete;
     Get    "/mcp/list"    list;
-    Get    "/mcp/version" get_for_operators;
+    Get    "/mcp/version" get_server_for_operators;
     Post   "/mcp/version" release;
     Put    "/mcp/status"  set_status;
     Put    "/mcp/scope"   set_scope;
@@ -57,7 +57,7 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
     get_for_client_kind(&call, McpClientKind::Clients)
 }
 
-fn get_for_operators(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_server_for_operators(call: Call<'_>) -> Result<HandlerOutput> {
     get_for_client_kind(&call, McpClientKind::Operators)
 }
 

@@ -11,7 +11,7 @@ use super::request::{apply_change, non_blank_param, required_param};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::pagination::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route};
-use crate::service::ai::ServerJson;
+use crate::service::ai::McpServerJson;
 use crate::service::ai::{McpClientKind, McpRelease, McpReleaseMode};
 use domain::ai::mcp::{McpServerSummary, VersionTransition, specification_version};
 use domain::ai::resource::State;
@@ -101,7 +101,7 @@ fn put_draft(call: &Call<'_>, must_exist: bool) -> Result<HandlerOutput> {
         // Tools and endpoints are omitted if the caller has only write permission, or if the draft is only proposed.
         let found = servers
             .server_json(&new.namespace, name, version, McpClientKind::Operators, &caller)
-            .and_then(ServerJson::render)
+            .and_then(McpServerJson::render)
             .ok();
         let found = found
             .filter(|_| caller.release_options.is_immediate())

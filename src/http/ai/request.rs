@@ -77,7 +77,7 @@ pub(super) fn name_pattern(params: &Params<'_>, name: &str) -> Result<Pattern> {
 
 /// The response to a dry run or a proposal, and to any change with `withRelease=true`.
 #[derive(Serialize)]
-struct ResultWithRelease<T> {
+struct ResultWithReleaseJson<T> {
     #[serde(flatten)]
     released: ReleaseResult,
     /// The result that the route returns when no release information is requested.
@@ -100,7 +100,7 @@ where
     Ok(HandlerOutput::deferred(async move {
         let (result, released) = changed.await?;
         if !is_plain {
-            return Ok(dialect.reply(ResultWithRelease { released, result }));
+            return Ok(dialect.reply(ResultWithReleaseJson { released, result }));
         }
         let mut response = dialect.reply(result);
         if !released.warnings.is_empty() {

@@ -6,7 +6,7 @@ use http::StatusCode;
 use serde_json::{Value, json};
 
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::{self, CodedJson, JSON_UTF8, Reply, with_result_code};
+use crate::http::reply::{self, JSON_UTF8, Reply, ResultEnvelope, with_result_code};
 use crate::http::routes::{Call, Route, route_table};
 use crate::service::namespace::quota::{Quota, QuotaChange, QuotaScope};
 use domain::model::NamespaceId;
@@ -24,7 +24,7 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 fn reply_with_code_v1(code: u16, message: Option<&str>, data: Value) -> Reply {
     let status = StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let code = code.into();
-    reply::json_with_status(status, JSON_UTF8, &CodedJson { code, message, data })
+    reply::json_with_status(status, JSON_UTF8, &ResultEnvelope { code, message, data })
 }
 
 /// The group or namespace in a request. If both are given, the group is used.

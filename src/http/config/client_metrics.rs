@@ -58,7 +58,7 @@ fn client_metrics_reply(dialect: Dialect, reports: impl Serialize) -> Reply {
 }
 
 /// Checks that the request names a config, because API v3 reports client metrics only for a single config.
-fn require_config_name(params: &Params<'_>) -> Result<()> {
+fn require_data_id_and_group(params: &Params<'_>) -> Result<()> {
     let name = names::raw_config_name(params);
     let ip = params.get("ip").ok_or(Error::missing_parameter("ip"))?;
     domain::model::validate::ip(ip.trim()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
@@ -75,7 +75,7 @@ fn require_config_name(params: &Params<'_>) -> Result<()> {
 /// namespaces, so it requires an administrator.
 fn parse_and_authorize(call: &Call<'_>) -> Result<ClientMetricsRequest> {
     if call.route.dialect == Dialect::V3 {
-        require_config_name(&call.params)?;
+        require_data_id_and_group(&call.params)?;
     }
     let metered = parse_metrics_request(&call.params)?;
     if metered.keys.is_empty() {
@@ -86,7 +86,7 @@ fn parse_and_authorize(call: &Call<'_>) -> Result<ClientMetricsRequest> {
             Action::Read,
         )?;
     }
-    call.services.configs.check_client_caches_visible(&metered)?;
+    call.services.configs.check_may_query_client_caches(&metered)?;
     Ok(metered)
 }
 

@@ -15,7 +15,7 @@ use crate::http::dialect::Dialect;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
-use crate::http::reply::{self, CodedJson, Reply};
+use crate::http::reply::{self, Reply, ResultEnvelope};
 use crate::http::response_body::{ChunkWriter, ResponseBody};
 use crate::http::routes::{Call, Route, route_table};
 use crate::service::config::transfer::{ImportConflictPolicy, ImportTarget, TransferResult};
@@ -76,7 +76,7 @@ pub(super) fn export_archive(call: &Call<'_>, form: ManifestFormat) -> Result<Ha
     };
     let services = Arc::clone(call.services);
     let write = move |writer: &mut ChunkWriter| match chosen {
-        Some(ids) => services.configs.export_ids(&ids, form, writer),
+        Some(ids) => services.configs.export_configs_by_id(&ids, form, writer),
         None => services.configs.export(&query, &visible, form, writer),
     };
     let now = format_date_time(clock::wall_ms()).replace(['-', ' ', ':'], "");
@@ -177,7 +177,7 @@ fn import_or_clone_reply(
 }
 
 fn reply_with_code(dialect: Dialect, code: i32, message: &'static str, data: Value) -> Reply {
-    let body = CodedJson { code, message, data };
+    let body = ResultEnvelope { code, message, data };
     reply::json_with_status(StatusCode::OK, dialect.content_type(), &body)
 }
 

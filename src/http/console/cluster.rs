@@ -54,7 +54,7 @@ fn get_load_trends(call: Call<'_>) -> Result<HandlerOutput> {
         }
     };
     let services = Arc::clone(call.services);
-    call.reply_async(async move { Ok(services.cluster.cluster_trends(day).await) })
+    call.reply_async(async move { Ok(services.cluster.cluster_load_history(day).await) })
 }
 
 /// The clients of all nodes.

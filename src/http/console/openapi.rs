@@ -17,8 +17,8 @@ use super::maintenance::{InstanceRefJson, UpdatedInstancesJson};
 use super::preview::{
     ConfigDifferenceJson, ConfigPermissionsJson, DeletedConfigJson, NamespaceDiffJson, NotifiedListenersJson,
 };
-use super::registry_sync::SyncEndJson;
-use super::service_outages::{LossJson, PageWithUnavailableServices};
+use super::registry_sync::FinishSyncResultJson;
+use super::service_outages::{PageWithUnavailableServices, ServiceOutageJson};
 use super::session::SessionJson;
 use super::webhooks::CreatedWebhookJson;
 use crate::http::naming::InstanceWithHealthJson;
@@ -240,7 +240,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Lists services that have lost their last instance without a deregistration.
     Get "/v3/console/rnacos/services/lost" listLostServices {
         Optional "fromMs": i64, "Start of the time range, as Unix time in milliseconds.";
-    } => v3_json::<Vec<LossJson>>();
+    } => v3_json::<Vec<ServiceOutageJson>>();
 
     /// Dismisses the alert for a service that has lost all its instances.
     Delete "/v3/console/rnacos/services/lost" dismissLostService [SERVICE_KEY_PARAMETERS] => v3_json::<String>();
@@ -401,7 +401,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     Delete "/v3/console/rnacos/follow" finishSync {
         Optional "force": bool,
             "Ends the sync even if the remote registry still has clients, has different data or is unreachable.";
-    } => v3_json::<SyncEndJson>();
+    } => v3_json::<FinishSyncResultJson>();
 
     /// Lists the clients that still use the remote registry.
     Get "/v3/console/rnacos/follow/remaining" listRemainingClients => v3_json::<Vec<RemainingClient>>();

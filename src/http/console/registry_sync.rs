@@ -196,7 +196,7 @@ fn list_unmigrated_clients(call: Call<'_>) -> Result<HandlerOutput> {
 /// The result of a request to end the sync with a remote registry.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
-pub(super) struct SyncEndJson {
+pub(super) struct FinishSyncResultJson {
     done: bool,
     /// Clients that still use the remote registry, which prevents ending the sync.
     remaining: Vec<RemainingClient>,
@@ -220,7 +220,7 @@ fn finish_sync(call: Call<'_>) -> Result<HandlerOutput> {
             };
             services.migration.follow.set_phase(phase, &caller).await?;
         }
-        Ok(SyncEndJson {
+        Ok(FinishSyncResultJson {
             done: remaining.is_empty(),
             remaining,
         })

@@ -28,13 +28,13 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 pub(super) struct PageWithUnavailableServices<Services> {
     #[serde(flatten)]
     found: Services,
-    lost: Vec<LostServiceJson>,
+    lost: Vec<UnavailableServiceJson>,
     /// Total number of services that have lost all their instances, including those omitted from the list.
     lost_count: usize,
     /// Services whose last instance disappeared less than 30 s ago. Its client may still reconnect.
-    disconnected: Vec<LostServiceJson>,
+    disconnected: Vec<UnavailableServiceJson>,
     /// Services whose last instance was deregistered in the last 30 minutes.
-    deregistered: Vec<LostServiceJson>,
+    deregistered: Vec<UnavailableServiceJson>,
 }
 
 impl<Services> PageWithUnavailableServices<Services> {
@@ -62,7 +62,7 @@ impl<Services> PageWithUnavailableServices<Services> {
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-struct LostServiceJson {
+struct UnavailableServiceJson {
     #[serde(flatten)]
     key: ServiceKeyJson,
     at_ms: i64,
@@ -76,9 +76,9 @@ struct LostServiceJson {
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-pub(super) struct LossJson {
+pub(super) struct ServiceOutageJson {
     #[serde(flatten)]
-    lost: LostServiceJson,
+    lost: UnavailableServiceJson,
     #[serde(skip_serializing_if = "Option::is_none")]
     end_ms: Option<i64>,
     /// Whether a user dismissed the alert. Present only if `endMs` is set.
@@ -86,12 +86,12 @@ pub(super) struct LossJson {
     is_dismissed: Option<bool>,
 }
 
-fn unavailable_service_json(lost: &UnavailableService, configs: &VisibilityFilter) -> LostServiceJson {
+fn unavailable_service_json(lost: &UnavailableService, configs: &VisibilityFilter) -> UnavailableServiceJson {
     let read = lost
         .configs
         .iter()
         .filter(|key| configs.is_visible(&Resource::config(key)));
-    LostServiceJson {
+    UnavailableServiceJson {
         key: (&lost.service).into(),
         at_ms: lost.at_ms,
         subscribers: lost.subscribers.unwrap_or_default(),
@@ -118,8 +118,8 @@ fn list_service_outages(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-fn service_outage_json(loss: &ServiceOutage, configs: &VisibilityFilter) -> LossJson {
-    LossJson {
+fn service_outage_json(loss: &ServiceOutage, configs: &VisibilityFilter) -> ServiceOutageJson {
+    ServiceOutageJson {
         lost: unavailable_service_json(&loss.lost, configs),
         end_ms: loss.end.map(|(end_ms, _)| end_ms),
         is_dismissed: loss.end.map(|(_, how)| how == OutageResolution::Dismissed),

@@ -267,7 +267,7 @@ impl<'a> InstanceFieldsJson<'a> {
 /// all API versions.
 fn list_health_statuses(call: Call<'_>) -> Result<HandlerOutput> {
     #[derive(Serialize)]
-    struct StatusesJson {
+    struct InstanceHealthStatusesJson {
         ips: Vec<String>,
     }
     let in_path = match call.route.dialect {
@@ -288,5 +288,8 @@ fn list_health_statuses(call: Call<'_>) -> Result<HandlerOutput> {
     let service = name.key()?;
     call.check_permission(&Resource::service(&service), Action::Read)?;
     let ips = call.services.naming.registry.instance_statuses(&service);
-    Ok(HandlerOutput::Ready(reply::json(JSON, &StatusesJson { ips })))
+    Ok(HandlerOutput::Ready(reply::json(
+        JSON,
+        &InstanceHealthStatusesJson { ips },
+    )))
 }

@@ -102,7 +102,7 @@ pub(in crate::http) struct HealthJson<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     last_beat_ms: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    check: Option<CheckJson<'a>>,
+    check: Option<HealthCheckJson<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     since_ms: Option<i64>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -116,7 +116,7 @@ pub(in crate::http) struct HealthJson<'a> {
     schemars(rename = "HealthCheck")
 )]
 #[serde(rename_all = "camelCase")]
-struct CheckJson<'a> {
+struct HealthCheckJson<'a> {
     at_ms: i64,
     /// The error of the health check; null if the check has passed.
     error: Option<&'a str>,
@@ -128,7 +128,7 @@ impl<'a> HealthJson<'a> {
         let at = |age_ms: u64| now_ms.saturating_sub_unsigned(age_ms);
         HealthJson {
             last_beat_ms: report.beat_age_ms.map(at),
-            check: report.check.as_ref().map(|check| CheckJson {
+            check: report.check.as_ref().map(|check| HealthCheckJson {
                 at_ms: at(check.age_ms),
                 error: check.error.as_deref(),
                 failures: check.failures,

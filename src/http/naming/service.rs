@@ -51,7 +51,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
         .registry
         .service_names(&namespace, group, window, &visible);
     let doms = names.iter().map(ServiceKey::name).collect();
-    call.reply(NamesJson { count, doms })
+    call.reply(ServiceNamesJson { count, doms })
 }
 
 /// Parses a page parameter. As in Nacos, a non-numeric value counts as 0.
@@ -60,7 +60,7 @@ fn page_number(params: &Params<'_>, name: &'static str) -> Result<i64> {
 }
 
 #[derive(Debug, Serialize)]
-struct NamesJson<'a> {
+struct ServiceNamesJson<'a> {
     count: usize,
     doms: Vec<&'a str>,
 }
@@ -156,7 +156,11 @@ pub(super) fn parse_service_settings(
 /// GET: a service with its clusters.
 fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key_with_spring_errors()?;
-    let described = call.services.naming.registry.describe_or_not_found(&service)?;
+    let described = call
+        .services
+        .naming
+        .registry
+        .require_service_description(&service)?;
     call.reply(ServiceDetailJson::new(&described))
 }
 

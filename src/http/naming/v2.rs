@@ -40,13 +40,13 @@ const PAGE_SIZE_MAX: i64 = 500;
 fn get_instance(call: Call<'_>) -> Result<HandlerOutput> {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
-    struct DetailJson<'a> {
+    struct InstanceDetailV2Json<'a> {
         service_name: &'a str,
         #[serde(flatten)]
         shown: InstanceFieldsJson<'a>,
     }
     let (service, endpoint, seen) = instance::requested_instance(&call)?;
-    call.reply(DetailJson {
+    call.reply(InstanceDetailV2Json {
         service_name: service.grouped_name(),
         // Nacos omits the instance ID in API v2.
         shown: InstanceFieldsJson::new(None, &endpoint, &seen),
@@ -97,7 +97,11 @@ fn protect_threshold(params: &Params<'_>) -> Result<f64> {
 
 fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key_with_spring_errors()?;
-    let described = call.services.naming.registry.describe_or_not_found(&service)?;
+    let described = call
+        .services
+        .naming
+        .registry
+        .require_service_description(&service)?;
     let clusters: BTreeMap<&str, Value> = described
         .clusters
         .iter()

@@ -224,7 +224,11 @@ fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
             let text = format!("service {} is not found!", service.grouped_name());
             return service_not_found_reply(Error::NotFound(text));
         }
-        None => call.services.naming.registry.describe_or_not_found(&service)?,
+        None => call
+            .services
+            .naming
+            .registry
+            .require_service_description(&service)?,
     };
     let clusters = described.clusters.iter();
     let clusters: Map<String, Value> = clusters

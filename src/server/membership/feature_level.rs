@@ -34,7 +34,7 @@ const STARTUP_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 const STARTUP_PHASE_DURATION: Duration = Duration::from_secs(10);
 
 /// Timeout for applying the command that raises the feature level. When it expires, the next check retries.
-const RAISE_TIMEOUT: Duration = Duration::from_secs(10);
+const FEATURE_LEVEL_RAISE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The highest feature level that this node allows: the level that its binary supports, or the operator's
 /// limit.
@@ -76,7 +76,11 @@ pub(crate) async fn raise_feature_level(
             continue;
         };
         let command = Command::RaiseFeatureLevel(next);
-        match failures.record_result(handle.propose(command, clock::now() + RAISE_TIMEOUT).await) {
+        match failures.record_result(
+            handle
+                .propose(command, clock::now() + FEATURE_LEVEL_RAISE_TIMEOUT)
+                .await,
+        ) {
             Some(Outcome::FeatureLevel(reached)) => {
                 tracing::info!(
                     from = level,

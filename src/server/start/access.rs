@@ -9,7 +9,8 @@ use crate::service::base::failure_log::FailureLog;
 use crate::service::base::node::ThisNode;
 use crate::service::base::wall_clock::WallClock;
 use domain::access::{
-    CONFIGURED_SECRETS_MAX, DirectoryEdit, PasswordHash, SECRET_LENGTH_MAX, SecretsChange, TokenKeys,
+    CONFIGURED_SIGNING_SECRETS_MAX, DirectoryEdit, PasswordHash, SECRET_LENGTH_MAX, SigningSecretsChange,
+    TokenKeys,
 };
 use domain::state::{Author, Command, Feature, Outcome, Reader};
 use engine::clock;
@@ -61,18 +62,18 @@ async fn run_initial_setup(
         warn_if_password_quoted(reader, user, password).await;
     }
     let failures = FailureLog::new("initializing access control");
-    let is_first_start = reader.access_directory().generated_secret().is_none();
+    let is_first_start = reader.access_directory().generated_signing_secret().is_none();
     loop {
         let directory = reader.access_directory();
         let has_administrator = directory.is_initialized() || settings.first_administrator.is_none();
-        if directory.generated_secret().is_some() && has_administrator {
+        if directory.generated_signing_secret().is_some() && has_administrator {
             break;
         }
         tokio::time::sleep(SETUP_CHECK_INTERVAL).await;
         if !reader.has_feature(Feature::AccessControl) || !handle.status().leads() {
             continue;
         }
-        if directory.generated_secret().is_none() {
+        if directory.generated_signing_secret().is_none() {
             // From feature level 3 on, `maintain_secrets` stores the token signing secret instead.
             if !reader.has_feature(Feature::SecretRotation) {
                 propose_access_change(handle, &failures, DirectoryEdit::InitSecret(new_secret().into()))
@@ -155,7 +156,7 @@ async fn maintain_secrets(
     let own = own.unwrap_or_default().iter();
     let set: Vec<_> = own
         .filter(|secret| secret.len() <= SECRET_LENGTH_MAX)
-        .take(CONFIGURED_SECRETS_MAX)
+        .take(CONFIGURED_SIGNING_SECRETS_MAX)
         .cloned()
         .collect();
     let mut is_stored = false;
@@ -163,7 +164,8 @@ async fn maintain_secrets(
     loop {
         let directory = reader.access_directory();
         let is_urgent = !is_stored
-            && (directory.generated_secret().is_none() || reader.has_feature(Feature::SecretRotation));
+            && (directory.generated_signing_secret().is_none()
+                || reader.has_feature(Feature::SecretRotation));
         let pause = if is_urgent {
             SETUP_CHECK_INTERVAL
         } else {
@@ -175,13 +177,13 @@ async fn maintain_secrets(
         }
         let (directory, now_s) = (reader.access_directory(), clock::wall_ms().unsigned_abs() / 1_000);
         let secrets = directory.secrets();
-        is_stored |= directory.generated_secret().is_some() && secrets.is_up_to_date(cluster, &set);
+        is_stored |= directory.generated_signing_secret().is_some() && secrets.is_up_to_date(cluster, &set);
         if !is_stored {
             let lifetime_s = u64::from(settings.token_ttl_s.max(settings.console_ttl_s));
             // Within the same cluster, keep the previous signing secrets for two token lifetimes: nodes are
             // reconfigured one by one, and those with the old settings continue to sign tokens.
             let nodes_change = *secrets.cluster == *cluster;
-            let change = SecretsChange {
+            let change = SigningSecretsChange {
                 cluster: cluster.into(),
                 generated: new_secret().into(),
                 configured: set.clone(),
@@ -191,7 +193,7 @@ async fn maintain_secrets(
         } else if let Some(now_s) = wall_clock
             .now_ms_if_no_recent_jump()
             .map(|now_ms| now_ms.unsigned_abs() / 1_000)
-            && secrets.has_expired_secret(now_s)
+            && secrets.has_expired_signing_secret(now_s)
             && handle.status().leads()
         {
             propose_access_change(handle, &failures, DirectoryEdit::PruneSecrets(now_s)).await;
@@ -207,7 +209,7 @@ async fn propose_access_change(handle: &Handle, failures: &FailureLog, edit: Dir
     };
     let command = Command::Access(Box::new(edit));
     let proposed = handle
-        .propose_by(Some(author), command, clock::now() + APPLY_TIMEOUT)
+        .propose_with_author(Some(author), command, clock::now() + APPLY_TIMEOUT)
         .await;
     match failures.record_result(proposed) {
         Some(Outcome::AccessDone | Outcome::AccessRefused(_)) => return true,

@@ -59,8 +59,8 @@ impl Certificates {
                 load(&network.http_tls, Protocol::Http1, names).await?
             }
         };
-        let grpc = grpc.map(|tls| tls.with_required(network.grpc_tls_required));
-        let http = http.map(|tls| tls.with_required(network.http_tls_required));
+        let grpc = grpc.map(|tls| tls.with_tls_required(network.grpc_tls_required));
+        let http = http.map(|tls| tls.with_tls_required(network.http_tls_required));
         let (grpc, http) = (grpc.map(Arc::new), http.map(Arc::new));
         Ok(Certificates { grpc, http, data_dir })
     }
@@ -80,12 +80,12 @@ impl Certificates {
     pub(crate) fn watch_for_changes(&self, shutdown: &Shutdown) {
         let ports = self.clone();
         shutdown.spawn_until_shutdown(async move {
-            // The result is ignored, because `store_fallback_copies` logs its own failures.
-            let _done = run_blocking(move || ports.store_fallback_copies()).await;
+            // The result is ignored, because `store_fallback_cert_files` logs its own failures.
+            let _done = run_blocking(move || ports.store_fallback_cert_files()).await;
         });
         for tls in self.distinct_tls_configs() {
             let (kept, dir) = (tls.clone(), self.data_dir.clone());
-            let keep = move || kept.save_fallback_copies(&dir);
+            let keep = move || kept.save_fallback_cert_files(&dir);
             shutdown.spawn_until_shutdown(
                 tls.key_pair()
                     .clone()
@@ -98,14 +98,14 @@ impl Certificates {
         }
     }
 
-    fn store_fallback_copies(&self) {
+    fn store_fallback_cert_files(&self) {
         for protocol in [Protocol::Http2, Protocol::Http1] {
             match self
                 .distinct_tls_configs()
                 .find(|tls| tls.protocol_name() == protocol.name())
             {
-                Some(tls) => tls.save_fallback_copies(&self.data_dir),
-                None => Tls::delete_fallback_copies(&self.data_dir, protocol),
+                Some(tls) => tls.save_fallback_cert_files(&self.data_dir),
+                None => Tls::delete_fallback_cert_files(&self.data_dir, protocol),
             }
         }
     }

@@ -130,7 +130,7 @@ impl Observers {
     }
 
     /// Disconnects all clients when the registry must be rebuilt, so that they register again.
-    pub(crate) fn disconnect_on_reload(&self, connections: Arc<Connections>) {
+    pub(crate) fn disconnect_clients_on_registry_reset(&self, connections: Arc<Connections>) {
         let subscribed = Arc::clone(&self.naming_push);
         self.discovery.set_disconnect_callback(Box::new(move || {
             subscribed.on_reload();

@@ -353,7 +353,7 @@ pub(crate) async fn start_service_tasks(
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_until_shutdown(async move { cluster.compare_states().await });
     let cluster = Arc::clone(&services.cluster);
-    stopping.spawn_until_shutdown(async move { cluster.sample_trends().await });
+    stopping.spawn_until_shutdown(async move { cluster.sample_load_periodically().await });
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_until_shutdown(async move { cluster.track_outages().await });
     let cluster = Arc::clone(&services.cluster);

@@ -22,7 +22,7 @@ use engine::discovery::{Discovery, Readiness};
 /// Interval between scans for unused service settings and instance overrides.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long the settings of an empty service are kept, in milliseconds (Nacos: `empty-service.expired-time`).
-const UNUSED_RETENTION_MS: u64 = 60_000;
+const UNUSED_SETTINGS_RETENTION_MS: u64 = 60_000;
 /// Timeout for applying the removal of unused service settings. When it expires, the next check retries.
 const SWEEP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Number of services, and of instances, in one cleanup command. Each service costs the Raft apply thread
@@ -47,7 +47,7 @@ impl<T: Clone + Eq + Hash> IdleTracker<T> {
                 Some((began_ms, before)) if *before == changed => *began_ms,
                 _ => now_ms,
             };
-            if now_ms >= began_ms + UNUSED_RETENTION_MS {
+            if now_ms >= began_ms + UNUSED_SETTINGS_RETENTION_MS {
                 due.push((thing.clone(), changed));
             }
             since.insert(thing, (began_ms, changed));

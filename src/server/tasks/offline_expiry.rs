@@ -56,7 +56,7 @@ pub(crate) async fn reenable_due_instances(handle: Handle, reader: Arc<Reader>, 
                     ..Author::default()
                 };
                 let deadline = clock::now() + APPLY_TIMEOUT;
-                let proposed = handle.propose_by(Some(author), command, deadline).await;
+                let proposed = handle.propose_with_author(Some(author), command, deadline).await;
                 if writing.record_result(proposed).is_some() {
                     tracing::info!(
                         service = service.grouped_name(),

@@ -26,7 +26,7 @@ const CONSECUTIVE_CHECKS_MIN: u32 = 5;
 
 /// Retry delay after the config history turned out to be too small to free enough space. It is long because measuring
 /// the history reads all tables.
-const SMALL_HISTORY_RETRY_DELAY: Duration = Duration::from_secs(30);
+const INSUFFICIENT_HISTORY_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Deletes the oldest config history when disk space runs out, until its task is stopped.
 pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reader>) {
@@ -45,7 +45,7 @@ pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reade
         let is_low = status.space == DiskSpaceLevel::Low || !status.raft.configuration.has_quorum(has_room);
         let can_act = status.leads()
             && status.space != DiskSpaceLevel::Critical
-            && !reader.table_verifier().is_state_damaged();
+            && !reader.table_verifier().has_corrupt_state_file();
         looks = if is_low && can_act { looks + 1 } else { 0 };
         if looks <= CONSECUTIVE_CHECKS_MIN {
             continue;
@@ -62,7 +62,7 @@ pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reade
         };
         match remove_oldest_history(&handle, &reader, bytes).await {
             Ok(0) => {
-                tokio::time::sleep(SMALL_HISTORY_RETRY_DELAY).await;
+                tokio::time::sleep(INSUFFICIENT_HISTORY_RETRY_DELAY).await;
                 continue;
             }
             Ok(rows) => tracing::warn!(

@@ -66,7 +66,8 @@ impl RetentionTask {
         let (mut last, mut is_setting_applied) = (clock::now(), false);
         loop {
             tokio::time::sleep(CHECK_INTERVAL.min(self.interval)).await;
-            let may_trim = self.handle.status().leads() && !self.reader.table_verifier().is_state_damaged();
+            let may_trim =
+                self.handle.status().leads() && !self.reader.table_verifier().has_corrupt_state_file();
             if may_trim
                 && !is_setting_applied
                 && let Some(now_ms) = self.clock.trusted_now_ms()

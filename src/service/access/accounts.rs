@@ -280,7 +280,7 @@ impl Accounts {
                 .role_bindings()
                 .any(|(one, _)| one == role);
         if is_mapped {
-            if !self.external_auth.names_role(role) {
+            if !self.external_auth.has_group_mapping_for_role(role) {
                 return Err(Error::Invalid(format!("role {role} not found!")));
             }
             self.require_external_accounts_feature()?;

@@ -22,7 +22,7 @@ impl Access {
             if let Some(admitted) = &caller.authorization
                 && admitted.directory.revision() != self.state.access_revision()
             {
-                self.check_permission_with_directory(
+                self.check_permission_in_user_directory(
                     || Arc::clone(&admitted.directory),
                     &caller.identity,
                     needs,

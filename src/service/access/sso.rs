@@ -76,9 +76,11 @@ impl Access {
     /// The provider does not respond, or this node has not loaded any users yet.
     pub async fn start_sso_login(&self, page: &str) -> Result<LoginRedirect, SsoLoginError> {
         // Wait for the token signing secret, which the leader stores soon after the first start.
-        self.wait_for_bootstrap_condition(|access| access.user_directory().generated_secret().is_some())
-            .await;
-        let (oidc, key) = self.provider_and_flow_key()?;
+        self.wait_for_bootstrap_condition(|access| {
+            access.user_directory().generated_signing_secret().is_some()
+        })
+        .await;
+        let (oidc, key) = self.provider_and_state_signing_key()?;
         oidc.begin_login(&key, page)
             .await
             .map_err(SsoLoginError::Provider)
@@ -93,7 +95,7 @@ impl Access {
         back: &CallbackParams<'_>,
         from: IpAddr,
     ) -> Result<(LoginGrant, String), SsoLoginError> {
-        let (oidc, key) = self.provider_and_flow_key()?;
+        let (oidc, key) = self.provider_and_state_signing_key()?;
         let arrival = oidc
             .finish_login(&key, back)
             .await
@@ -115,11 +117,13 @@ impl Access {
     }
 
     /// Returns the identity provider, and the shared key that lets any node complete an SSO login.
-    fn provider_and_flow_key(&self) -> Result<(&OidcAuthenticator, identity::oidc::FlowKey), SsoLoginError> {
+    fn provider_and_state_signing_key(
+        &self,
+    ) -> Result<(&OidcAuthenticator, identity::oidc::FlowKey), SsoLoginError> {
         let unknown = SsoLoginError::Denied(AccessDenied::Starting);
         let oidc = self.external_auth.oidc.as_ref().ok_or(unknown)?;
         let directory = self.user_directory();
-        let secret = directory.generated_secret().ok_or(unknown)?;
+        let secret = directory.generated_signing_secret().ok_or(unknown)?;
         Ok((oidc, derive_flow_key(secret)))
     }
 

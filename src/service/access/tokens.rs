@@ -41,7 +41,7 @@ struct CachedTokenKeys {
 
 impl CachedTokenKeys {
     fn is_derived_from(&self, directory: &Directory) -> bool {
-        let same = match (&self.secret, directory.generated_secret()) {
+        let same = match (&self.secret, directory.generated_signing_secret()) {
             (Some(one), Some(other)) => Arc::ptr_eq(one, other),
             (one, other) => one.is_none() && other.is_none(),
         };
@@ -239,7 +239,7 @@ impl Access {
             .write()
             .unwrap_or_else(PoisonError::into_inner);
         *kept = Some(CachedTokenKeys {
-            secret: directory.generated_secret().cloned(),
+            secret: directory.generated_signing_secret().cloned(),
             secrets: Arc::clone(directory.secrets()),
             keys: Arc::clone(&keys),
         });
@@ -256,7 +256,7 @@ impl Access {
 /// Derives this node's token keys. The first configured secret is used for signing once the other nodes know
 /// it. Until then, or if none is configured, the cluster secret is used.
 fn derive_token_keys(own: Option<&TokenKeys>, directory: &Directory) -> Option<TokenKeys> {
-    let (created, secrets) = (directory.generated_secret(), directory.secrets());
+    let (created, secrets) = (directory.generated_signing_secret(), directory.secrets());
     let own = own.map(TokenKeys::secrets).unwrap_or_default();
     let is_known =
         |secret: &str| secrets.cluster.is_empty() || secrets.configured.iter().any(|set| **set == *secret);

@@ -174,7 +174,7 @@ impl Access {
     pub fn setup_code(&self) -> Option<String> {
         let directory = self.user_directory();
         let secret = directory
-            .generated_secret()
+            .generated_signing_secret()
             .filter(|_| !directory.is_initialized())?;
         let code = domain::model::Md5::of(format!("set-up code of {secret}").as_bytes()).to_string();
         code.get(..12).map(str::to_owned)

@@ -21,19 +21,19 @@ use engine::error::{AiRejection, Error, Result};
 /// An MCP server version that is ready to be rendered as JSON. Its tools and resources may be megabytes in
 /// size.
 #[derive(Debug)]
-pub struct ServerJson {
+pub struct McpServerJson {
     server: JsonObject,
     /// Configs to embed in the JSON, each with its field name.
     parts: Vec<(&'static str, Arc<domain::config::Entry>)>,
 }
 
-impl ServerJson {
+impl McpServerJson {
     /// Total size of the embedded configs above which rendering takes too long for a runtime worker thread, in bytes.
     const LARGE_THRESHOLD_BYTES: usize = 256 << 10;
 
-    fn new(server: JsonObject) -> ServerJson {
+    fn new(server: JsonObject) -> McpServerJson {
         let parts = Vec::new();
-        ServerJson { server, parts }
+        McpServerJson { server, parts }
     }
 
     /// Returns the total size of the embedded configs, if it is large. Rendering then needs an expensive-read
@@ -153,7 +153,7 @@ impl McpServers {
         version: Option<&str>,
         audience: McpClientKind,
         caller: &Caller,
-    ) -> Result<ServerJson> {
+    ) -> Result<McpServerJson> {
         let known = self.visible_server(namespace, name, audience, caller)?;
         let (id, summary) = (known.id(), &known.summary);
         let version = version.map(str::trim).filter(|version| !version.is_empty());
@@ -190,7 +190,7 @@ impl McpServers {
             server.insert("backendEndpoints".to_owned(), back.into());
             server.insert("frontendEndpoints".to_owned(), front.into());
         }
-        let mut json = ServerJson::new(server);
+        let mut json = McpServerJson::new(server);
         // The format of the MCP Registry has neither tools nor resources.
         for (field, data_id, group) in parts.into_iter().filter(|_| audience != McpClientKind::Registry) {
             let Some(Value::String(data_id)) = data_id else {

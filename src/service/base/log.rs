@@ -92,7 +92,7 @@ impl ReplicatedLog {
             let revision = self.recheck_authorization(caller, &command)?;
             match self
                 .consensus
-                .propose_checked(author.as_ref(), revision, &command, deadline)
+                .propose_with_access_revision(author.as_ref(), revision, &command, deadline)
                 .await?
             {
                 // The write was authorized against outdated permissions. This node now has the new ones, so

@@ -89,12 +89,15 @@ pub(super) fn group_for_listing(connections: Vec<(u64, ConnectedClient)>) -> Vec
             .or_default()
             .push(one);
     }
-    alike.into_values().flat_map(merge_unnamed_groups).collect()
+    alike
+        .into_values()
+        .flat_map(merge_groups_without_app_name)
+        .collect()
 }
 
 /// If several Python applications start together at one address, their config connections have application names, and
 /// their naming connections form one unnamed group. Merges them all into one group that lists each application.
-fn merge_unnamed_groups(all: Vec<ClientProcess>) -> Vec<ClientProcess> {
+fn merge_groups_without_app_name(all: Vec<ClientProcess>) -> Vec<ClientProcess> {
     let (mut nameless, others): (Vec<_>, Vec<_>) = all
         .into_iter()
         .partition(|one| one.application.is_empty() && one.uses_only_module("naming"));
@@ -131,7 +134,7 @@ fn merge_unnamed_groups(all: Vec<ClientProcess>) -> Vec<ClientProcess> {
 }
 
 /// A connection that reports its application name.
-struct NamedConnection {
+struct ConnectionWithAppName {
     at_ms: i64,
     application: String,
     /// Sequence number shared by consecutive connections of the same application.
@@ -144,14 +147,14 @@ struct NamedConnection {
 fn group_by_application(
     connections: Vec<(u64, ConnectedClient)>,
 ) -> BTreeMap<String, Vec<(u64, ConnectedClient)>> {
-    let mut named: Vec<NamedConnection> = Vec::new();
+    let mut named: Vec<ConnectionWithAppName> = Vec::new();
     for (_, client) in &connections {
         let application = application_name(client);
         if !application.is_empty() {
             let run = named
                 .last()
                 .map_or(0, |last| last.run + usize::from(last.application != application));
-            named.push(NamedConnection {
+            named.push(ConnectionWithAppName {
                 at_ms: client.registered_ms,
                 application: application.to_owned(),
                 run,
@@ -181,7 +184,7 @@ fn group_by_application(
 }
 
 /// The application name that all of these connections share, if any.
-fn common_application(named: &[NamedConnection]) -> Option<&str> {
+fn common_application(named: &[ConnectionWithAppName]) -> Option<&str> {
     let (first, last) = (named.first()?, named.last()?);
     (first.run == last.run).then_some(&first.application)
 }

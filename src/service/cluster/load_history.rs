@@ -65,10 +65,10 @@ struct CounterTotals {
 
 /// The load history of this node.
 #[derive(Debug, Default)]
-pub struct Trends(Mutex<TrendSeries>);
+pub struct Trends(Mutex<LoadHistorySeries>);
 
 #[derive(Debug, Default)]
-struct TrendSeries {
+struct LoadHistorySeries {
     hour: VecDeque<LoadSample>,
     day: VecDeque<LoadSample>,
     /// Number of 10-second samples since the last sample was added to the daily series.
@@ -76,7 +76,7 @@ struct TrendSeries {
 }
 
 impl Trends {
-    fn series(&self) -> MutexGuard<'_, TrendSeries> {
+    fn series(&self) -> MutexGuard<'_, LoadHistorySeries> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -138,7 +138,7 @@ impl Cluster {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn sample_trends(&self) {
+    pub async fn sample_load_periodically(&self) {
         let mut before = self.counter_totals();
         loop {
             tokio::time::sleep(SAMPLE_INTERVAL).await;
@@ -172,7 +172,7 @@ impl Cluster {
     }
 
     /// Load of every node during the last day or hour.
-    pub async fn cluster_trends(&self, day: bool) -> Vec<NodeTrend> {
+    pub async fn cluster_load_history(&self, day: bool) -> Vec<NodeTrend> {
         let here = self.log.consensus().status().identity.id.0;
         let mut all = vec![NodeTrend {
             node: here,

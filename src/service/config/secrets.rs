@@ -12,7 +12,7 @@ use crate::service::access::secrets::SecretAccess;
 use crate::service::base::caller::Caller;
 use crate::service::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use crate::service::clients::ClientMetricsRequest;
-use crate::service::peer_queries::ListenerCheck;
+use crate::service::peer_queries::SecretListenerPermissionQuery;
 use crate::service::release::{Release, ReleaseResult, ValidatedPublish};
 use crate::service::secret_resolver::check_resolved_size;
 use domain::access::{Action, Kind, Resource};
@@ -32,7 +32,7 @@ use engine::error::{Error, Result};
 /// concurrently.
 const ROTATION_ATTEMPTS_MAX: usize = 10;
 /// Maximum number of configs listed in the warnings about a secret.
-const NAMED_CONFIGS_MAX: usize = 5;
+const CONFIGS_IN_WARNING_MAX: usize = 5;
 
 /// The result of setting a secret.
 #[derive(Debug, Serialize)]
@@ -61,7 +61,7 @@ impl Configs {
     ///
     /// # Errors
     /// The content may contain the value of a secret.
-    pub fn check_client_caches_visible(&self, request: &ClientMetricsRequest) -> Result<()> {
+    pub fn check_may_query_client_caches(&self, request: &ClientMetricsRequest) -> Result<()> {
         // A client metrics request includes the config key `dataId+group+namespace`, with `public` for the default
         // namespace. The Data ID and the group may also contain `+`, so every suffix is checked as a namespace.
         let suffixes = |key: &'_ String| {
@@ -102,7 +102,8 @@ impl SecretStore<'_> {
         self.check_request(caller, id, value)?;
         let users = configs.state.versions_using_secret(id);
         if let Some(key) = converted {
-            self.check_conversion(caller, id, key, &mut warnings).await?;
+            self.check_conversion_to_secret(caller, id, key, &mut warnings)
+                .await?;
         }
         let encrypted = configs
             .releases
@@ -166,7 +167,7 @@ impl SecretStore<'_> {
         }
     }
 
-    async fn check_conversion(
+    async fn check_conversion_to_secret(
         self,
         caller: &Caller,
         id: &SecretId,
@@ -185,7 +186,7 @@ impl SecretStore<'_> {
         if caller.release_options.is_forced {
             return Ok(());
         }
-        let check = ListenerCheck::new(key, [id.name.as_str()].into_iter());
+        let check = SecretListenerPermissionQuery::new(key, [id.name.as_str()].into_iter());
         self.0.releases.resolver.check_listeners(check, warnings).await
     }
 
@@ -222,7 +223,7 @@ impl SecretStore<'_> {
         let literal = tokio::task::spawn_blocking(move || {
             let mut names = Vec::new();
             state.for_each(&Query::all(secret.namespace), &visible, |entry| {
-                if names.len() < NAMED_CONFIGS_MAX
+                if names.len() < CONFIGS_IN_WARNING_MAX
                     && reference::find_all(&entry.content).any(|found| found.name == secret.name)
                 {
                     names.push(format!("{}/{}", entry.key.group(), entry.key.data_id()));

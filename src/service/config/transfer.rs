@@ -160,7 +160,12 @@ impl Configs {
     ///
     /// # Errors
     /// Same as [`Configs::export`].
-    pub fn export_ids(&self, ids: &[ConfigId], form: ManifestFormat, into: impl Write) -> io::Result<()> {
+    pub fn export_configs_by_id(
+        &self,
+        ids: &[ConfigId],
+        form: ManifestFormat,
+        into: impl Write,
+    ) -> io::Result<()> {
         let mut writer = Writer::new(into, form);
         for entry in ids.iter().filter_map(|id| self.state.config_by_id(*id)) {
             add_to_archive(&mut writer, &entry)?;

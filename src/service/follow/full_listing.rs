@@ -9,8 +9,8 @@ use domain::follow::pause_after_comparison;
 
 /// Minimum and maximum delay between full listings of a remote registry that sends change notifications. Listings then
 /// take 1% of the time, or at most 10% if the lists are very long.
-const NOTIFIED_RELIST_DELAY_MIN: Duration = Duration::from_secs(5);
-const NOTIFIED_RELIST_DELAY_MAX: Duration = Duration::from_secs(60);
+const RELIST_DELAY_WITH_WATCH_MIN: Duration = Duration::from_secs(5);
+const RELIST_DELAY_WITH_WATCH_MAX: Duration = Duration::from_secs(60);
 /// Delay before the next full listing of the remote registry while deletions await confirmation.
 pub(super) const REMOVAL_RELIST_DELAY: Duration = Duration::from_secs(30);
 
@@ -39,7 +39,7 @@ impl RelistSchedule {
     pub(super) async fn wait_until_due(&self, took: Duration, pauses: RelistDelays, is_notified: bool) {
         let pause = match is_notified {
             true => (took * 99)
-                .clamp(NOTIFIED_RELIST_DELAY_MIN, NOTIFIED_RELIST_DELAY_MAX)
+                .clamp(RELIST_DELAY_WITH_WATCH_MIN, RELIST_DELAY_WITH_WATCH_MAX)
                 .max(took * 9),
             false => pause_after_comparison(took, Duration::ZERO, pauses.factor, pauses.max),
         };

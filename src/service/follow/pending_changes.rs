@@ -91,12 +91,12 @@ impl<K> Default for ChangedKeySet<K> {
 }
 
 impl<K: Eq + Hash> ChangedKeySet<K> {
-    fn lock_names(&self) -> MutexGuard<'_, HashSet<K>> {
+    fn lock_changed_keys(&self) -> MutexGuard<'_, HashSet<K>> {
         self.names.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn add(&self, names: impl IntoIterator<Item = K>) {
-        let mut all = self.lock_names();
+        let mut all = self.lock_changed_keys();
         for name in names {
             if all.len() < QUEUED_CHANGED_KEYS_MAX {
                 all.insert(name);
@@ -120,7 +120,7 @@ impl<K: Eq + Hash> ChangedKeySet<K> {
 
     /// Takes the changed config or service keys that were added since the last call; `None` if some may be missing.
     pub(super) fn take(&self) -> Option<HashSet<K>> {
-        let names = std::mem::take(&mut *self.lock_names());
+        let names = std::mem::take(&mut *self.lock_changed_keys());
         (!self.is_incomplete.swap(false, Ordering::AcqRel)).then_some(names)
     }
 }

@@ -24,13 +24,13 @@ fn pattern_request(known: &[&str], initializing: bool) -> PatternWatchRequest<Co
 }
 
 /// A push that was sent: its key, its content, and the configs that it reports.
-type SentPush = (FuzzyPushKey<ConfigKey>, FuzzyNotice, Vec<(ConfigKey, bool)>);
+type SentPush = (FuzzyPushKey<ConfigKey>, FuzzyNotification, Vec<(ConfigKey, bool)>);
 
 /// Sends all pushes that are due; `there` is the set of existing configs.
 fn send_due_pushes(teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<ConfigKey>) -> Vec<SentPush> {
     let mut sent = Vec::new();
     while let Some((subject, _)) = teller.outbox.take_next_push() {
-        match teller.build_notice(&subject, |key| there.contains(key)) {
+        match teller.build_notification(&subject, |key| there.contains(key)) {
             Some((notice, notified)) => sent.push((subject, notice, notified)),
             None => teller.outbox.cancel_sent_push(&subject),
         }
@@ -57,7 +57,7 @@ async fn diff_is_sent_in_batches_followed_by_finish() {
     let pushes = send_due_pushes(&mut teller, &there);
     let mut notified = BTreeMap::new();
     for (at, (_, notice, _)) in pushes.iter().enumerate() {
-        let FuzzyNotice::Batch {
+        let FuzzyNotification::Batch {
             contexts,
             number,
             initializing,
@@ -86,7 +86,7 @@ async fn diff_is_sent_in_batches_followed_by_finish() {
     assert_eq!(finish.len(), 1);
     assert_eq!(
         finish[0].1,
-        FuzzyNotice::Finished {
+        FuzzyNotification::Finished {
             pattern: MATCH_ALL_PATTERN.into()
         }
     );
@@ -113,7 +113,7 @@ async fn empty_diff_is_pushed_only_for_initial_watch() {
     let pushes = send_due_pushes(&mut teller, &there);
     assert_eq!(
         pushes[0].1,
-        FuzzyNotice::Finished {
+        FuzzyNotification::Finished {
             pattern: MATCH_ALL_PATTERN.into()
         }
     );
@@ -134,7 +134,10 @@ async fn changes_are_pushed_once_with_current_state() {
     teller.on_name_change(&key("a"), true);
     teller.on_name_change(&ConfigKey::new(&NamespaceId::default(), "h", "x"), true);
     let mut pushes = send_due_pushes(&mut teller, &there);
-    assert_eq!(pushes[0].1, FuzzyNotice::Change("b+g+public".to_owned(), true));
+    assert_eq!(
+        pushes[0].1,
+        FuzzyNotification::Change("b+g+public".to_owned(), true)
+    );
     assert_eq!(pushes.len(), 1);
     // The config is deleted while a push reports its creation. It is not known whether the client has received that
     // push.
@@ -143,7 +146,10 @@ async fn changes_are_pushed_once_with_current_state() {
     assert_eq!(send_due_pushes(&mut teller, &there), []);
     ack(&mut teller, &there, pushes.remove(0));
     let mut pushes = send_due_pushes(&mut teller, &there);
-    assert_eq!(pushes[0].1, FuzzyNotice::Change("b+g+public".to_owned(), false));
+    assert_eq!(
+        pushes[0].1,
+        FuzzyNotification::Change("b+g+public".to_owned(), false)
+    );
     // A retried push reports the current state.
     let (subject, _, notified) = pushes.remove(0);
     assert_eq!(
@@ -155,7 +161,10 @@ async fn changes_are_pushed_once_with_current_state() {
         .outbox
         .release_due_retries(clock::now() + Duration::from_secs(2));
     let pushes = send_due_pushes(&mut teller, &there);
-    assert_eq!(pushes[0].1, FuzzyNotice::Change("b+g+public".to_owned(), true));
+    assert_eq!(
+        pushes[0].1,
+        FuzzyNotification::Change("b+g+public".to_owned(), true)
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -205,7 +214,7 @@ async fn snapshot_install_pushes_diff_against_known_names() {
         .into_iter()
         .map(|push| push.1)
         .collect();
-    let change = |name: &str, exists| FuzzyNotice::Change(format!("{name}+g+public"), exists);
+    let change = |name: &str, exists| FuzzyNotification::Change(format!("{name}+g+public"), exists);
     assert_eq!(notified, [change("a", false), change("c", true)]);
 }
 
@@ -215,7 +224,7 @@ async fn unreadable_names_are_omitted_until_permitted() {
     let mut teller = FuzzyNotifier::default();
     let there = keys(&["a1", "a2", "b1"]);
     let only = |pattern: &str| VisibilityFilter::from_pattern(&format!("public:g:config/{pattern}"));
-    let change = |name: &str, exists| FuzzyNotice::Change(format!("{name}+g+public"), exists);
+    let change = |name: &str, exists| FuzzyNotification::Change(format!("{name}+g+public"), exists);
     let notified = |teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<ConfigKey>| {
         let mut notices = Vec::new();
         for push in send_due_pushes(teller, there) {
@@ -230,7 +239,7 @@ async fn unreadable_names_are_omitted_until_permitted() {
         &there,
         only("a*"),
     );
-    let FuzzyNotice::Batch { contexts, .. } = notified(&mut teller, &there).remove(0) else {
+    let FuzzyNotification::Batch { contexts, .. } = notified(&mut teller, &there).remove(0) else {
         panic!("a batch is expected");
     };
     assert_eq!(contexts, [("a2+g+public".to_owned(), true)]);

@@ -208,7 +208,7 @@ impl ImportJobs {
                 () = job.cancelled.wait_for_signal() => None,
                 done = Box::pin(job.run_import(&importer, &node, source, &wanted, &options)) => Some(done),
             };
-            job.record_end(done);
+            job.record_job_result(done);
             let status = job.status(node.id());
             let written = tokio::task::spawn_blocking(move || store_job_status(node.data_dir(), &status));
             if let Err(error) = written.await.unwrap_or_else(|panic| Err(panic.into())) {
@@ -384,7 +384,7 @@ impl ImportJob {
     }
 
     /// Records the result of the import job; `None` means that the job was cancelled.
-    fn record_end(&self, done: Option<std::result::Result<(), String>>) {
+    fn record_job_result(&self, done: Option<std::result::Result<(), String>>) {
         let mut progress = self.progress();
         progress.ended_ms = clock::wall_ms();
         progress.state = if done.is_some() {

@@ -32,7 +32,7 @@ pub struct HealthReport {
     /// Time since the last health change, in milliseconds.
     pub health_age_ms: Option<u64>,
     /// The last health check.
-    pub check: Option<CheckReport>,
+    pub check: Option<HealthCheckReport>,
     /// True if the instance's connection through a proxy has closed, and it is kept registered until its
     /// client reconnects.
     pub is_kept: bool,
@@ -41,7 +41,7 @@ pub struct HealthReport {
 /// A health check of a persistent instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct CheckReport {
+pub struct HealthCheckReport {
     /// Time since the check, in milliseconds.
     pub age_ms: u64,
     /// The reason why the check failed; `None` if it passed.
@@ -154,7 +154,7 @@ impl HealthReports {
             let checked = reports.len() - some.len();
             let checks = self.probes.last_checks(some);
             for (report, last) in reports.iter_mut().skip(checked).zip(checks) {
-                report.check = last.map(|(age, last)| CheckReport {
+                report.check = last.map(|(age, last)| HealthCheckReport {
                     age_ms: duration_to_ms(age),
                     error: last.failure.map(|failure| failure.to_string()),
                     failures: last.failures,
@@ -176,9 +176,9 @@ mod tests {
 
     #[test]
     fn merge_keeps_newest_and_ignores_age_if_health_differs() {
-        let check = |age_ms| CheckReport {
+        let check = |age_ms| HealthCheckReport {
             age_ms,
-            ..CheckReport::default()
+            ..HealthCheckReport::default()
         };
         let mut report = HealthReport {
             check: Some(check(9)),

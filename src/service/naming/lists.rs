@@ -295,7 +295,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// There is no such listed service.
-    pub fn describe_or_not_found(&self, service: &ServiceKey) -> Result<ServiceDescription> {
+    pub fn require_service_description(&self, service: &ServiceKey) -> Result<ServiceDescription> {
         self.describe(service).ok_or_else(|| Error::Naming {
             refusal: NamingRejection::NoService,
             text: format!(

@@ -8,7 +8,7 @@ use memchr::memmem;
 use super::{References, Release, Releases, config_display_name};
 use crate::service::access::secrets::SecretAccess;
 use crate::service::base::caller::Caller;
-use crate::service::peer_queries::ListenerCheck;
+use crate::service::peer_queries::SecretListenerPermissionQuery;
 use crate::service::secret_resolver::check_resolved_size;
 use domain::config::batch::{BatchStepOperation, StoredConfigVersions};
 use domain::config::{Publish, SelectedVersion, VersionSelector};
@@ -54,13 +54,13 @@ impl Releases {
                 publish.secrets = self
                     .detect_references(caller, publish, &stored, references.is_some())
                     .await?;
-                self.check_no_value_in_content(caller, publish, &stored)?;
+                self.check_no_secret_value_in_content(caller, publish, &stored)?;
             } else {
                 self.check_pin_requests(caller, publish, &publish.secrets, &stored)?;
             }
-            if !caller.release_options.is_forced && reaches_new_listeners(publish, &stored) {
+            if !caller.release_options.is_forced && may_expose_secret_to_new_listeners(publish, &stored) {
                 self.resolver
-                    .check_listeners(ListenerCheck::for_publish(publish), warnings)
+                    .check_listeners(SecretListenerPermissionQuery::for_publish(publish), warnings)
                     .await?;
             }
         }
@@ -185,7 +185,7 @@ impl Releases {
 
     /// Rejects content that adds the value of one of the config's secrets, as when a program publishes what it has
     /// read. Only secrets that the caller may read are checked. Otherwise the rejection would confirm a guess.
-    fn check_no_value_in_content(
+    fn check_no_secret_value_in_content(
         &self,
         caller: &Caller,
         publish: &Publish,
@@ -232,7 +232,7 @@ impl Releases {
 }
 
 /// Whether some listeners may need a permission for a secret that they do not need now.
-fn reaches_new_listeners(publish: &Publish, stored: &StoredConfigVersions) -> bool {
+fn may_expose_secret_to_new_listeners(publish: &Publish, stored: &StoredConfigVersions) -> bool {
     let covers_same_listeners = |version: &SelectedVersion| match (version, &publish.version) {
         (SelectedVersion::Formal(_), _) => true,
         (SelectedVersion::Gray(gray), VersionSelector::Gray { rule, .. }) => gray.rule == *rule,

@@ -73,7 +73,7 @@ impl SecretResolver {
         let (versions, secrets) = (self.state.versions_with_secrets(), self.state.secrets());
         versions
             .iter()
-            .flat_map(|version| keys_of(version, &secrets))
+            .flat_map(|version| pinned_secret_key_fingerprints(version, &secrets))
             .collect()
     }
 
@@ -135,7 +135,7 @@ impl SecretResolver {
                 .await;
             let (secrets, own) = (self.state.secrets(), self.keys.get());
             versions.retain(|version| {
-                let missing: Vec<_> = keys_of(version, &secrets)
+                let missing: Vec<_> = pinned_secret_key_fingerprints(version, &secrets)
                     .filter(|key| !own.contains(*key))
                     .collect();
                 !missing.is_empty()
@@ -148,7 +148,10 @@ impl SecretResolver {
     }
 }
 
-fn keys_of(version: &SelectedVersion, secrets: &Secrets) -> impl Iterator<Item = KeyFingerprint> {
+fn pinned_secret_key_fingerprints(
+    version: &SelectedVersion,
+    secrets: &Secrets,
+) -> impl Iterator<Item = KeyFingerprint> {
     version.pins().iter().filter_map(|(name, number)| {
         let secret = secrets.get(&SecretId::new(&version.key().namespace_id(), name))?;
         Some(secret.version(number)?.value.key)

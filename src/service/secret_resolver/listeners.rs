@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::SecretResolver;
 use crate::service::access::{AccessDenied, Credentials};
-use crate::service::peer_queries::{ListenerCheck, PeerQuery};
+use crate::service::peer_queries::{PeerQuery, SecretListenerPermissionQuery};
 use domain::config::Publish;
 use domain::config::{Client, ClientConfigVersion, GrayRule, RuleKind, VersionSelector};
 use domain::model::{ConfigKey, Md5, NamespaceId};
@@ -17,7 +17,7 @@ use engine::push::ConfigWatcher;
 const RECHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Maximum number of listener addresses that each node reports in an error message.
-const NAMED_LISTENERS_MAX: usize = 3;
+const LISTENERS_IN_ERROR_MAX: usize = 3;
 
 /// The MD5 of the content that a client would read now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,13 +47,13 @@ impl ServedMd5 {
     }
 }
 
-impl ListenerCheck {
+impl SecretListenerPermissionQuery {
     /// Creates a permission check that covers all listeners of a config.
     pub(in crate::service) fn new<'a>(
         key: &ConfigKey,
         names: impl Iterator<Item = &'a str>,
-    ) -> ListenerCheck {
-        ListenerCheck {
+    ) -> SecretListenerPermissionQuery {
+        SecretListenerPermissionQuery {
             namespace: key.namespace().to_owned(),
             group: key.group().to_owned(),
             data_id: key.data_id().to_owned(),
@@ -63,15 +63,15 @@ impl ListenerCheck {
     }
 
     /// Creates a permission check that covers the listeners that can receive a publish.
-    pub(in crate::service) fn for_publish(publish: &Publish) -> ListenerCheck {
-        ListenerCheck {
+    pub(in crate::service) fn for_publish(publish: &Publish) -> SecretListenerPermissionQuery {
+        SecretListenerPermissionQuery {
             rule: match &publish.version {
                 VersionSelector::Formal => None,
                 VersionSelector::Gray { rule, .. } => {
                     Some([rule.kind.as_str(), &rule.version, &rule.expression].map(str::to_owned))
                 }
             },
-            ..ListenerCheck::new(
+            ..SecretListenerPermissionQuery::new(
                 &publish.key,
                 publish.secrets.iter().map(|request| request.name.as_str()),
             )
@@ -130,7 +130,7 @@ impl SecretResolver {
 
     /// Notifies the listeners of a config on this node that must read it again. Returns their number.
     pub(in crate::service) fn notify_outdated_listeners(&self, key: &ConfigKey) -> usize {
-        self.push.notify_again(key, |watcher, seen| {
+        self.push.renotify_listeners(key, |watcher, seen| {
             self.served_md5_for_watcher(key, watcher).differs_from(seen)
         })
     }
@@ -166,7 +166,7 @@ impl SecretResolver {
     /// A listener may not read the config with these secrets.
     pub(in crate::service) async fn check_listeners(
         &self,
-        check: ListenerCheck,
+        check: SecretListenerPermissionQuery,
         warnings: &mut Vec<String>,
     ) -> Result<()> {
         let (mut count, mut addresses) = self.denied_listeners(&check).await;
@@ -198,7 +198,10 @@ impl SecretResolver {
 
     /// Handles [`PeerQuery::SecretListeners`]. Returns the number of listeners that would be denied, and some
     /// addresses.
-    pub(in crate::service) async fn denied_listeners(&self, check: &ListenerCheck) -> (usize, Vec<String>) {
+    pub(in crate::service) async fn denied_listeners(
+        &self,
+        check: &SecretListenerPermissionQuery,
+    ) -> (usize, Vec<String>) {
         // A permission may just have been granted through another node. Without a leader, the local state decides.
         self.access
             .catch_up_before_denial(&Credentials::default(), AccessDenied::NotAllowed)
@@ -220,7 +223,7 @@ impl SecretResolver {
         });
         let addresses = denied
             .iter()
-            .take(NAMED_LISTENERS_MAX)
+            .take(LISTENERS_IN_ERROR_MAX)
             .map(|(watcher, _)| watcher.ip().to_owned());
         (denied.len(), addresses.collect())
     }

@@ -20,7 +20,7 @@ const STORED_ALERTS_BYTES_MAX: usize = 8_192;
 const KNOWN_ALERTS_MAX: usize = 2_000;
 /// Maximum number of alert notifications that are queued for a webhook. Above this limit, the newest ones
 /// about services and logins are dropped.
-const QUEUED_NOTICES_MAX: usize = 5_000;
+const QUEUED_NOTIFICATIONS_MAX: usize = 5_000;
 
 /// A problem that is reported to webhooks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -68,7 +68,7 @@ impl Alert {
 /// A raised or resolved alert in a webhook message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct AlertNotice {
+pub(super) struct AlertNotification {
     #[serde(flatten)]
     pub(super) trouble: Alert,
     /// Whether the alert is resolved.
@@ -90,7 +90,7 @@ pub(super) struct WebhookAlerts {
     /// The active alerts, as the receiver will know them once it has accepted all queued notices.
     known: BTreeSet<Alert>,
     /// Alert notifications waiting to be sent, by priority, and then oldest first.
-    pub(super) waiting: Vec<AlertNotice>,
+    pub(super) waiting: Vec<AlertNotification>,
 }
 
 impl WebhookAlerts {
@@ -148,10 +148,10 @@ impl WebhookAlerts {
             .map(|trouble| (trouble, true))
             .chain(started.into_iter().map(|trouble| (trouble, false)));
         self.waiting
-            .extend(notices.map(|(trouble, is_over)| AlertNotice { trouble, is_over }));
+            .extend(notices.map(|(trouble, is_over)| AlertNotification { trouble, is_over }));
         self.waiting.sort_by_key(|notice| notice.trouble.priority_rank());
-        let left_out = self.waiting.len().saturating_sub(QUEUED_NOTICES_MAX);
-        self.waiting.truncate(QUEUED_NOTICES_MAX);
+        let left_out = self.waiting.len().saturating_sub(QUEUED_NOTIFICATIONS_MAX);
+        self.waiting.truncate(QUEUED_NOTIFICATIONS_MAX);
         left_out as u64
     }
 
@@ -195,7 +195,7 @@ mod tests {
 
     /// Simulates a successful delivery to a webhook for the namespace `prod`. Returns each alert's target,
     /// and whether it is resolved.
-    fn deliver_notices(
+    fn deliver_alert_notifications(
         problems: &mut WebhookAlerts,
         found: &AlertCheckResult,
         have_instances: bool,
@@ -222,8 +222,8 @@ mod tests {
         ]);
         let mut problems = WebhookAlerts::default();
         let started = [NODE, pay, "10.0.0.9"].map(|target| (target.to_owned(), false));
-        assert_eq!(deliver_notices(&mut problems, &found, false), started);
-        assert_eq!(deliver_notices(&mut problems, &found, false), []);
+        assert_eq!(deliver_alert_notifications(&mut problems, &found, false), started);
+        assert_eq!(deliver_alert_notifications(&mut problems, &found, false), []);
 
         // A new leader has an empty lost-service list, and has seen the node unreachable only once. It must
         // resolve neither alert.
@@ -232,13 +232,13 @@ mod tests {
             active: BTreeSet::new(),
             unreachable: BTreeSet::from([alert(WebhookEventKind::Node, NODE)]),
         };
-        assert_eq!(deliver_notices(&mut problems, &first_look, false), []);
+        assert_eq!(deliver_alert_notifications(&mut problems, &first_look, false), []);
         assert_eq!(
-            deliver_notices(&mut problems, &check_result_with_alerts([]), false),
+            deliver_alert_notifications(&mut problems, &check_result_with_alerts([]), false),
             [(NODE.to_owned(), true)]
         );
         assert_eq!(
-            deliver_notices(&mut problems, &check_result_with_alerts([]), true),
+            deliver_alert_notifications(&mut problems, &check_result_with_alerts([]), true),
             [(pay.to_owned(), true)]
         );
         assert_eq!(problems.alerts_to_persist(), Some(BTreeSet::new()));
@@ -253,7 +253,7 @@ mod tests {
         let mut problems = WebhookAlerts::default();
         for round in 0..4 {
             assert_eq!(
-                deliver_notices(
+                deliver_alert_notifications(
                     &mut problems,
                     &check_result_with_alerts(services(round * 1_000)),
                     false
@@ -264,7 +264,7 @@ mod tests {
             assert!(problems.known.len() <= KNOWN_ALERTS_MAX);
         }
         let logins =
-            (0..QUEUED_NOTICES_MAX).map(|number| alert(WebhookEventKind::Login, &number.to_string()));
+            (0..QUEUED_NOTIFICATIONS_MAX).map(|number| alert(WebhookEventKind::Login, &number.to_string()));
         let found = check_result_with_alerts(logins.chain([alert(WebhookEventKind::Node, NODE)]));
         assert_eq!(problems.update(&WebhookFilter::default(), &found, |_| false), 1);
         assert_eq!(problems.waiting[0].trouble.target, NODE);

@@ -10,7 +10,7 @@ use crate::service::peer_queries::PeerQuery;
 use engine::error::Result;
 
 /// Maximum number of delivery attempts that are kept per webhook.
-const ATTEMPTS_PER_HOOK_MAX: usize = 50;
+const ATTEMPTS_PER_WEBHOOK_MAX: usize = 50;
 
 /// An attempt to send a webhook message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -49,14 +49,14 @@ impl DeliveryAttemptLog {
             hook.clone_into(id);
             kept.clear();
         }
-        if kept.len() == ATTEMPTS_PER_HOOK_MAX {
+        if kept.len() == ATTEMPTS_PER_WEBHOOK_MAX {
             kept.pop_front();
         }
         kept.push_back(attempt);
     }
 
     /// Returns this node's delivery attempts for a webhook, for [`PeerQuery::Deliveries`].
-    pub(in crate::service) fn for_hook(&self, hook: &str) -> Vec<DeliveryAttempt> {
+    pub(in crate::service) fn for_webhook(&self, hook: &str) -> Vec<DeliveryAttempt> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let found = all.iter().filter(|(id, _)| id == hook);
         found.flat_map(|(_, kept)| kept.iter().cloned()).collect()
@@ -70,14 +70,14 @@ impl Webhooks {
     /// There is no webhook with this ID.
     pub async fn deliveries(&self, number: u32) -> Result<Vec<DeliveryAttempt>> {
         let id = self.require_webhook(number)?.id;
-        let mut all = self.attempts.for_hook(&id);
+        let mut all = self.attempts.for_webhook(&id);
         let others = self
             .peers
             .query_connected::<Vec<DeliveryAttempt>>(&PeerQuery::Deliveries(id))
             .await;
         all.extend(others.into_iter().flatten());
         all.sort_by_key(|attempt| std::cmp::Reverse(attempt.at_ms));
-        all.truncate(ATTEMPTS_PER_HOOK_MAX);
+        all.truncate(ATTEMPTS_PER_WEBHOOK_MAX);
         Ok(all)
     }
 }

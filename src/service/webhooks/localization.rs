@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::alerts::{Alert, AlertNotice};
+use super::alerts::{Alert, AlertNotification};
 use super::filter::WebhookEventKind;
 use domain::kinds::{Action, AuditSubject, StoredKind};
 use domain::state::Record;
@@ -95,7 +95,7 @@ impl Language {
     }
 
     /// Renders an alert as a sentence for a chat message.
-    pub(super) fn render_alert(self, notice: &AlertNotice) -> String {
+    pub(super) fn render_alert(self, notice: &AlertNotification) -> String {
         let Alert { kind, target, reason } = &notice.trouble;
         let wording = match (kind, notice.is_over) {
             (WebhookEventKind::Service, false) => {

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
-use super::alerts::AlertNotice;
+use super::alerts::AlertNotification;
 use super::localization::Language;
 use crate::service::base::node::ThisNode;
 use domain::kinds::{Action, AuditSubject, StoredKind};
@@ -36,7 +36,7 @@ pub(super) struct Message {
     changes: Vec<ReportedChange>,
     /// Alerts that were raised or resolved since the last message.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    troubles: Vec<AlertNotice>,
+    troubles: Vec<AlertNotification>,
 }
 
 /// A change as reported to a webhook. It never includes config content.
@@ -79,7 +79,7 @@ pub(super) fn changes_message(
     node: &ThisNode,
     records: &[(u64, Record)],
     offset: u64,
-    problems: &[AlertNotice],
+    problems: &[AlertNotification],
     missed: u64,
     now_ms: i64,
 ) -> Message {
@@ -203,7 +203,7 @@ mod tests {
             number,
             ..ReportedChange::default()
         };
-        let notice = |node: &&str| AlertNotice {
+        let notice = |node: &&str| AlertNotification {
             trouble: Alert {
                 kind: WebhookEventKind::Node,
                 target: (*node).to_owned(),

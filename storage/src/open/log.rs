@@ -11,7 +11,7 @@ use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, ReadError, StorageError};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
-use crate::journal::{self, DatabaseKind, JournalRepairs};
+use crate::journal::{self, DatabaseKind, JournalRepairPlan};
 use crate::log::{LogReader, LogScan, Wal, WalChange, entry_position};
 use crate::membership::{self, Memberships};
 use crate::platform;
@@ -159,7 +159,7 @@ impl OpenContext {
         Ok(journal::rewrite_newest_journal(&wal, &self.data_dir.faults)?)
     }
 
-    pub(super) fn truncate_journals(&mut self, scan: &JournalRepairs) -> Result<(), OpenError> {
+    pub(super) fn truncate_journals(&mut self, scan: &JournalRepairPlan) -> Result<(), OpenError> {
         for cut in &scan.torn {
             let copy = self.truncate_journal(cut, false)?;
             let (journal, reason, offset) = (cut.path.clone(), cut.reason, cut.offset);

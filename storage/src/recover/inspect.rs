@@ -10,7 +10,7 @@ use crate::data_dir::DataDir;
 use crate::database::DatabaseScan;
 use crate::dir::{self, FormatFile, Paths};
 use crate::error::{OpenError, StorageError};
-use crate::journal::{self, DatabaseKind, JournalRepairs};
+use crate::journal::{self, DatabaseKind, JournalRepairPlan};
 use crate::membership::{self, Memberships};
 use crate::snapshot::SnapshotFile;
 
@@ -22,9 +22,9 @@ pub struct Inspection {
     /// Contents of the log checkpoint file: the node's identity, vote and last fsynced log position.
     pub slots: CheckpointSlots,
     /// Result of scanning the fjall journal files of the log.
-    pub log: JournalRepairs,
+    pub log: JournalRepairPlan,
     /// Result of scanning the fjall journal files of the state tables.
-    pub state: JournalRepairs,
+    pub state: JournalRepairPlan,
     /// One message for each corrupt or missing table, manifest and snapshot.
     pub damage: Vec<String>,
     /// Whether a state table is missing, or so corrupt that none of its rows can be read.
@@ -220,7 +220,7 @@ fn fmt_checkpoint(f: &mut fmt::Formatter<'_>, mark: &LogCheckpoint, one_bad: boo
     )
 }
 
-fn fmt_journal_scan(f: &mut fmt::Formatter<'_>, name: &str, scan: &JournalRepairs) -> fmt::Result {
+fn fmt_journal_scan(f: &mut fmt::Formatter<'_>, name: &str, scan: &JournalRepairPlan) -> fmt::Result {
     writeln!(f, "{name}: intact WAL batches: {}", scan.batches)?;
     for cut in &scan.torn {
         let bytes = cut.ends_at.saturating_sub(cut.offset);

@@ -12,7 +12,7 @@ const MISSING: &str = "secret db does not exist in namespace test";
 #[test]
 fn copy_to_other_namespace_needs_its_own_secret() {
     let site = Site::start("");
-    let (app, route) = (site.create_application(), SDK_ROUTE.replace("prod", "test"));
+    let (app, route) = (site.create_application_user(), SDK_ROUTE.replace("prod", "test"));
     site.admin("config pull pulled -n prod", "");
     site.admin("backup backup", "");
     let commands = [
@@ -114,7 +114,7 @@ fn export_skips_config_unless_it_is_resolved() {
 #[test]
 fn restored_backup_needs_key_or_new_value() {
     let site = Site::start("");
-    let app = site.create_application();
+    let app = site.create_application_user();
     let fingerprint = site.json("secret ls -n prod", "")[0]["versions"][0]["key"]
         .as_str()
         .unwrap()
@@ -144,7 +144,7 @@ fn replica_copies_ciphertext_and_follows_rotation() {
         Site::start(""),
         Site::start_empty(TempDir::new().unwrap(), "RNACOS_ENABLE_OPEN_API_AUTH=true\n"),
     );
-    let app = replica.create_application();
+    let app = replica.create_application_user();
     site.admin("secret set unused -n prod", "x");
     replica.admin(&format!("follow rnacos {} -n prod", site.url()), "");
     wait_until_blocking("the config is copied", || {
@@ -168,7 +168,7 @@ fn replica_copies_ciphertext_and_follows_rotation() {
 #[test]
 fn live_migration_skips_config_and_adds_no_reference() {
     let (site, remote) = (Site::start(""), Site::start_empty(TempDir::new().unwrap(), ""));
-    let app = site.create_application();
+    let app = site.create_application_user();
     remote.admin("namespace add prod", "");
     remote.admin("config put theirs - -n prod", STORED);
     site.admin("config put ours - -n prod", "1");

@@ -12,12 +12,12 @@ use tempfile::TempDir;
 use super::md5;
 use super::site::{SDK_ROUTE, STORED, Site, VALUE, resolved};
 
-const SECOND_VALUE: &str = "second-marked-value-Wk27";
+const SECOND_SECRET_VALUE: &str = "second-marked-value-Wk27";
 
 /// Strings that must not leak: the secret values, their Base64 encodings at each alignment, and the MD5s of the
 /// resolved contents.
 fn markers() -> Vec<String> {
-    let markers = [VALUE, SECOND_VALUE].into_iter().flat_map(|value| {
+    let markers = [VALUE, SECOND_SECRET_VALUE].into_iter().flat_map(|value| {
         let encoded = (0..3).map(|skipped| STANDARD.encode(&value.as_bytes()[skipped..skipped + 15]));
         encoded.chain([value.to_owned(), md5(value), md5(&resolved(value))])
     });
@@ -25,16 +25,16 @@ fn markers() -> Vec<String> {
 }
 
 #[track_caller]
-fn assert_no_marker(place: &str, text: &str) {
+fn assert_no_secret_leak(place: &str, text: &str) {
     for marker in markers() {
         assert!(!text.contains(&marker), "{place} contains {marker}");
     }
 }
 
-fn assert_no_marker_in_files(path: &Path) {
+fn assert_no_secret_leak_in_files(path: &Path) {
     match fs::read_dir(path) {
-        Ok(entries) => entries.for_each(|entry| assert_no_marker_in_files(&entry.unwrap().path())),
-        Err(_) if path.is_file() => assert_no_marker(
+        Ok(entries) => entries.for_each(|entry| assert_no_secret_leak_in_files(&entry.unwrap().path())),
+        Err(_) if path.is_file() => assert_no_secret_leak(
             &path.to_string_lossy(),
             &String::from_utf8_lossy(&fs::read(path).unwrap()),
         ),
@@ -53,18 +53,23 @@ fn routes() -> impl Iterator<Item = (&'static str, &'static str)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_route_command_or_file_reveals_a_value() {
+async fn no_route_command_or_file_reveals_secret_value() {
     let site = Site::start("");
     let (app, editor) = (
-        site.create_application(),
+        site.create_application_user(),
         site.create_user("editor", &["prod:*:* rw", "prod:*:secret/* w"]),
     );
     let (mut outdated, mut current) = (site.connect(&app).await, site.connect(&app).await);
     outdated.listen("app.yaml", &md5(&resolved(VALUE))).await;
-    site.admin("secret set db -n prod", SECOND_VALUE);
+    site.admin("secret set db -n prod", SECOND_SECRET_VALUE);
     let proposal = site.json("secret set db -n prod --propose", VALUE)["proposal"].clone();
-    assert_eq!(current.query("app.yaml").await["content"], resolved(SECOND_VALUE));
-    current.listen("app.yaml", &md5(&resolved(SECOND_VALUE))).await;
+    assert_eq!(
+        current.query("app.yaml").await["content"],
+        resolved(SECOND_SECRET_VALUE)
+    );
+    current
+        .listen("app.yaml", &md5(&resolved(SECOND_SECRET_VALUE)))
+        .await;
     let listeners = site.json("config listeners app.yaml -n prod", "");
     assert_eq!(
         (&listeners["listening"], &listeners["current"]),
@@ -83,7 +88,7 @@ async fn no_route_command_or_file_reveals_a_value() {
         for (method, path) in routes().filter(|(method, path)| *method == "GET" || path.contains("export")) {
             for more in ["", "&show=all", "&search=blur", "&exportV2=true", "&all=true"] {
                 let response = site.send(token, method, &format!("{path}?{params}{more}"));
-                assert_no_marker(path, &format!("{} {:?}", response.body, response.content_md5));
+                assert_no_secret_leak(path, &format!("{} {:?}", response.body, response.content_md5));
                 successes += usize::from(response.status == 200);
             }
         }
@@ -102,18 +107,18 @@ async fn no_route_command_or_file_reveals_a_value() {
         "export zip export.zip -n prod",
         "export r-nacos export.data",
     ] {
-        assert_no_marker(command, &site.admin(command, ""));
+        assert_no_secret_leak(command, &site.admin(command, ""));
     }
     let Site { dir, node, .. } = site;
     node.stop();
-    assert_no_marker_in_files(dir.path());
+    assert_no_secret_leak_in_files(dir.path());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn correct_guess_gets_same_response_as_wrong_guess() {
     let site = Site::start("");
     let editor = site.create_user("editor", &["prod:*:* rw", "prod:*:secret/* w"]);
-    assert_eq!(site.read(&site.create_application()), Ok(resolved(VALUE)));
+    assert_eq!(site.read(&site.create_application_user()), Ok(resolved(VALUE)));
     let mut observed = Vec::new();
     for guess in [VALUE, "marked-value-Zq82"] {
         let (hash, mut sdk) = (md5(&resolved(guess)), site.connect(&editor).await);
@@ -167,7 +172,7 @@ fn backup_has_no_token_key_if_one_is_configured() {
             .contains("RNACOS_TOKEN_SECRET_KEY")
     );
     let site = Site::start(&setting);
-    let app = site.create_application();
+    let app = site.create_application_user();
     assert!(
         !site
             .admin("secret ls -n prod", "")

@@ -95,7 +95,7 @@ impl Site {
     }
 
     /// Creates a user who may read all configs and secrets.
-    pub(super) fn create_application(&self) -> String {
+    pub(super) fn create_application_user(&self) -> String {
         self.create_user("app", &["*:*:* r", "*:*:secret/* r"])
     }
 

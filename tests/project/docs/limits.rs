@@ -73,7 +73,7 @@ const NAME_LIMITS_TEMPLATE: &str = "\
 | secret name | {crates/domain/src/secret NAME_LENGTH_MAX} characters: letters, digits, `_`, `-`, `.` |
 | value of a secret | {crates/domain/src/secret VALUE_BYTES_MAX}; content with the values of its secrets, {crates/engine/src/settings CONTENT_BYTES_MAX} |
 | secrets of a config | {crates/domain/src/secret SECRETS_PER_CONFIG_MAX} |
-| versions of a secret | the newest {crates/domain/src/secret RECENT_VERSIONS}, and those that are released or pinned; {crates/domain/src/secret VERSIONS_MAX} in total |
+| versions of a secret | the newest {crates/domain/src/secret RETAINED_RECENT_VERSIONS}, and those that are released or pinned; {crates/domain/src/secret VERSIONS_MAX} in total |
 | key file for secrets | {crates/engine/src/secret_keys FILE_BYTES_MAX} |
 | configs in one long poll | {src/service/config/listen LISTENED_CONFIGS_MAX} |
 | patterns of a connection; names that match one | {src/service/fuzzy PATTERNS_MAX}; {crates/engine/src/push/patterns MATCHES_PER_PATTERN_MAX} |

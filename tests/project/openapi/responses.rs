@@ -6,7 +6,7 @@ use serde_json::json;
 use support::accounts::{self, PASSWORD, admin_token};
 use support::cluster::{Cluster, small_log_tuning};
 use support::grpc_node::Client;
-use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
+use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockOidcProvider};
 use support::test_server::TestServer;
 use support::wait::wait_until;
 
@@ -19,7 +19,7 @@ const CONFIG_KEY_QUERY: &str = "groupName=g&dataId=a";
 /// call.
 #[tokio::test(flavor = "multi_thread")]
 async fn responses_and_parameters_match_document() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let (backups, dns_port) = (
         tempfile::tempdir().expect("a directory"),
         support::ports::next_free_port(),
@@ -412,7 +412,7 @@ async fn check_sync_routes(api: &mut ValidatingClient, remote: &TestServer) {
 async fn check_external_account_routes(
     api: &mut ValidatingClient,
     server: &TestServer,
-    provider: &MockProvider,
+    provider: &MockOidcProvider,
 ) {
     provider.set_claims(json!({"sub": "1", "preferred_username": "ann"}));
     let redirect = server.get("/v3/auth/oidc/login?here=1").await;

@@ -59,7 +59,7 @@ impl Node {
     }
 }
 
-pub(crate) struct SimpleResponse {
+pub(crate) struct BufferedHttpResponse {
     pub status: u16,
     pub headers: http::HeaderMap,
     pub body: String,
@@ -79,11 +79,11 @@ impl Client {
         client
     }
 
-    pub(crate) async fn send(&self, method: &str, target: &str, form: &str) -> SimpleResponse {
+    pub(crate) async fn send(&self, method: &str, target: &str, form: &str) -> BufferedHttpResponse {
         with_timeout(target, self.send_on_new_connection(method, target, form)).await
     }
 
-    async fn send_on_new_connection(&self, method: &str, target: &str, form: &str) -> SimpleResponse {
+    async fn send_on_new_connection(&self, method: &str, target: &str, form: &str) -> BufferedHttpResponse {
         let socket = TcpStream::connect(self.address).await.expect("a connection");
         let (mut sender, connection) = http1::handshake(TokioIo::new(socket))
             .await
@@ -108,7 +108,7 @@ impl Client {
         let body = body.collect().await.expect("a whole body").to_bytes();
         drop(sender);
         drop(connection.await);
-        SimpleResponse {
+        BufferedHttpResponse {
             status: head.status.as_u16(),
             headers: head.headers,
             body: String::from_utf8_lossy(&body).into_owned(),
@@ -142,7 +142,9 @@ impl Client {
     /// Sends a long poll of thirty seconds. Returns the decoded body.
     pub(crate) async fn poll(&self, listening: &str) -> String {
         let client = self.with_header("long-pulling-timeout", "30000");
-        let response = client.send("POST", LISTENER_PATH, &poll_form(listening)).await;
+        let response = client
+            .send("POST", LISTENER_PATH, &build_long_poll_form(listening))
+            .await;
         assert_eq!(response.status, 200, "{}", response.body);
         decode_poll_result(&response.body)
     }
@@ -154,11 +156,13 @@ impl Client {
     }
 
     /// Sends a poll that returns immediately. If it waited, it would outlast the test's timeout.
-    pub(crate) async fn poll_without_waiting(&self, listening: &str) -> SimpleResponse {
+    pub(crate) async fn poll_without_waiting(&self, listening: &str) -> BufferedHttpResponse {
         let client = self
             .with_header("long-pulling-timeout", "600000")
             .with_header("long-pulling-timeout-no-hangup", "true");
-        client.send("POST", LISTENER_PATH, &poll_form(listening)).await
+        client
+            .send("POST", LISTENER_PATH, &build_long_poll_form(listening))
+            .await
     }
 
     /// Waits until this number of polls is waiting on this node.
@@ -173,11 +177,11 @@ impl Client {
 
 /// Creates an entry of `Listening-Configs` for a config of which the client has this content. An empty content means
 /// that it has none.
-pub(crate) fn listening_entry(data_id: &str, content: &str) -> String {
+pub(crate) fn listening_configs_entry(data_id: &str, content: &str) -> String {
     format!("{data_id}\u{2}g\u{2}{}\u{1}", md5(content))
 }
 
-/// Like `listening_entry`, but with a namespace.
+/// Like `listening_configs_entry`, but with a namespace.
 pub(crate) fn namespaced_listening_entry(namespace: &str, data_id: &str, content: &str) -> String {
     format!("{data_id}\u{2}g\u{2}{}\u{2}{namespace}\u{1}", md5(content))
 }
@@ -191,7 +195,7 @@ fn md5(content: &str) -> String {
 }
 
 /// Builds the form body of a poll.
-pub(crate) fn poll_form(listening: &str) -> String {
+pub(crate) fn build_long_poll_form(listening: &str) -> String {
     let listening = listening.replace('\u{1}', "%01").replace('\u{2}', "%02");
     format!("Listening-Configs={listening}")
 }

@@ -45,7 +45,7 @@ impl MockEntry {
 }
 
 #[derive(Debug, Default)]
-struct DirectoryState {
+struct MockLdapState {
     entries: Mutex<Vec<MockEntry>>,
     binds: AtomicUsize,
     searches: AtomicUsize,
@@ -57,22 +57,22 @@ struct DirectoryState {
 
 /// A running mock LDAP server.
 #[derive(Debug)]
-pub struct MockDirectory {
+pub struct MockLdapServer {
     pub address: SocketAddr,
-    shared: Arc<DirectoryState>,
+    shared: Arc<MockLdapState>,
     connections: JoinSet<()>,
 }
 
-impl MockDirectory {
+impl MockLdapServer {
     /// Starts a directory with the server's bind account and these entries.
-    pub async fn start_with_entries(entries: &[MockEntry]) -> MockDirectory {
-        MockDirectory::start_at_address("127.0.0.1:0".parse().expect("an address"), entries).await
+    pub async fn start_with_entries(entries: &[MockEntry]) -> MockLdapServer {
+        MockLdapServer::start_at_address("127.0.0.1:0".parse().expect("an address"), entries).await
     }
 
-    pub async fn start_at_address(address: SocketAddr, entries: &[MockEntry]) -> MockDirectory {
+    pub async fn start_at_address(address: SocketAddr, entries: &[MockEntry]) -> MockLdapServer {
         let listener = TcpListener::bind(address).await.expect("a free port");
         let address = listener.local_addr().expect("an address");
-        let shared = Arc::new(DirectoryState::default());
+        let shared = Arc::new(MockLdapState::default());
         let account = MockEntry::new(BIND_DN, PASSWORD, &[]);
         shared
             .entries
@@ -90,7 +90,7 @@ impl MockDirectory {
                 });
             }
         });
-        MockDirectory {
+        MockLdapServer {
             address,
             shared,
             connections,
@@ -122,7 +122,7 @@ impl MockDirectory {
     }
 }
 
-async fn serve(mut socket: TcpStream, shared: &DirectoryState) -> std::io::Result<()> {
+async fn serve(mut socket: TcpStream, shared: &MockLdapState) -> std::io::Result<()> {
     let open = shared.in_flight.fetch_add(1, SeqCst) + 1;
     shared.in_flight_max.fetch_max(open, SeqCst);
     let mut buffer = Vec::new();
@@ -153,7 +153,7 @@ async fn serve(mut socket: TcpStream, shared: &DirectoryState) -> std::io::Resul
     ended
 }
 
-fn bind(request: &[u8], shared: &DirectoryState) -> Vec<u8> {
+fn bind(request: &[u8], shared: &MockLdapState) -> Vec<u8> {
     shared.binds.fetch_add(1, SeqCst);
     let fields = split_elements(request);
     let (dn, password) = (decode_string(fields[1].1), decode_string(fields[2].1));
@@ -172,7 +172,7 @@ fn bind(request: &[u8], shared: &DirectoryState) -> Vec<u8> {
     encode_result(0x61, code)
 }
 
-fn search(request: &[u8], shared: &DirectoryState) -> Vec<Vec<u8>> {
+fn search(request: &[u8], shared: &MockLdapState) -> Vec<Vec<u8>> {
     shared.searches.fetch_add(1, SeqCst);
     let fields = split_elements(request);
     let (base, scope, limit) = (

@@ -51,20 +51,20 @@ struct ProviderState {
 
 /// A running mock OIDC provider.
 #[derive(Debug)]
-pub struct MockProvider {
+pub struct MockOidcProvider {
     pub address: SocketAddr,
     shared: Arc<ProviderState>,
     connections: JoinSet<()>,
 }
 
-impl MockProvider {
+impl MockOidcProvider {
     /// Starts a provider with a user, whose `sub` is `id-1`.
-    pub async fn start() -> MockProvider {
+    pub async fn start() -> MockOidcProvider {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("an address");
         let shared = Arc::new(ProviderState {
             issuer: format!("http://{address}"),
-            key: Mutex::new(("one".to_owned(), new_key())),
+            key: Mutex::new(("one".to_owned(), generate_signing_key())),
             claims: Mutex::new(json!({"preferred_username": "Ann", "name": "Ann Example"})),
             info: Mutex::new(json!({"sub": "id-1"})),
             replaced: Mutex::default(),
@@ -83,7 +83,7 @@ impl MockProvider {
                 });
             }
         });
-        MockProvider {
+        MockOidcProvider {
             address,
             shared,
             connections,
@@ -122,7 +122,7 @@ impl MockProvider {
 
     /// Signs with a new key from now on.
     pub fn rotate_signing_key(&self, id: &str) {
-        *self.shared.key.lock().unwrap() = (id.to_owned(), new_key());
+        *self.shared.key.lock().unwrap() = (id.to_owned(), generate_signing_key());
     }
 
     pub fn key_request_count(&self) -> usize {
@@ -257,7 +257,7 @@ pub fn unix_time_secs() -> u64 {
     u64::try_from(engine::clock::wall_ms() / 1_000).expect("a clock after 1970")
 }
 
-fn new_key() -> KeyPair {
+fn generate_signing_key() -> KeyPair {
     KeyPair::generate_for(&PKCS_ED25519).expect("a key")
 }
 

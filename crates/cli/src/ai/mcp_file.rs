@@ -9,7 +9,7 @@ use domain::model::{NamespaceId, address};
 pub(super) const SERVER_SPEC_FIELD: &str = "serverSpecification";
 const ENDPOINT_SPEC_FIELD: &str = "endpointSpecification";
 /// Maps field names in the input file to request parameters, except for [`SERVER_SPEC_FIELD`].
-const RELEASE_PARAM_FIELDS: [(&str, &str); 5] = [
+const MCP_PUBLISH_PARAM_FIELDS: [(&str, &str); 5] = [
     ("toolSpec", "toolSpecification"),
     ("toolSpecification", "toolSpecification"),
     ("resourceSpec", "resourceSpecification"),
@@ -36,14 +36,14 @@ pub(super) fn invalid_document(near: &str, reason: impl Into<String>) -> Invalid
 
 /// Parses the input of `rnacos mcp put` into the parameters of the release request, keyed by name.
 pub(super) fn read(mut given: JsonObject, namespace: &NamespaceId) -> Result<JsonObject, InvalidDocument> {
-    let mut parts = take_release_params(&mut given);
+    let mut parts = take_mcp_publish_params(&mut given);
     let mut server = match given.remove(SERVER_SPEC_FIELD) {
         Some(Value::Object(mut server)) => {
             parts.extend(given.remove_entry("createDraft"));
             if let Some(name) = given.keys().find(|name| *name != "mcpName") {
                 return Err(unknown_field_error(name));
             }
-            for (name, part) in take_release_params(&mut server) {
+            for (name, part) in take_mcp_publish_params(&mut server) {
                 parts.entry(name).or_insert(part);
             }
             server
@@ -102,8 +102,8 @@ pub(super) fn read(mut given: JsonObject, namespace: &NamespaceId) -> Result<Jso
     Ok(parts)
 }
 
-fn take_release_params(from: &mut JsonObject) -> JsonObject {
-    let parts = RELEASE_PARAM_FIELDS.map(|(name, sent)| Some((sent.to_owned(), from.remove(name)?)));
+fn take_mcp_publish_params(from: &mut JsonObject) -> JsonObject {
+    let parts = MCP_PUBLISH_PARAM_FIELDS.map(|(name, sent)| Some((sent.to_owned(), from.remove(name)?)));
     parts
         .into_iter()
         .flatten()
@@ -118,7 +118,7 @@ fn unknown_field_error(name: &str) -> InvalidDocument {
     invalid_document(name, reason)
 }
 
-/// Whether a field of the server specification is probably a misspelling of one of [`RELEASE_PARAM_FIELDS`].
+/// Whether a field of the server specification is probably a misspelling of one of [`MCP_PUBLISH_PARAM_FIELDS`].
 fn is_misspelled_field(name: &str) -> bool {
     let begins = ["tool", "resource", "endpoint"]
         .iter()

@@ -19,7 +19,7 @@ pub(crate) enum LimitCommand {
     /// Limits apply per client address and per node. Bursts of up to ten times the rate are allowed.
     Add {
         #[command(flatten)]
-        limit: NewLimit,
+        limit: ClientLimitArgs,
         #[command(flatten)]
         server: ConnectionArgs,
     },
@@ -36,7 +36,7 @@ pub(crate) enum LimitCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 #[command(group = ArgGroup::new("whom").required(true).multiple(true))]
 #[command(group = ArgGroup::new("figures").required(true).multiple(true))]
-pub(crate) struct NewLimit {
+pub(crate) struct ClientLimitArgs {
     /// Client IP address, or a CIDR range such as 10.0.7.0/24.
     #[arg(long, value_name = "NETWORK", group = "whom")]
     pub(crate) address: Option<String>,

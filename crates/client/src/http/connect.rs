@@ -14,7 +14,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
-use super::{HttpError, Result, Route, Url, first_success};
+use super::{HttpError, Result, Route, Url, first_successful_attempt};
 
 /// Delay before the next address of a host is tried in parallel, as RFC 8305 recommends.
 const CONNECTION_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
@@ -150,7 +150,7 @@ where
         }
     }
     let attempts = addresses.into_iter().map(connect).collect();
-    let opened = first_success(attempts, CONNECTION_ATTEMPT_DELAY).await;
+    let opened = first_successful_attempt(attempts, CONNECTION_ATTEMPT_DELAY).await;
     opened.map_err(|mut errors| {
         errors
             .pop()

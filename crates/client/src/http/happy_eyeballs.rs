@@ -12,7 +12,7 @@ use tokio::time::timeout;
 ///
 /// # Errors
 /// All attempts failed. The errors are in chronological order.
-pub async fn first_success<T, E>(
+pub async fn first_successful_attempt<T, E>(
     attempts: Vec<impl Future<Output = Result<T, E>>>,
     head_start: Duration,
 ) -> Result<T, Vec<E>> {
@@ -46,7 +46,7 @@ mod tests {
                 sleep(Duration::from_secs(seconds)).await;
                 if succeeds { Ok(number) } else { Err(number) }
             });
-        let outcome = first_success(attempts.collect(), Duration::from_secs(10)).await;
+        let outcome = first_successful_attempt(attempts.collect(), Duration::from_secs(10)).await;
         (outcome, begin.elapsed().as_secs())
     }
 

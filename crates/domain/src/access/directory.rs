@@ -7,7 +7,7 @@ use super::api_token::{ApiToken, TokenHash, token_name_from_user_name, token_use
 use super::external::{Account, ExternalLogin, ExternalUser};
 use super::password::PasswordHash;
 use super::resource::{Action, Actions, Kind, Resource, normalize_pattern};
-use super::secrets::{SecretsChange, TokenSecrets};
+use super::secrets::{SigningSecretsChange, TokenSecrets};
 use super::visibility::VisibilityFilter;
 use crate::model::wildcard::matches;
 
@@ -137,7 +137,7 @@ pub enum DirectoryEdit {
     /// Revokes an API token. Does nothing if the token does not exist.
     RevokeToken(Box<str>),
     /// Changes the token signing secrets.
-    ChangeSecrets(SecretsChange),
+    ChangeSecrets(SigningSecretsChange),
     /// Deletes the retired signing secrets that have expired by this Unix time, in seconds.
     PruneSecrets(u64),
     /// Records the first login of an external account, or a login with changed roles.
@@ -260,11 +260,11 @@ pub struct Directory {
     /// [`api_token`](super::api_token).
     token_names: HashMap<TokenHash, Arc<str>>,
     /// Names of the users with external accounts, by source and account ID.
-    pub(super) accounts: HashMap<Arc<str>, Arc<NamesById>>,
+    pub(super) accounts: HashMap<Arc<str>, Arc<UserNamesByAccountId>>,
 }
 
 /// User names by account ID.
-type NamesById = HashMap<Arc<str>, Arc<str>>;
+type UserNamesByAccountId = HashMap<Arc<str>, Arc<str>>;
 
 impl Directory {
     /// Computes the row changes that result from `edit`. `index` is the index of its Raft log entry.
@@ -326,7 +326,9 @@ impl Directory {
                 None => Vec::new(),
             }),
             DirectoryEdit::ChangeSecrets(change) => Ok(self.change_secrets(change, index)),
-            DirectoryEdit::PruneSecrets(now_s) if !self.secrets.has_expired_secret(*now_s) => Ok(Vec::new()),
+            DirectoryEdit::PruneSecrets(now_s) if !self.secrets.has_expired_signing_secret(*now_s) => {
+                Ok(Vec::new())
+            }
             DirectoryEdit::PruneSecrets(now_s) => Ok(vec![DirectoryChange::Secrets(Arc::new(
                 self.secrets.without_expired(*now_s),
             ))]),
@@ -383,7 +385,7 @@ impl Directory {
         })
     }
 
-    fn change_secrets(&self, change: &SecretsChange, index: u64) -> Vec<DirectoryChange> {
+    fn change_secrets(&self, change: &SigningSecretsChange, index: u64) -> Vec<DirectoryChange> {
         if self.secret.is_some() && self.secrets.is_up_to_date(&change.cluster, &change.configured) {
             return Vec::new();
         }
@@ -544,7 +546,7 @@ impl Directory {
     }
 
     /// The generated token signing secret, which is used if no secret is configured.
-    pub fn generated_secret(&self) -> Option<&Arc<str>> {
+    pub fn generated_signing_secret(&self) -> Option<&Arc<str>> {
         self.secret.as_ref()
     }
 

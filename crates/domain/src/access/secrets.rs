@@ -14,10 +14,10 @@
 use std::sync::Arc;
 
 /// Maximum number of configured signing secrets that the cluster stores. Part of the Raft log format.
-pub const CONFIGURED_SECRETS_MAX: usize = 8;
+pub const CONFIGURED_SIGNING_SECRETS_MAX: usize = 8;
 
 /// Maximum number of retired signing secrets; above this limit, the oldest are dropped. Part of the Raft log format.
-const RETIRED_SECRETS_MAX: usize = 16;
+const RETIRED_SIGNING_SECRETS_MAX: usize = 16;
 
 /// Maximum length of a signing secret in bytes.
 pub const SECRET_LENGTH_MAX: usize = 4_096;
@@ -48,7 +48,7 @@ pub struct RetiredSecret {
 /// A change of the stored signing secrets, proposed by a node whose settings or cluster name differ from the replicated
 /// state.
 #[derive(Clone, PartialEq, Eq)]
-pub struct SecretsChange {
+pub struct SigningSecretsChange {
     /// Name of the cluster.
     pub cluster: Box<str>,
     /// A newly generated signing secret for the cluster.
@@ -71,7 +71,7 @@ impl TokenSecrets {
     }
 
     /// Returns whether any retired signing secret has expired.
-    pub fn has_expired_secret(&self, now_s: u64) -> bool {
+    pub fn has_expired_signing_secret(&self, now_s: u64) -> bool {
         self.former.iter().any(|former| former.until_s <= now_s)
     }
 
@@ -79,7 +79,7 @@ impl TokenSecrets {
     /// cluster-generated secret; it is set only if the change replaces that secret.
     pub(super) fn with_change_applied(
         &self,
-        change: &SecretsChange,
+        change: &SigningSecretsChange,
         created: Option<&Arc<str>>,
         index: u64,
     ) -> TokenSecrets {
@@ -108,7 +108,7 @@ impl TokenSecrets {
                 until_s: change.until_s,
             }));
             former.retain(|former| !configured.contains(&former.secret));
-            let surplus = former.len().saturating_sub(RETIRED_SECRETS_MAX);
+            let surplus = former.len().saturating_sub(RETIRED_SIGNING_SECRETS_MAX);
             former.drain(..surplus);
         }
         TokenSecrets {
@@ -140,7 +140,7 @@ impl std::fmt::Debug for TokenSecrets {
 }
 
 /// Redacts the signing secrets.
-impl std::fmt::Debug for SecretsChange {
+impl std::fmt::Debug for SigningSecretsChange {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
             f,
@@ -164,7 +164,7 @@ mod tests {
         created: &str,
         set: &[&str],
     ) -> TokenSecrets {
-        let change = SecretsChange {
+        let change = SigningSecretsChange {
             cluster: cluster.into(),
             generated: "new".into(),
             configured: set.iter().map(|secret| (*secret).into()).collect(),
@@ -190,8 +190,8 @@ mod tests {
         let restored = secrets_after_change(&removed, "two", "made 5", &["c"]);
         assert!(retired_secrets(&restored).contains(&"a") && retired_secrets(&restored).contains(&"made 5"));
         assert!(
-            restored.has_expired_secret(GRACE_PERIOD_END_S)
-                && !restored.has_expired_secret(GRACE_PERIOD_END_S - 1)
+            restored.has_expired_signing_secret(GRACE_PERIOD_END_S)
+                && !restored.has_expired_signing_secret(GRACE_PERIOD_END_S - 1)
         );
         assert!(restored.without_expired(GRACE_PERIOD_END_S).former.is_empty());
     }
@@ -218,7 +218,7 @@ mod tests {
                 if turn % 2 == 0 { &["a"] } else { &[] },
             );
         }
-        assert_eq!(secrets.former.len(), RETIRED_SECRETS_MAX);
+        assert_eq!(secrets.former.len(), RETIRED_SIGNING_SECRETS_MAX);
         assert_eq!(retired_secrets(&secrets).last(), Some(&"made 99"));
     }
 }

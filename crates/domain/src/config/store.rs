@@ -660,7 +660,7 @@ mod tests {
     }
 
     #[test]
-    fn removed_config_leaves_all_indexes() {
+    fn deleted_config_is_removed_from_all_indexes() {
         let store = Store::default();
         let entry = entry("dev", "d", "x", 5);
         store.set_stable_version(&entry.key, Some(entry.clone()));

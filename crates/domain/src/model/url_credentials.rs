@@ -19,7 +19,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_scheme_host_and_path_remain() {
+    fn url_redaction_keeps_only_scheme_host_and_path() {
         for (url, expected) in [
             ("http://host:8848/nacos", "http://host:8848/nacos"),
             ("host:8848", "host:8848"),

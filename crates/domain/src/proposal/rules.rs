@@ -18,7 +18,7 @@ pub const EMERGENCY_ROLE: &str = "ROLE_EMERGENCY";
 
 /// Config groups that an approval rule covers only if it names them explicitly: first the groups that applications
 /// write to automatically, then those that represent prompts and skills.
-const EXPLICIT_ONLY_GROUPS: [&str; 9] = [
+const GROUPS_EXCLUDED_FROM_WILDCARDS: [&str; 9] = [
     "mapping",
     "mcp-server-versions",
     "mcp-server",
@@ -31,10 +31,10 @@ const EXPLICIT_ONLY_GROUPS: [&str; 9] = [
 ];
 
 /// The groups that rules must name to cover MCP servers, agents, prompts and skills.
-pub const AI_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(1).1;
+pub const AI_GROUPS: &[&str] = GROUPS_EXCLUDED_FROM_WILDCARDS.split_at(1).1;
 
 /// The groups that applications write to. Configs in a group named `prompt` or `skill` are ordinary configs.
-const APPLICATION_WRITTEN_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(7).0;
+const APPLICATION_WRITTEN_GROUPS: &[&str] = GROUPS_EXCLUDED_FROM_WILDCARDS.split_at(7).0;
 
 /// Maximum number of names in each list of a [`RulesPreview`].
 const PREVIEW_NAMES_MAX: usize = 100;
@@ -136,7 +136,7 @@ impl RulesPreview {
                 |rule: &&Rule| rule.approvals > 0 && rule.covers_resources == Kind::parse(group).is_some();
             rules.iter().filter(covers).any(|rule| rule.group_name == group)
         };
-        outlook.left_open = EXPLICIT_ONLY_GROUPS
+        outlook.left_open = GROUPS_EXCLUDED_FROM_WILDCARDS
             .into_iter()
             .filter(|group| !is_named(group))
             .collect();

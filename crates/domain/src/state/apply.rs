@@ -626,7 +626,7 @@ impl State {
         let day = append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship);
         self.trim_from.rewind_to_day(day);
         if audit::is_config_change_audited(&edit, formal.as_deref(), &grays, self.level) {
-            let md5s = changed_md5s(&edit.after, formal.as_deref(), &grays);
+            let md5s = md5s_before_and_after(&edit.after, formal.as_deref(), &grays);
             let record = audit::config_change_record(&edit.history, md5s, self.level);
             self.append_audit_row(pending, record);
         }
@@ -985,7 +985,7 @@ pub(super) fn allocate_ids(index: Index, position: u64) -> ConfigAndHistoryIds {
 }
 
 /// Returns the MD5s of the affected config version before and after a change.
-fn changed_md5s(
+fn md5s_before_and_after(
     after: &VersionsAfterChange,
     formal: Option<&Entry>,
     grays: &GrayVersions,

@@ -183,7 +183,11 @@ pub fn has_secret((table, key, row): &Row) -> Result<bool, RowError> {
 
 /// Converts a backup row into the row to store in a new cluster, whose log begins at `point` with the given membership.
 /// `now_ms` is the time of the restore.
-pub fn restored_row(row: &Row, (point, configuration): (LogPosition, &Configuration), now_ms: u64) -> Bytes {
+pub fn backup_row_to_stored_row(
+    row: &Row,
+    (point, configuration): (LogPosition, &Configuration),
+    now_ms: u64,
+) -> Bytes {
     match row {
         (row_codec::FEATURE_LEVEL, _, row) => match row_codec::read_feature_level(row.clone()) {
             Ok(level) => row_codec::encode_feature_level(level, now_ms),

@@ -238,12 +238,12 @@ async fn dial_with_tokens(
                 credentials
                     .token
                     .dial_hints()
-                    .record_accepted_secret(address, place);
+                    .record_accepted_token(address, place);
                 return Ok(dialled);
             }
             Err(error) => {
                 // The peer may be restarting with the new cluster token, so try that token first next time.
-                credentials.token.dial_hints().record_accepted_secret(address, 0);
+                credentials.token.dial_hints().record_accepted_token(address, 0);
                 return Err(error);
             }
         }

@@ -33,7 +33,7 @@ impl DialHints {
     }
 
     /// Records that a connection was established with the cluster token at this index.
-    pub(super) fn record_accepted_secret(&self, address: &str, secret: usize) {
+    pub(super) fn record_accepted_token(&self, address: &str, secret: usize) {
         self.update(address, |place| place.secret_index = secret);
     }
 
@@ -92,7 +92,7 @@ mod tests {
     fn address_count_is_limited() {
         let known = DialHints::default();
         for port in 0..3 * CACHED_ADDRESSES_MAX {
-            known.record_accepted_secret(&format!("a:{port}"), 1);
+            known.record_accepted_token(&format!("a:{port}"), 1);
             assert!(known.lock().len() <= CACHED_ADDRESSES_MAX);
             assert_eq!(known.get(&format!("a:{port}")).secret_index, 1);
         }

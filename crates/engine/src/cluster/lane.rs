@@ -264,7 +264,7 @@ impl Lane {
         let write = async {
             // `_send` must stay alive: HTTP/2 closes a connection that has no handles left.
             let (_send, response, mut stream) = open_stream(send, RAFT_PATH).await?;
-            let reply = watch_stream_response(response);
+            let reply = wait_for_raft_stream_end(response);
             tokio::pin!(reply);
             tokio::select! {
                 biased;
@@ -388,7 +388,7 @@ pub(super) async fn ping_until_timeout(mut pings: PingPong, every: Duration, wit
 
 /// Waits for the end of the raft stream. The peer sends response headers when it accepts the stream and closes the
 /// response when the stream ends. Any other response is a rejection.
-async fn watch_stream_response(response: ResponseFuture) -> Result<(), StreamError> {
+async fn wait_for_raft_stream_end(response: ResponseFuture) -> Result<(), StreamError> {
     let response = response.await?;
     if !is_peer_response(response.status(), response.headers()) {
         return Err(StreamError::Ended);

@@ -84,18 +84,21 @@ impl ClusterToken {
 
     /// Creates the token of a CLI command from the settings. Blocks on disk I/O.
     pub fn for_cli_command(settings: &settings::Cluster) -> ClusterToken {
-        ClusterToken::from_settings(settings, settings.peer_tls.as_ref().map(Connector::for_command))
+        ClusterToken::from_settings(
+            settings,
+            settings.peer_tls.as_ref().map(Connector::for_cli_client),
+        )
     }
 
     fn from_settings(settings: &settings::Cluster, tls: Option<Connector>) -> ClusterToken {
         let token = settings.token.as_ref();
         let quoted = token.and_then(settings::Secret::expose_quoted);
         let new = ClusterToken::new(token.map(settings::Secret::expose).unwrap_or_default());
-        ClusterToken { tls, ..new }.with_quoted_alternative(quoted)
+        ClusterToken { tls, ..new }.with_legacy_quoted_token(quoted)
     }
 
     /// Also accepts the token with its surrounding quotes, which earlier versions treated as part of it.
-    fn with_quoted_alternative(self, quoted: Option<&str>) -> ClusterToken {
+    fn with_legacy_quoted_token(self, quoted: Option<&str>) -> ClusterToken {
         let Some(quoted) = quoted else {
             return self;
         };
@@ -350,7 +353,7 @@ mod tests {
             );
         }
         assert!(secrets("").is_empty());
-        let quoted = ClusterToken::new("a-secret").with_quoted_alternative(Some("'a-secret'"));
+        let quoted = ClusterToken::new("a-secret").with_legacy_quoted_token(Some("'a-secret'"));
         assert_eq!(
             (quoted.secret_count(), quoted.secret_indices_to_try("a:1")),
             (1, vec![0, 1])
@@ -364,9 +367,9 @@ mod tests {
     fn accepted_token_is_tried_first_unless_rotated_out() {
         let token = ClusterToken::new("new-secret,old-secret");
         assert_eq!(token.secret_indices_to_try("a:1"), [0, 1, 2]);
-        token.dial_hints().record_accepted_secret("a:1", 1);
+        token.dial_hints().record_accepted_token("a:1", 1);
         assert_eq!(token.secret_indices_to_try("a:1"), [0, 1, 2]);
-        token.dial_hints().record_accepted_secret("a:1", 2);
+        token.dial_hints().record_accepted_token("a:1", 2);
         assert_eq!(
             (
                 token.secret_indices_to_try("a:1"),

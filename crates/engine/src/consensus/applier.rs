@@ -172,7 +172,7 @@ impl ApplierWorker {
 
     /// Whether the state machine data is corrupt. The log is then not compacted, since it may be needed for a rebuild.
     fn is_state_corrupt(&self) -> bool {
-        self.parts.state.tables().verifier().is_state_damaged()
+        self.parts.state.tables().verifier().has_corrupt_state_file()
     }
 
     fn apply_batch(&mut self, entries: &[Entry]) -> Result<(), String> {

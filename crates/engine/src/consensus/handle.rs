@@ -119,7 +119,7 @@ impl Handle {
     /// # Cancel safety
     /// If the future is dropped, the write may still happen.
     pub async fn propose(&self, command: Command, deadline: Instant) -> Result<Outcome, ProposeError> {
-        self.propose_by(None, command, deadline).await
+        self.propose_with_author(None, command, deadline).await
     }
 
     /// Like [`Handle::propose`], and records the author in the log. Recording an author requires
@@ -127,22 +127,22 @@ impl Handle {
     ///
     /// # Errors
     /// Same as [`Handle::propose`].
-    pub async fn propose_by(
+    pub async fn propose_with_author(
         &self,
         author: Option<Author>,
         command: Command,
         deadline: Instant,
     ) -> Result<Outcome, ProposeError> {
-        self.propose_checked(author.as_ref(), None, &command, deadline)
+        self.propose_with_access_revision(author.as_ref(), None, &command, deadline)
             .await
     }
 
-    /// Like [`Handle::propose_by`], but also records the [access revision](domain::state::Envelope::access_revision) at
-    /// which permissions were checked.
+    /// Like [`Handle::propose_with_author`], but also records the [access
+    /// revision](domain::state::Envelope::access_revision) at which permissions were checked.
     ///
     /// # Errors
     /// Same as [`Handle::propose`].
-    pub async fn propose_checked(
+    pub async fn propose_with_access_revision(
         &self,
         author: Option<&Author>,
         access_revision: Option<u64>,

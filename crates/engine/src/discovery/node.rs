@@ -16,7 +16,7 @@ use super::naming_loader::{NamingDataLoader, NamingLoadState};
 use super::network::{FORWARD_TIMEOUT, PendingForwards};
 use super::record_file::{RecordFileWriter, SavedRecords, newest_record_timestamp};
 use super::response_cache::ResponseCache;
-use super::watermark::{PreviousRun, RestartInfo, TimestampWatermark};
+use super::watermark::{PreviousRun, SavedRegistryClock, TimestampWatermark};
 use crate::capacity::{Capacity, LOCAL_RECORD_CAPACITY_MIN};
 use crate::clock;
 use crate::cluster::{Link, LinkKind, Links};
@@ -673,12 +673,12 @@ impl Discovery {
         true
     }
 
-    fn pending_watermark_update(&self) -> Option<RestartInfo> {
+    fn pending_watermark_update(&self) -> Option<SavedRegistryClock> {
         let known = self.restart_info();
         self.lock_watermark().is_rewrite_due(known).then_some(known)
     }
 
-    fn restart_info(&self) -> RestartInfo {
+    fn restart_info(&self) -> SavedRegistryClock {
         let (times, in_use) = {
             let shared = self.lock();
             let registry = &shared.registry;
@@ -687,7 +687,7 @@ impl Discovery {
             (registry.logical_times(self.now_ms()), in_use)
         };
         let wall_ms = u64::try_from(clock::wall_ms()).unwrap_or_default();
-        RestartInfo {
+        SavedRegistryClock {
             lists_ms: times.lists.0,
             ahead_ms: times.records.0.saturating_sub(wall_ms),
             in_use,
@@ -695,7 +695,7 @@ impl Discovery {
     }
 
     /// Writes a higher upper bound for the logical timestamps to disk. Blocks.
-    fn renew_watermark(&self, known: RestartInfo) {
+    fn renew_watermark(&self, known: SavedRegistryClock) {
         self.in_use_recorded.store(known.in_use, Ordering::Relaxed);
         self.lock_watermark().renew(known);
     }

@@ -28,7 +28,7 @@ pub(super) struct PreviousRun {
 
 /// Registry clock state that is persisted across restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct RestartInfo {
+pub(super) struct SavedRegistryClock {
     /// Current time of the logical clock for instance lists.
     pub(super) lists_ms: u64,
     /// How far the logical clock for operations is ahead of the wall clock, in milliseconds. This happens if other
@@ -97,7 +97,7 @@ impl TimestampWatermark {
 
     /// True if the file has to be rewritten. If the node no longer has any instances, recording that can wait until the
     /// next regular write.
-    pub(super) fn is_rewrite_due(&self, known: RestartInfo) -> bool {
+    pub(super) fn is_rewrite_due(&self, known: SavedRegistryClock) -> bool {
         known.lists_ms + WATERMARK_RENEWAL_MARGIN_MS >= self.stored.reserved
             || (known.in_use && !self.stored.in_use)
             || known.ahead_ms.abs_diff(self.stored.ahead_ms) > CLOCK_OFFSET_TOLERANCE_MS
@@ -105,19 +105,19 @@ impl TimestampWatermark {
 
     /// Lowers the high-water mark to the last assigned timestamp on shutdown. Otherwise every graceful restart would
     /// move the logical clock further ahead of the wall clock. Blocks.
-    pub(super) fn lower_to_last_timestamp(&mut self, known: RestartInfo) {
+    pub(super) fn lower_to_last_timestamp(&mut self, known: SavedRegistryClock) {
         // The clients may have been disconnected already. They register again after the restart.
         let in_use = known.in_use || self.stored.in_use;
-        self.write(known.lists_ms + 1, RestartInfo { in_use, ..known });
+        self.write(known.lists_ms + 1, SavedRegistryClock { in_use, ..known });
     }
 
     /// Raises the high-water mark. Blocks. If the write fails, clients can still register, and the write is retried.
     /// Timestamps then increase across a restart only if the wall clock does.
-    pub(super) fn renew(&mut self, known: RestartInfo) {
+    pub(super) fn renew(&mut self, known: SavedRegistryClock) {
         self.write(known.lists_ms + WATERMARK_LEAD_MS, known);
     }
 
-    fn write(&mut self, reserved: u64, known: RestartInfo) {
+    fn write(&mut self, reserved: u64, known: SavedRegistryClock) {
         let wanted = Watermark {
             reserved,
             in_use: known.in_use,
@@ -152,7 +152,7 @@ mod tests {
         let left = TimestampWatermark::open(file.clone(), 1_000_000).unwrap();
         assert_eq!((left.floor, left.expects_clients), (1_000_000, false));
         let mut reserve = left.watermark;
-        let known = |lists_ms, in_use| RestartInfo {
+        let known = |lists_ms, in_use| SavedRegistryClock {
             lists_ms,
             ahead_ms: 7,
             in_use,
@@ -166,7 +166,7 @@ mod tests {
         assert!(!reserve.is_rewrite_due(known(1_050_000, true)));
         assert!(!reserve.is_rewrite_due(known(1_050_000, false)));
         assert!(reserve.is_rewrite_due(known(1_070_000, true)));
-        let moved = RestartInfo {
+        let moved = SavedRegistryClock {
             ahead_ms: 600,
             ..known(1_050_000, true)
         };
@@ -201,7 +201,7 @@ mod tests {
             assert!(left.floor <= wall_ms + 1, "{} at {wall_ms}", left.floor);
             let mut reserve = left.watermark;
             wall_ms += 15;
-            let last = RestartInfo {
+            let last = SavedRegistryClock {
                 lists_ms: left.floor + 10,
                 ahead_ms: 0,
                 in_use: false,

@@ -118,7 +118,7 @@ pub fn decode_message(frame: Bytes) -> Result<Option<Message>, WireError> {
             known_revision: hello
                 .knows_origin
                 .map(|origin| (origin_from_wire(origin), Revision(hello.knows_revision))),
-            incomplete: incomplete_data_from_wire(hello.lacks, hello.awaits_ms),
+            incomplete: incomplete_registry_status_from_wire(hello.lacks, hello.awaits_ms),
         },
         Wire::Changes(batch) => Message::Changes(Arc::new(Batch {
             origin: required_origin_from_wire(batch.origin)?,
@@ -138,7 +138,7 @@ pub fn decode_message(frame: Bytes) -> Result<Option<Message>, WireError> {
                 .map(origin_digest_from_wire)
                 .collect::<Result<_, _>>()?,
             times: logical_times_from_wire(verify.clock, verify.acts_clock),
-            incomplete: incomplete_data_from_wire(verify.lacks, verify.awaits_ms),
+            incomplete: incomplete_registry_status_from_wire(verify.lacks, verify.awaits_ms),
             resync: verify.begin_again,
         },
         Wire::Alive(alive) => Message::Heartbeat {
@@ -253,7 +253,10 @@ fn logical_times_from_wire(lists: u64, records: u64) -> LogicalTimes {
     }
 }
 
-fn incomplete_data_from_wire(lacks: bool, remaining_wait_ms: u64) -> Option<IncompleteRegistryStatus> {
+fn incomplete_registry_status_from_wire(
+    lacks: bool,
+    remaining_wait_ms: u64,
+) -> Option<IncompleteRegistryStatus> {
     lacks.then_some(IncompleteRegistryStatus { remaining_wait_ms })
 }
 

@@ -268,7 +268,7 @@ async fn prepare_socket(
             "the client uses TLS, but this node has no certificate (RNACOS_GRPC_TLS_CERT_FILE)",
         ));
     };
-    let accepted = tls.accept_node_or_client(stream).await?;
+    let accepted = tls.accept_peer_or_client(stream).await?;
     line.is_missing_certificate
         .store(!accepted.is_for_clients, Ordering::Relaxed);
     Ok(ConnectionStreamKind::Tls(Box::new(accepted.stream)))

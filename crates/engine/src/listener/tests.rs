@@ -28,7 +28,7 @@ async fn peers_may_use_plaintext_when_clients_need_tls() {
     };
     let tls = Tls::load(files, Protocol::Http2)
         .expect("a certificate")
-        .with_required(true);
+        .with_tls_required(true);
     let server = TestListener::start_with_tls(Limits::default(), Arc::new(UnimplementedHandler), Some(tls));
     let mut client = server.connect().await;
     assert_eq!(request_grpc_status(&mut client, None).await, "7");

@@ -346,7 +346,7 @@ impl ConfigPush {
 
     /// Notifies the listeners of a config again. `is_wanted` selects them by client and by the version that the client
     /// has. Returns the number of notified clients.
-    pub fn notify_again(
+    pub fn renotify_listeners(
         &self,
         key: &ConfigKey,
         is_wanted: impl Fn(&ConfigWatcher, ClientConfigVersion) -> bool,

@@ -51,7 +51,7 @@ impl Company {
     }
 
     /// True if a setting maps external groups to this role.
-    pub fn names_role(&self, role: &str) -> bool {
+    pub fn has_group_mapping_for_role(&self, role: &str) -> bool {
         let ldap = self.ldap.iter().map(|ldap| &ldap.roles);
         let oidc = self.oidc.iter().map(|oidc| &oidc.roles);
         ldap.chain(oidc).any(|roles| roles.contains_role(role))

@@ -11,12 +11,12 @@ pub struct Proxy {
     /// The proxy URL, which may contain a password.
     pub url: Secret,
     /// Hosts that bypass the proxy; `None` if not configured.
-    pub direct: Option<DirectHosts>,
+    pub direct: Option<NoProxyHosts>,
 }
 
 /// A list in the form of the environment variable `NO_PROXY`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DirectHosts(Vec<(HostPattern, Option<u16>)>);
+pub struct NoProxyHosts(Vec<(HostPattern, Option<u16>)>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum HostPattern {
@@ -48,11 +48,11 @@ impl Proxy {
 }
 
 /// Parses names, addresses and networks, separated by commas or spaces.
-pub(super) fn parse_no_proxy(text: &str) -> value::ParseResult<DirectHosts> {
+pub(super) fn parse_no_proxy(text: &str) -> value::ParseResult<NoProxyHosts> {
     let entries = text.split([',', ' ']).filter(|text| !text.is_empty());
     let entries = entries.map(parse_no_proxy_entry).collect::<Option<_>>();
     let expected = "expected a comma-separated list of host names, IP addresses and CIDR ranges, such as example.com,10.0.0.0/8";
-    entries.map(DirectHosts).ok_or_else(|| expected.to_owned())
+    entries.map(NoProxyHosts).ok_or_else(|| expected.to_owned())
 }
 
 fn parse_no_proxy_entry(text: &str) -> Option<(HostPattern, Option<u16>)> {

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use tracing::warn;
 
 /// First line of a file with a saved copy of certificates.
-const COPY_HEADER: &[u8] = b"rnacos certificate 1";
+const FALLBACK_CERT_FILE_HEADER: &[u8] = b"rnacos certificate 1";
 
 /// Contents of a file, with its name.
 pub(super) type NamedFileContent = (PathBuf, Vec<u8>);
@@ -67,7 +67,7 @@ fn write_atomically(copy: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 fn encode(contents: &[NamedFileContent]) -> Vec<u8> {
-    let mut bytes = [COPY_HEADER, b"\n"].concat();
+    let mut bytes = [FALLBACK_CERT_FILE_HEADER, b"\n"].concat();
     for (file, content) in contents {
         bytes.extend_from_slice(format!("{} ", content.len()).as_bytes());
         bytes.extend_from_slice(file.as_os_str().as_encoded_bytes());
@@ -99,7 +99,7 @@ fn decode(bytes: &[u8]) -> Option<Vec<NamedFileContent>> {
         rest = after;
         contents.push((file, content.to_vec()));
     }
-    (head == COPY_HEADER && rest.is_empty()).then_some(contents)
+    (head == FALLBACK_CERT_FILE_HEADER && rest.is_empty()).then_some(contents)
 }
 
 fn split_at_byte(bytes: &[u8], at: u8) -> Option<(&[u8], &[u8])> {

@@ -67,7 +67,7 @@ impl Connector {
 
     /// Creates the connector for a CLI command. The command may run as a user who cannot read the private key, and does
     /// not need it to reach nodes of this version. Blocks on disk I/O.
-    pub fn for_command(settings: &PeerTls) -> Connector {
+    pub fn for_cli_client(settings: &PeerTls) -> Connector {
         let own = settings.certificate.clone().and_then(|(certificates, key)| {
             let files = vec![certificates.clone(), key.clone()];
             Reloadable::load(files, move || CertificateKeyPair::read(&certificates, &key)).ok()

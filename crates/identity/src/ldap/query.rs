@@ -21,7 +21,7 @@ use super::connection::{
 };
 use super::groups::{ConfiguredGroups, MEMBER_OF};
 use crate::SetupError;
-use client::http::{Tls, TlsFiles, first_success};
+use client::http::{Tls, TlsFiles, first_successful_attempt};
 use domain::access::{Account, ExternalLogin, ExternalUser, LDAP_LOGIN_SOURCE};
 use engine::clock;
 use engine::settings::{self, LdapLogin, LdapUrl};
@@ -171,11 +171,13 @@ impl LdapClient {
                     .map_err(|reason| format!("{url}: {reason}"))
             });
         }
-        let (at, response) = first_success(attempts, share).await.map_err(|mut failures| {
-            // Sort the failures, so that the error message is stable: each distinct message is logged.
-            failures.sort_unstable();
-            failures.join("; ")
-        })?;
+        let (at, response) = first_successful_attempt(attempts, share)
+            .await
+            .map_err(|mut failures| {
+                // Sort the failures, so that the error message is stable: each distinct message is logged.
+                failures.sort_unstable();
+                failures.join("; ")
+            })?;
         self.preferred_server.store(at, Ordering::Relaxed);
         Ok(response)
     }

@@ -5,11 +5,11 @@ use std::convert::Infallible;
 use super::*;
 use engine::settings::Settings;
 use support::mock_ldap::{
-    BASE_DN, BIND_DN, MockDirectory, MockEntry, PASSWORD, UNAVAILABLE_BACKEND_PASSWORD,
+    BASE_DN, BIND_DN, MockEntry, MockLdapServer, PASSWORD, UNAVAILABLE_BACKEND_PASSWORD,
 };
 
 /// Creates an authenticator for the directory, with additional settings.
-fn test_authenticator(directory: &MockDirectory, more: &[(&str, &str)]) -> LdapAuthenticator {
+fn test_authenticator(directory: &MockLdapServer, more: &[(&str, &str)]) -> LdapAuthenticator {
     let url = format!("ldap://{}", directory.address);
     let settings = [
         ("RNACOS_LDAP_URL", url.as_str()),
@@ -80,7 +80,7 @@ async fn login_returns_account_and_mapped_roles() {
         // A group with the same `cn` in a subtree where an unprivileged user could create it.
         MockEntry::new(&format!("cn=ops,ou=mine,{BASE_DN}"), "", &[]),
     ];
-    let directory = MockDirectory::start_with_entries(&entries).await;
+    let directory = MockLdapServer::start_with_entries(&entries).await;
     let logins = test_authenticator(&directory, &[]);
     let (verdict, login) = try_login(&logins, "ANN", "password of 1").await;
     let login = login.expect("a login");
@@ -103,7 +103,7 @@ async fn groups_are_found_by_member_search() {
         group_entry("inner", "member", &[&format!("uid=1,ou=people,{BASE_DN}")]),
         group_entry("ops", "member", &[&group_dn("inner")]),
     ];
-    let directory = MockDirectory::start_with_entries(&entries).await;
+    let directory = MockLdapServer::start_with_entries(&entries).await;
     let by_filter = test_authenticator(&directory, &[("RNACOS_LDAP_GROUP_FILTER", "(member=%s)")]);
     let (_, login) = try_login(&by_filter, "ann", "password of 1").await;
     assert_eq!(roles(&login.expect("a login")), ["ROLE_ADMIN"]);
@@ -126,7 +126,7 @@ async fn groups_are_found_by_member_search() {
 /// The mock LDAP server, like many real ones, accepts a bind without a password for any name.
 #[tokio::test]
 async fn empty_password_is_rejected() {
-    let directory = MockDirectory::start_with_entries(&[user_entry("ann", "1", &["ops"])]).await;
+    let directory = MockLdapServer::start_with_entries(&[user_entry("ann", "1", &["ops"])]).await;
     for more in [
         &[][..],
         &[("RNACOS_LDAP_USER_DN", "uid=%s,ou=people,dc=example,dc=com")],
@@ -146,7 +146,7 @@ async fn empty_password_is_rejected() {
 async fn filter_and_dn_metacharacters_are_escaped() {
     let odd = "a*(b)\\,+李";
     let directory =
-        MockDirectory::start_with_entries(&[user_entry(odd, "1", &["ops"]), user_entry("bob", "2", &[])])
+        MockLdapServer::start_with_entries(&[user_entry(odd, "1", &["ops"]), user_entry("bob", "2", &[])])
             .await;
     let logins = test_authenticator(&directory, &[]);
     let (verdict, login) = try_login(&logins, odd, "password of 1").await;
@@ -173,7 +173,7 @@ async fn filter_and_dn_metacharacters_are_escaped() {
 #[tokio::test]
 async fn name_must_match_exactly_one_entry() {
     let directory =
-        MockDirectory::start_with_entries(&[user_entry("ann", "1", &[]), user_entry("Ann", "2", &["ops"])])
+        MockLdapServer::start_with_entries(&[user_entry("ann", "1", &[]), user_entry("Ann", "2", &["ops"])])
             .await;
     let found = test_authenticator(&directory, &[]);
     for id in ["1", "2"] {
@@ -208,7 +208,7 @@ async fn name_must_match_exactly_one_entry() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn identical_logins_query_once() {
-    let directory = MockDirectory::start_with_entries(&[user_entry("shop", "1", &[])]).await;
+    let directory = MockLdapServer::start_with_entries(&[user_entry("shop", "1", &[])]).await;
     let logins = Arc::new(test_authenticator(&directory, &[]));
     // The expected query counts include a lookup of the group search base, made on the first login that yields no role.
     for (password, expected, queries) in [
@@ -231,7 +231,7 @@ async fn concurrent_queries_are_limited() {
     let people: Vec<_> = (0..100)
         .map(|id| user_entry(&format!("u{id}"), &id.to_string(), &[]))
         .collect();
-    let directory = MockDirectory::start_with_entries(&people).await;
+    let directory = MockLdapServer::start_with_entries(&people).await;
     let logins = Arc::new(test_authenticator(&directory, &[]));
     let mut all = tokio::task::JoinSet::new();
     for id in 0..100 {
@@ -253,7 +253,7 @@ async fn concurrent_queries_are_limited() {
 #[tokio::test]
 async fn cached_users_log_in_during_outage() {
     let entries = [user_entry("ann", "1", &["ops"]), user_entry("bob", "2", &[])];
-    let directory = MockDirectory::start_with_entries(&entries).await;
+    let directory = MockLdapServer::start_with_entries(&entries).await;
     let logins = test_authenticator(&directory, &[]);
     assert!(try_login(&logins, "ann", "password of 1").await.1.is_some());
     let address = directory.stop().await;
@@ -283,7 +283,7 @@ async fn cached_users_log_in_during_outage() {
     );
     tokio::time::advance(LDAP_RETRY_BACKOFF).await;
     tokio::time::resume();
-    let _directory = MockDirectory::start_at_address(address, &entries).await;
+    let _directory = MockLdapServer::start_at_address(address, &entries).await;
     assert!(try_login(&logins, "bob", "password of 2").await.1.is_some());
     assert_eq!(logins.unavailability_reason(), None);
 }
@@ -291,7 +291,7 @@ async fn cached_users_log_in_during_outage() {
 /// Uses virtual time, which advances whenever all tasks are waiting for the LDAP server.
 #[tokio::test(start_paused = true)]
 async fn unresponsive_ldap_server_times_out() {
-    let directory = MockDirectory::start_with_entries(&[user_entry("ann", "1", &[])]).await;
+    let directory = MockLdapServer::start_with_entries(&[user_entry("ann", "1", &[])]).await;
     directory.set_unresponsive(true);
     let logins = test_authenticator(&directory, &[]);
     let begin = clock::now();
@@ -311,7 +311,7 @@ async fn unresponsive_ldap_server_times_out() {
 
 #[tokio::test]
 async fn login_is_not_cached_if_storing_fails() {
-    let directory = MockDirectory::start_with_entries(&[user_entry("ann", "1", &[])]).await;
+    let directory = MockLdapServer::start_with_entries(&[user_entry("ann", "1", &[])]).await;
     let logins = test_authenticator(&directory, &[]);
     let rejected = logins
         .check_credentials("ann", "password of 1", None, async |_| Err("no majority"))
@@ -322,7 +322,7 @@ async fn login_is_not_cached_if_storing_fails() {
 
 #[tokio::test]
 async fn service_account_error_omits_password() {
-    let directory = MockDirectory::start_with_entries(&[user_entry("ann", "1", &[])]).await;
+    let directory = MockLdapServer::start_with_entries(&[user_entry("ann", "1", &[])]).await;
     let logins = test_authenticator(&directory, &[("RNACOS_LDAP_BIND_PASSWORD", "hunter2-hunter2")]);
     assert_eq!(
         try_login(&logins, "ann", "password of 1").await,
@@ -341,7 +341,7 @@ async fn r_nacos_settings_find_entries_by_uid_or_cn() {
         let attributes = [("uid", name), ("cn", name), ("entryUUID", name)];
         MockEntry::new(&format!("{attribute}={name},{BASE_DN}"), "right", &attributes)
     };
-    let directory = MockDirectory::start_with_entries(&[entry("uid", "ann"), entry("cn", "bob")]).await;
+    let directory = MockLdapServer::start_with_entries(&[entry("uid", "ann"), entry("cn", "bob")]).await;
     let url = format!("ldap://{}", directory.address);
     for filter in ["(uid=%s)", "(cn=%s)"] {
         let theirs = [
@@ -369,7 +369,7 @@ async fn failing_entry_does_not_block_other_logins() {
         .push(("mail".to_owned(), "ann@example.com".to_owned()));
     no_id.attributes.retain(|(name, _)| name != "entryUUID");
     broken.password = UNAVAILABLE_BACKEND_PASSWORD.to_owned();
-    let directory = MockDirectory::start_with_entries(&[ann, batch, no_id, broken]).await;
+    let directory = MockLdapServer::start_with_entries(&[ann, batch, no_id, broken]).await;
     let logins = test_authenticator(&directory, &[("RNACOS_LDAP_USER_FILTER", "(|(mail=%s)(uid=%s))")]);
     assert_eq!(
         try_login(&logins, "no-id", "password of no-id").await.0,
@@ -398,8 +398,8 @@ async fn failing_entry_does_not_block_other_logins() {
 async fn hanging_server_is_skipped_and_not_tried_first() {
     let people = [user_entry("ann", "1", &[]), user_entry("bob", "2", &[])];
     let (hung, well) = (
-        MockDirectory::start_with_entries(&people).await,
-        MockDirectory::start_with_entries(&people).await,
+        MockLdapServer::start_with_entries(&people).await,
+        MockLdapServer::start_with_entries(&people).await,
     );
     hung.set_unresponsive(true);
     let urls = format!("ldap://{},ldap://{}", hung.address, well.address);
@@ -415,7 +415,7 @@ async fn configured_groups_are_found_outside_group_base_dn() {
         format!("uid=1,ou=people,{BASE_DN}"),
         format!("cn=it,ou=other,{BASE_DN}"),
     );
-    let directory = MockDirectory::start_with_entries(&[
+    let directory = MockLdapServer::start_with_entries(&[
         user_entry("ann", "1", &["inner"]),
         group_entry("inner", "member", &[&ann]),
         group_entry("team7", "member", &[&group_dn("inner")]),
@@ -449,7 +449,7 @@ async fn configured_groups_are_found_outside_group_base_dn() {
 
 #[tokio::test]
 async fn missing_base_dn_is_not_reported_as_wrong_password() {
-    let directory = MockDirectory::start_with_entries(&[user_entry("ann", "1", &[])]).await;
+    let directory = MockLdapServer::start_with_entries(&[user_entry("ann", "1", &[])]).await;
     let logins = test_authenticator(
         &directory,
         &[("RNACOS_LDAP_USER_BASE_DN", "ou=users,dc=example,dc=com")],

@@ -98,7 +98,7 @@ impl<T> CachedDocument<T> {
         let started = clock::now();
         let _turn = self.fetch_lock.lock().await;
         // The previous lock holder may have fetched the value in the meantime.
-        if !self.lock_state().has_outcome_since(started) {
+        if !self.lock_state().has_recent_fetch_result(started) {
             self.fetch(&|_: &T| true, ask).await;
         }
         self.lock_state().outcome(|_| false)
@@ -143,7 +143,7 @@ impl<T> CacheState<T> {
     }
 
     /// True if the provider was queried after `started`, or has recently failed to respond.
-    fn has_outcome_since(&self, started: Instant) -> bool {
+    fn has_recent_fetch_result(&self, started: Instant) -> bool {
         let rests = if self.failure.is_some() {
             RETRY_BACKOFF
         } else {

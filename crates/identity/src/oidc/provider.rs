@@ -114,7 +114,7 @@ impl Provider {
     }
 
     /// The provider's signing keys. They are fetched again if none has this ID.
-    pub(super) async fn keys_containing_id(&self, id: Option<&str>) -> ProviderResult<Arc<SigningKeys>> {
+    pub(super) async fn key_set_with_key_id(&self, id: Option<&str>) -> ProviderResult<Arc<SigningKeys>> {
         self.keys
             .get(|keys| keys.contains_key_id(id), || self.fetch_keys())
             .await

@@ -9,12 +9,12 @@ use serde_json::json;
 use super::flow::CLOCK_SKEW_S;
 use super::*;
 use engine::settings::Settings;
-use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider, ProviderBehavior};
+use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockOidcProvider, ProviderBehavior};
 
 const KEY: FlowKey = [7; 32];
 
 /// Creates an authenticator for the provider, with additional settings.
-fn test_authenticator(provider: &MockProvider, more: &[(&str, &str)]) -> OidcAuthenticator {
+fn test_authenticator(provider: &MockOidcProvider, more: &[(&str, &str)]) -> OidcAuthenticator {
     let settings = [
         ("RNACOS_OIDC_ISSUER", provider.issuer()),
         ("RNACOS_OIDC_CLIENT_ID", CLIENT_ID),
@@ -51,7 +51,7 @@ fn callback_params<'a>(cookie: &'a str, given: &'a HashMap<String, String>) -> C
 
 /// Performs a login. It may be started on one node and completed on another.
 async fn complete_login(
-    provider: &MockProvider,
+    provider: &MockOidcProvider,
     begin: &OidcAuthenticator,
     finish: &OidcAuthenticator,
 ) -> Result<CompletedLogin, OidcError> {
@@ -82,7 +82,7 @@ fn roles(arrival: &CompletedLogin) -> Vec<&str> {
 
 #[tokio::test]
 async fn any_node_completes_login_and_maps_groups() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     provider.set_claims(
         json!({"preferred_username": "Ann", "name": "Ann\nExample", "groups": ["/shop/dev", "client:shop-ci"]}),
     );
@@ -107,7 +107,7 @@ async fn any_node_completes_login_and_maps_groups() {
 
 #[tokio::test]
 async fn groups_may_be_in_user_info_or_missing() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let path = [("RNACOS_OIDC_GROUPS_CLAIM", "realm_access.roles")];
     let logins = test_authenticator(&provider, &path);
     let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
@@ -123,7 +123,7 @@ async fn groups_may_be_in_user_info_or_missing() {
 
 #[tokio::test]
 async fn callback_requires_originating_browser() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let logins = test_authenticator(&provider, &[]);
     let departure = logins.begin_login(&KEY, "/").await.unwrap();
     let other = logins.begin_login(&KEY, "/").await.unwrap();
@@ -170,7 +170,7 @@ async fn callback_requires_originating_browser() {
 
 #[tokio::test]
 async fn id_token_is_bound_to_its_login() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let logins = test_authenticator(&provider, &[]);
     for wrong in [
         json!({"nonce": "of another login"}),
@@ -201,7 +201,7 @@ async fn id_token_is_bound_to_its_login() {
 async fn rotated_key_is_accepted_and_refetch_is_rate_limited() {
     // The provider may give the new key another ID, or keep the old one.
     for (second, third) in [("two", "three"), ("one", "one")] {
-        let provider = MockProvider::start().await;
+        let provider = MockOidcProvider::start().await;
         let logins = test_authenticator(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
         let claims = json!({"aud": "api", "client_id": "shop-ci"});
         let first = provider.issue_access_token(claims.clone());
@@ -238,7 +238,7 @@ async fn rotated_key_is_accepted_and_refetch_is_rate_limited() {
 
 #[tokio::test]
 async fn forged_tokens_do_not_block_valid_tokens_during_provider_outage() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let logins = test_authenticator(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
     let token = |client: &str| provider.issue_access_token(json!({"aud": "api", "client_id": client}));
     assert!(matches!(
@@ -263,7 +263,7 @@ async fn forged_tokens_do_not_block_valid_tokens_during_provider_outage() {
 
 #[tokio::test]
 async fn slow_or_endless_response_is_aborted() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let logins = test_authenticator(&provider, &[]);
     provider.set_behavior(ProviderBehavior::LargeResponse);
     assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Unavailable));
@@ -290,7 +290,7 @@ async fn slow_or_endless_response_is_aborted() {
 
 #[tokio::test]
 async fn no_redirect_to_unresponsive_provider() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let logins = test_authenticator(&provider, &[]);
     assert!(complete_login(&provider, &logins, &logins).await.is_ok());
     provider.stop().await;
@@ -299,7 +299,7 @@ async fn no_redirect_to_unresponsive_provider() {
 
 #[tokio::test]
 async fn issuer_mismatch_is_rejected() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let issuer = format!("{}/", provider.issuer());
     let logins = test_authenticator(&provider, &[]);
     let settings = Oidc {
@@ -314,7 +314,7 @@ async fn issuer_mismatch_is_rejected() {
 
 #[tokio::test]
 async fn errors_contain_no_secret() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let logins = test_authenticator(&provider, &[]);
     let wrong = Oidc {
         client_secret: settings::StoredSecret::Text(settings::Secret::new("hunter2".to_owned())),
@@ -337,7 +337,7 @@ async fn errors_contain_no_secret() {
 
 #[tokio::test]
 async fn plain_oauth_2_requires_stable_id() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let page = format!("{}/authorize", provider.issuer());
     let [token, info] = ["token", "userinfo"].map(|path| format!("{}/{path}", provider.issuer()));
     let logins = authenticator_from_settings(&[
@@ -370,7 +370,7 @@ async fn plain_oauth_2_requires_stable_id() {
 
 #[tokio::test]
 async fn denied_user_info_is_ignored_and_user_info_failure_aborts_login() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let logins = test_authenticator(&provider, &[]);
     provider.set_claims(json!({"email": "ann@example.com", "groups": ["ops"]}));
     for status in [401, 403] {
@@ -396,7 +396,7 @@ async fn denied_user_info_is_ignored_and_user_info_failure_aborts_login() {
 
 #[tokio::test]
 async fn wrong_client_secret_is_not_user_error() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let logins = test_authenticator(&provider, &[]);
     for (status, error) in [
         (401, "unauthorized_client"),
@@ -429,9 +429,9 @@ async fn wrong_client_secret_is_not_user_error() {
 
 #[tokio::test]
 async fn proxy_is_used_unless_failing_or_bypassed() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     // A second mock provider acts as the proxy, which receives absolute URLs as paths.
-    let proxy = MockProvider::start().await;
+    let proxy = MockOidcProvider::start().await;
     let path = format!("{}/.well-known/openid-configuration", provider.issuer());
     let [page, token] = ["seen-by-proxy", "token"].map(|path| format!("{}/{path}", provider.issuer()));
     let description =

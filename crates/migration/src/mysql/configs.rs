@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use mysql_async::Row;
 use mysql_async::prelude::Queryable as _;
 
-use super::rows::{config_attributes, config_content, parse_past_change, string_column};
-use super::{DatabaseReader, mysql_error, name_from_row};
+use super::rows::{config_attributes, config_content, parse_history_row, string_column};
+use super::{DatabaseReader, item_name_from_row, mysql_error};
 use crate::item::{Config, ConfigHistoryEntry, HISTORY_BYTES_MAX, Item, ItemName, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::source::Result;
@@ -70,7 +70,7 @@ impl DatabaseReader<'_> {
     async fn read_tags(&mut self) -> Result<BTreeMap<ItemName, Vec<String>>> {
         let mut tags: BTreeMap<ItemName, Vec<String>> = BTreeMap::new();
         for row in self.read_table("config_tags_relation").await?.unwrap_or_default() {
-            let tags = tags.entry(name_from_row(&row)).or_default();
+            let tags = tags.entry(item_name_from_row(&row)).or_default();
             let tag = string_column(&row, "tag_name");
             // Tags in the default namespace are also stored twice.
             if !tags.contains(&tag) {
@@ -91,8 +91,9 @@ impl DatabaseReader<'_> {
                     is_public: string_column(&row, "tenant_id") == "public",
                     ..ConfigRows::default()
                 };
-                let known: &mut ConfigRows =
-                    found.entry(name_from_row(&row)).or_insert_with(|| place.clone());
+                let known: &mut ConfigRows = found
+                    .entry(item_name_from_row(&row))
+                    .or_insert_with(|| place.clone());
                 if place.is_public {
                     *known = place;
                 }
@@ -102,7 +103,7 @@ impl DatabaseReader<'_> {
         let found = self
             .connection
             .query_fold(HISTORY_LIST_QUERY, found, |mut found, row: Row| {
-                match found.get_mut(&name_from_row(&row)) {
+                match found.get_mut(&item_name_from_row(&row)) {
                     Some(place) if place.changes.len() < HISTORY_ROWS_PER_CONFIG_MAX => {
                         place.changes.push(number_column(&row, "nid"))
                     }
@@ -130,10 +131,10 @@ impl DatabaseReader<'_> {
             join_ids(&ids)
         );
         let rows = self.query_rows(query).await?;
-        let sizes = self.read_change_sizes(&places).await?;
+        let sizes = self.read_history_row_sizes(&places).await?;
         let (mut waiting, mut wanted, mut bytes) = (Vec::new(), Vec::new(), 0);
         for row in rows {
-            let name = name_from_row(&row);
+            let name = item_name_from_row(&row);
             let content = match config_content(&row) {
                 Ok(content) => content,
                 Err(reason) => {
@@ -143,7 +144,7 @@ impl DatabaseReader<'_> {
                 }
             };
             let mut place = places.remove(&name).unwrap_or_default();
-            let size = place.keep_newest_changes(&sizes);
+            let size = place.keep_newest_history_rows(&sizes);
             if place.dropped > 0 {
                 let what = format!("oldest versions of {name} ({})", place.dropped);
                 self.emit(SkippedItem::skip_event(what, "the config's history is too large"))
@@ -175,7 +176,7 @@ impl DatabaseReader<'_> {
     }
 
     /// The content sizes of the history rows, by row ID.
-    async fn read_change_sizes(
+    async fn read_history_row_sizes(
         &mut self,
         places: &BTreeMap<ItemName, ConfigRows>,
     ) -> Result<BTreeMap<u64, usize>> {
@@ -211,9 +212,9 @@ impl DatabaseReader<'_> {
             );
             for row in self.query_rows(query).await? {
                 changes
-                    .entry(name_from_row(&row))
+                    .entry(item_name_from_row(&row))
                     .or_default()
-                    .extend(parse_past_change(&row));
+                    .extend(parse_history_row(&row));
             }
         }
         wanted.clear();
@@ -245,7 +246,7 @@ impl DatabaseReader<'_> {
 impl ConfigRows {
     /// Drops the oldest history rows that exceed the per-config limits. Returns the size of the remaining
     /// ones.
-    fn keep_newest_changes(&mut self, sizes: &BTreeMap<u64, usize>) -> usize {
+    fn keep_newest_history_rows(&mut self, sizes: &BTreeMap<u64, usize>) -> usize {
         let mut kept_bytes = 0;
         let fits = self.changes.iter().take_while(|id| {
             let bytes = kept_bytes + sizes.get(id).copied().unwrap_or_default();

@@ -51,7 +51,7 @@ pub(super) fn config_attributes(row: &Row) -> Attributes {
 }
 
 /// Parses a config history row; `None` if it concerns a gray version or is not UTF-8.
-pub(super) fn parse_past_change(row: &Row) -> Option<ConfigHistoryEntry> {
+pub(super) fn parse_history_row(row: &Row) -> Option<ConfigHistoryEntry> {
     let operation = match string_column(row, "op_type").trim() {
         "I" => Operation::Insert,
         "U" => Operation::Update,

@@ -154,7 +154,7 @@ pub(in crate::grpc) fn notify_all_until_first_listen(client: &Arc<Client>, gatew
 
 /// Sends a config notification just before the client's stream ends. Some SDKs take seconds to notice a closed stream;
 /// the notification makes them send a request, and so reconnect to another node immediately.
-pub(in crate::grpc) fn trigger_reconnect(client: &Client) {
+pub(in crate::grpc) fn notify_to_trigger_reconnect(client: &Client) {
     let Some(listening) = client.find_extension::<ConfigListenerState>() else {
         return;
     };
@@ -237,7 +237,7 @@ impl ConfigListenerState {
     ) -> Option<Arc<ConfigListenerState>> {
         client.get_or_init_extension(|| {
             let services = Arc::clone(gateway.services());
-            let login = Arc::new(ConnectionLogin {
+            let login = Arc::new(ConnectionSecretReader {
                 client: Arc::downgrade(client),
                 access: Arc::clone(&services.access),
             });
@@ -270,12 +270,12 @@ impl ConfigListenerState {
 
 /// The credentials that a client has presented on its connection.
 #[derive(Debug)]
-struct ConnectionLogin {
+struct ConnectionSecretReader {
     client: Weak<Client>,
     access: Arc<Access>,
 }
 
-impl SecretReader for ConnectionLogin {
+impl SecretReader for ConnectionSecretReader {
     fn may_read(&self, key: &ConfigKey, pins: &SecretPins) -> bool {
         let identities = self
             .client

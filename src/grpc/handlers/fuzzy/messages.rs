@@ -8,7 +8,7 @@ use proto::nacos::naming::{
 };
 use proto::nacos::{Message, Text};
 
-use crate::service::fuzzy::{FuzzyNotice, Watchable};
+use crate::service::fuzzy::{FuzzyNotification, Watchable};
 use domain::access::Kind;
 use domain::model::{ConfigKey, ServiceKey};
 
@@ -27,7 +27,7 @@ pub(super) trait FuzzyMessages: Watchable {
     fn change_message<'a>(id: Text<'static>, key: &'a str, exists: bool) -> Self::ChangeNotice<'a>;
 
     /// Builds the message for one batch of a fuzzy watch sync, or for the end of the sync.
-    fn sync_message<'a>(id: Text<'static>, notice: &'a FuzzyNotice) -> Self::Sync<'a>;
+    fn sync_message<'a>(id: Text<'static>, notice: &'a FuzzyNotification) -> Self::Sync<'a>;
 }
 
 impl FuzzyMessages for ConfigKey {
@@ -47,7 +47,7 @@ impl FuzzyMessages for ConfigKey {
         }
     }
 
-    fn sync_message<'a>(id: Text<'static>, notice: &'a FuzzyNotice) -> Self::Sync<'a> {
+    fn sync_message<'a>(id: Text<'static>, notice: &'a FuzzyNotification) -> Self::Sync<'a> {
         let sync = SyncBatch::from_notification(notice);
         let contexts = sync.contexts.iter().map(|(key, exists)| FuzzyWatchContext {
             group_key: key.as_str().into(),
@@ -83,7 +83,7 @@ impl FuzzyMessages for ServiceKey {
         }
     }
 
-    fn sync_message<'a>(id: Text<'static>, notice: &'a FuzzyNotice) -> Self::Sync<'a> {
+    fn sync_message<'a>(id: Text<'static>, notice: &'a FuzzyNotification) -> Self::Sync<'a> {
         let sync = SyncBatch::from_notification(notice);
         let contexts = sync.contexts.iter().map(|(key, exists)| ServiceWatchContext {
             service_key: key.as_str().into(),
@@ -112,9 +112,9 @@ struct SyncBatch<'a> {
 }
 
 impl SyncBatch<'_> {
-    fn from_notification(notice: &FuzzyNotice) -> SyncBatch<'_> {
+    fn from_notification(notice: &FuzzyNotification) -> SyncBatch<'_> {
         match notice {
-            FuzzyNotice::Batch {
+            FuzzyNotification::Batch {
                 pattern,
                 initializing,
                 contexts,
@@ -130,12 +130,12 @@ impl SyncBatch<'_> {
                 total: i32::try_from(*total).unwrap_or(i32::MAX),
                 current: i32::try_from(*current).unwrap_or(i32::MAX),
             },
-            FuzzyNotice::Finished { pattern } => SyncBatch {
+            FuzzyNotification::Finished { pattern } => SyncBatch {
                 kind: "FINISH_FUZZY_WATCH_INIT_NOTIFY",
                 pattern,
                 ..SyncBatch::default()
             },
-            FuzzyNotice::Change(..) => SyncBatch::default(),
+            FuzzyNotification::Change(..) => SyncBatch::default(),
         }
     }
 }

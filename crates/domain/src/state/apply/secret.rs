@@ -31,9 +31,9 @@ impl State {
             }
             SecretEdit::Copy(secret) => Some(secret),
             SecretEdit::Put(version) => {
-                let mut pinned = self.reader.pinned_by_configs(&id);
+                let mut pinned = self.reader.versions_pinned_by_configs(&id);
                 let is_released = pinned.is_empty() || stored.is_none();
-                pinned.extend(self.reader.pinned_by_proposals(&id)?);
+                pinned.extend(self.reader.versions_pinned_by_proposals(&id)?);
                 let mut secret = stored.as_deref().cloned().unwrap_or_default();
                 number = secret.add_version(version, &pinned);
                 if secret.versions.len() > VERSIONS_MAX {

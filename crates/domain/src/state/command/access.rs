@@ -5,8 +5,8 @@ use proto::command::access_edit::Edit as Wire;
 
 use super::CommandError;
 use crate::access::{
-    Account, Actions, ApiToken, CONFIGURED_SECRETS_MAX, DirectoryEdit, ExternalLogin, ExternalUser,
-    MAPPED_ROLES_MAX, NAME_BYTES_MAX, PasswordHash, SECRET_LENGTH_MAX, SecretsChange, TokenHash,
+    Account, Actions, ApiToken, CONFIGURED_SIGNING_SECRETS_MAX, DirectoryEdit, ExternalLogin, ExternalUser,
+    MAPPED_ROLES_MAX, NAME_BYTES_MAX, PasswordHash, SECRET_LENGTH_MAX, SigningSecretsChange, TokenHash,
 };
 use crate::kinds::StoredKind;
 
@@ -86,7 +86,7 @@ pub(super) fn to_wire(edit: &DirectoryEdit) -> wire::AccessEdit {
         DirectoryEdit::RequireLogins(required) => Wire::RequireLogins(*required),
         DirectoryEdit::CreateToken { name, token } => Wire::CreateToken(api_token_to_wire(name, token)),
         DirectoryEdit::RevokeToken(name) => Wire::RevokeToken(name.to_string()),
-        DirectoryEdit::ChangeSecrets(change) => Wire::ChangeSecrets(secrets_to_wire(change)),
+        DirectoryEdit::ChangeSecrets(change) => Wire::ChangeSecrets(signing_secrets_to_wire(change)),
         DirectoryEdit::PruneSecrets(now_s) => Wire::ForgetSecrets(*now_s),
         DirectoryEdit::ExternalLogin(login) => Wire::CompanyLogin(login_to_wire(login)),
         DirectoryEdit::AccountStatus { account, login_ms } => Wire::CompanyAnswer(wire::CompanyAnswer {
@@ -126,7 +126,7 @@ fn api_token_to_wire(name: &str, token: &ApiToken) -> wire::ApiToken {
     }
 }
 
-fn secrets_to_wire(change: &SecretsChange) -> wire::TokenSecrets {
+fn signing_secrets_to_wire(change: &SigningSecretsChange) -> wire::TokenSecrets {
     wire::TokenSecrets {
         cluster: change.cluster.to_string(),
         made: change.generated.to_string(),
@@ -217,10 +217,10 @@ pub(super) fn from_wire(edit: wire::AccessEdit) -> Result<DirectoryEdit, Command
         Wire::RequireLogins(required) => DirectoryEdit::RequireLogins(required),
         Wire::CreateToken(token) => create_token_edit_from_wire(token)?,
         Wire::RevokeToken(token) => DirectoryEdit::RevokeToken(name_from_wire(token)?),
-        Wire::ChangeSecrets(change) if change.set.len() > CONFIGURED_SECRETS_MAX => {
+        Wire::ChangeSecrets(change) if change.set.len() > CONFIGURED_SIGNING_SECRETS_MAX => {
             return Err(CommandError::Malformed("too many token secrets"));
         }
-        Wire::ChangeSecrets(change) => DirectoryEdit::ChangeSecrets(SecretsChange {
+        Wire::ChangeSecrets(change) => DirectoryEdit::ChangeSecrets(SigningSecretsChange {
             cluster: name_from_wire(change.cluster)?,
             generated: secret_from_wire(change.made)?,
             configured: change
@@ -338,7 +338,7 @@ mod tests {
                 },
             },
             DirectoryEdit::RevokeToken("prometheus".into()),
-            DirectoryEdit::ChangeSecrets(SecretsChange {
+            DirectoryEdit::ChangeSecrets(SigningSecretsChange {
                 cluster: "1f".into(),
                 generated: "bWFkZQ==".into(),
                 configured: vec!["c2V0".into()],

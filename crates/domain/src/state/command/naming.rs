@@ -152,7 +152,7 @@ impl NamingCommand {
                 patch,
             } => Wire::NamingOverridePut(override_put_to_wire(service, endpoints, patch)),
             NamingCommand::Sweep { services, overrides } => {
-                Wire::NamingSweep(sweep_to_wire(services, overrides))
+                Wire::NamingSweep(settings_sweep_to_wire(services, overrides))
             }
             NamingCommand::SwitchPut {
                 name,
@@ -291,7 +291,7 @@ fn override_put_from_wire(put: wire::NamingOverridePut) -> Result<NamingCommand,
     })
 }
 
-fn sweep_to_wire(
+fn settings_sweep_to_wire(
     services: &[(ServiceKey, Index)],
     overrides: &[(ServiceKey, Endpoint, Index)],
 ) -> wire::NamingSweep {

@@ -7,8 +7,8 @@ use wire::secret_edit::Edit;
 
 use super::{CommandError, key_from_wire, key_to_wire, namespace_from_wire};
 use crate::secret::{
-    EncryptedValue, KeyFingerprint, PinRequest, PinnedVersion, SECRETS_PER_CONFIG_MAX, Secret, SecretEdit,
-    SecretId, SecretVersion, TAG_BYTES, VALUE_BYTES_MAX, VERSIONS_MAX, is_valid_name,
+    AUTH_TAG_BYTES, EncryptedValue, KeyFingerprint, PinRequest, PinnedVersion, SECRETS_PER_CONFIG_MAX,
+    Secret, SecretEdit, SecretId, SecretVersion, VALUE_BYTES_MAX, VERSIONS_MAX, is_valid_name,
 };
 
 const INVALID_SECRET: CommandError = CommandError::Malformed("invalid secret");
@@ -88,7 +88,7 @@ fn version_to_wire(version: &SecretVersion) -> wire::SecretVersion {
 }
 
 fn version_from_wire(version: wire::SecretVersion) -> Result<SecretVersion, CommandError> {
-    if !(TAG_BYTES..=TAG_BYTES + VALUE_BYTES_MAX).contains(&version.ciphertext.len()) {
+    if !(AUTH_TAG_BYTES..=AUTH_TAG_BYTES + VALUE_BYTES_MAX).contains(&version.ciphertext.len()) {
         return Err(INVALID_SECRET);
     }
     let value = EncryptedValue {

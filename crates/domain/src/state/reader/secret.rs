@@ -42,10 +42,11 @@ impl Reader {
     /// # Errors
     /// The proposals cannot be read.
     pub fn is_secret_in_use(&self, id: &SecretId) -> Result<bool, ReadError> {
-        Ok(!self.pinned_by_configs(id).is_empty() || !self.pinned_by_proposals(id)?.is_empty())
+        Ok(!self.versions_pinned_by_configs(id).is_empty()
+            || !self.versions_pinned_by_proposals(id)?.is_empty())
     }
 
-    pub(in crate::state) fn pinned_by_configs(&self, id: &SecretId) -> BTreeSet<u64> {
+    pub(in crate::state) fn versions_pinned_by_configs(&self, id: &SecretId) -> BTreeSet<u64> {
         let users = self.versions_using_secret(id);
         users
             .iter()
@@ -55,7 +56,10 @@ impl Reader {
 
     /// The versions of a secret that open proposals pin. Contains 0 if a proposal refers to the secret without changing
     /// its version.
-    pub(in crate::state) fn pinned_by_proposals(&self, id: &SecretId) -> Result<BTreeSet<u64>, ReadError> {
+    pub(in crate::state) fn versions_pinned_by_proposals(
+        &self,
+        id: &SecretId,
+    ) -> Result<BTreeSet<u64>, ReadError> {
         let open = self
             .proposals()?
             .into_iter()

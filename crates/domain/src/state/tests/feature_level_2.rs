@@ -3,7 +3,7 @@
 use raft::{Entry, EntryKind};
 
 use super::support::{Log, Random, authorship, key};
-use crate::access::{Actions, ApiToken, DirectoryEdit, PasswordHash, SecretsChange, TokenHash};
+use crate::access::{Actions, ApiToken, DirectoryEdit, PasswordHash, SigningSecretsChange, TokenHash};
 use crate::config::{GrayRule, Publish, RULE_VERSION, RuleKind, VersionSelector};
 use crate::lock::{self, Kind, LockRequester};
 use crate::state::{Author, Command};
@@ -92,7 +92,7 @@ fn random_access_edit(random: &mut Random) -> DirectoryEdit {
         },
         18 => DirectoryEdit::RevokeToken(random.pick_word(&["ci", "cron"]).into()),
         _ if random.one_in_n_chance(2) => DirectoryEdit::PruneSecrets(random.random_index(9)),
-        _ => DirectoryEdit::ChangeSecrets(SecretsChange {
+        _ => DirectoryEdit::ChangeSecrets(SigningSecretsChange {
             cluster: "12345678".into(),
             generated: "made".into(),
             configured: vec!["set".into()],

@@ -131,7 +131,7 @@ impl Links {
     /// A link that is still being established could contain frames that were sent during the suspension. It records the
     /// reset count from before its peer could send anything. If the count has changed, the link is not established.
     pub fn reset(&self, kind: LinkKind) {
-        self.0.reset_counter(kind).fetch_add(1, Ordering::SeqCst);
+        self.0.link_reset_counter(kind).fetch_add(1, Ordering::SeqCst);
         let open = self.0.lock_open_links();
         for link in open.values().filter(|link| link.kind() == kind) {
             self.0
@@ -243,7 +243,7 @@ impl LinkManager {
         is_it.then_some(peer)
     }
 
-    fn reset_counter(&self, kind: LinkKind) -> &AtomicU64 {
+    fn link_reset_counter(&self, kind: LinkKind) -> &AtomicU64 {
         let [distro, forward] = &self.epochs;
         match kind {
             LinkKind::Distro => distro,
@@ -253,7 +253,7 @@ impl LinkManager {
 
     /// Number of times that links of this kind have been reset.
     pub(super) fn reset_count(&self, kind: LinkKind) -> u64 {
-        self.reset_counter(kind).load(Ordering::SeqCst)
+        self.link_reset_counter(kind).load(Ordering::SeqCst)
     }
 
     /// Creates a link that is not established yet. `epoch` must have been read before the peer could send anything on

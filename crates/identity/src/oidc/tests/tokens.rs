@@ -14,7 +14,7 @@ use sha2::Sha256;
 use super::super::keys::SigningKeys;
 use super::super::token::{InvalidProviderToken, UnverifiedToken};
 use super::{AccessTokenError, test_authenticator};
-use support::mock_oidc::{MockProvider, sign, unix_time_secs};
+use support::mock_oidc::{MockOidcProvider, sign, unix_time_secs};
 
 /// An RSA signing key that only these tests use.
 const TEST_RSA_KEY_DER: &[u8] = include_bytes!("rsa.der");
@@ -141,7 +141,7 @@ fn unverifiable_token_is_not_reported_as_bad_signature() {
 
 #[tokio::test]
 async fn token_signed_with_public_data_is_rejected() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let logins = test_authenticator(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
     let claims =
         json!({"iss": provider.issuer(), "aud": "api", "client_id": "shop-ci", "exp": unix_time_secs() + 60});
@@ -178,7 +178,7 @@ async fn token_signed_with_public_data_is_rejected() {
 
 #[tokio::test]
 async fn applications_authenticate_with_access_tokens() {
-    let provider = MockProvider::start().await;
+    let provider = MockOidcProvider::start().await;
     let audience = [("RNACOS_OIDC_AUDIENCE", "api")];
     let logins_here = test_authenticator(&provider, &audience);
     let program = async |claims: Value| {
