@@ -151,7 +151,7 @@ test('Activity respects read permissions and labels emergencies and settings cha
   assert.equal(await page.getByText('Server errors').count(), 0);
   await isAccessible(page);
   await shoot(page, 'activity-oncall');
-  await page.getByLabel('Only emergencies').click();
+  await page.getByLabel('Only emergency publishes').click();
   await until('only the emergency is left', async () => (await page.locator('tbody tr').count()) === 1);
   await emergency.getByRole('button', { name: 'Show diff' }).click();
   await page.getByRole('dialog').getByText('size: 2').waitFor();

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { UNDER_RULE, confirm, go, goOn, isAccessible, published, release, releaseAtOnce, releasing, setUp, shoot, visit } from './server.mjs';
+import { UNDER_RULE, confirm, go, goOn, isAccessible, published, release, releaseAtOnce, releasing, setUp, shoot, until, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -381,5 +381,19 @@ test('a draft after a publish is marked as unpublished, and its review keeps the
   await unpublished.waitFor();
   await page.keyboard.press('Control+Enter');
   await page.getByRole('radio', { name: 'Diff' }).and(page.locator(':focus')).waitFor();
+  assert.deepEqual(wrong, []);
+});
+
+releasing('a new gray release starts with the draft', async () => {
+  await at.server.publish('drafted.txt', 'stable');
+  const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/drafted.txt');
+  await page.getByLabel('Content of drafted.txt').click();
+  await page.keyboard.press('Control+End');
+  await page.keyboard.type(' and draft');
+  await page.getByRole('button', { name: 'New gray release…' }).click();
+  assert.ok(await page.getByLabel('Use my draft as the gray version').isChecked());
+  await page.getByLabel('Gray rule').fill('127.0.0.1');
+  await release(page, 'Start gray release');
+  await until('the gray client reads the draft', async () => (await at.server.read('drafted.txt')) === 'stable and draft');
   assert.deepEqual(wrong, []);
 });

@@ -319,7 +319,7 @@ pub enum ProposalError {
     #[error("you cannot approve a proposal that you created or edited: another user must approve it")]
     SelfApproval,
     /// The account was created, or got its password, after the proposal was opened.
-    #[error("your account or password is newer than the proposal: another user must approve it")]
+    #[error("your account or password is newer than the proposal: ask another approver, or submit it again")]
     AccountTooNew,
     /// The proposal does not have enough approvals.
     #[error("the proposal needs more approvals")]

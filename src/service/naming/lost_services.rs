@@ -13,8 +13,6 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::Notify;
-
 use super::subscribers::Subscribers;
 use crate::service::clients::Clients;
 use crate::service::peer_queries::{PeerQuery, QueriedService};
@@ -35,6 +33,9 @@ const RECONNECT_GRACE: Duration = Duration::from_secs(30);
 
 /// Time for which a service whose last instance was deregistered is listed as empty, in milliseconds.
 const DEREGISTERED_RETENTION_MS: i64 = 30 * 60_000;
+
+/// Interval at which the details of empty services are collected. A process that deregisters exits within this time.
+const DETAILS_DELAY: Duration = Duration::from_secs(5);
 
 /// Maximum number of lost services (no instances left) that are shown, and whose subscribers are counted.
 const SHOWN_SERVICES_MAX: usize = 20;
@@ -187,8 +188,6 @@ pub struct UnavailableServices {
     list: Mutex<UnavailableServiceList>,
     /// Services whose last instance was deregistered. They have their own list, so that they displace no lost service.
     deregistered: Mutex<UnavailableServiceList>,
-    /// Wakes the task that counts subscribers.
-    changed: Notify,
 }
 
 impl UnavailableServices {
@@ -208,7 +207,6 @@ impl UnavailableServices {
                         &self.list
                     };
                     lock(list).add(service.clone(), last.clone(), clock::wall_ms());
-                    self.changed.notify_one();
                 }
                 RegistryEvent::Appeared(service) => {
                     lock(&self.deregistered).remove(service);
@@ -297,10 +295,12 @@ impl Subscribers {
     /// Nothing is lost if the future is dropped.
     pub async fn collect_outage_details(&self, clients: &Clients) {
         loop {
-            self.lost.changed.notified().await;
-            tokio::time::sleep(RECONNECT_GRACE + Duration::from_secs(1)).await;
-            for list in [&self.lost.list, &self.lost.deregistered] {
-                while let Some(lost) = next_outage_without_details(list) {
+            tokio::time::sleep(DETAILS_DELAY).await;
+            for (list, age) in [
+                (&self.lost.list, RECONNECT_GRACE),
+                (&self.lost.deregistered, DETAILS_DELAY),
+            ] {
+                while let Some(lost) = next_outage_without_details(list, age) {
                     let count = self.cluster_subscribers(&lost.service, 0).await.count;
                     let configs = clients
                         .last_read_configs(&lost.service, &lost.last.ip, lost.at_ms)
@@ -312,11 +312,14 @@ impl Subscribers {
     }
 }
 
-fn next_outage_without_details(list: &Mutex<UnavailableServiceList>) -> Option<UnavailableService> {
-    let list = lock(list);
-    let mut shown = list
-        .unrecovered_services(clock::wall_ms())
-        .take(SHOWN_SERVICES_MAX);
+/// Returns a shown service that has been empty for at least `age`, and whose details have not been collected.
+fn next_outage_without_details(
+    list: &Mutex<UnavailableServiceList>,
+    age: Duration,
+) -> Option<UnavailableService> {
+    let (list, until_ms) = (lock(list), clock::wall_ms() - age.as_millis() as i64);
+    let old_enough = list.services.values().rev().filter(|one| one.at_ms <= until_ms);
+    let mut shown = old_enough.take(SHOWN_SERVICES_MAX);
     shown.find(|lost| lost.subscribers.is_none()).cloned()
 }
 

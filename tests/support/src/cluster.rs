@@ -116,11 +116,7 @@ impl Node {
             settings.push(("RNACOS_FEATURE_LEVEL_MAX", level.as_str()));
         }
         let settings = Settings::with(&settings).expect("settings");
-        let server = with_timeout(
-            "the node starts",
-            Server::start_tuned(settings, self.tuning),
-        )
-        .await?;
+        let server = with_timeout("the node starts", Server::start_tuned(settings, self.tuning)).await?;
         Ok(RunningNode {
             node: Node {
                 dir: self.dir.clone(),

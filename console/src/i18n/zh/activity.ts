@@ -29,7 +29,7 @@ export const activity: Record<string, string> = {
   'Name, address or reason': '名称、地址或原因',
   'Specific action': '按操作',
   'Only the most recent changes were searched. Select “Older” to continue.': '只搜索了一部分变更，可继续向前翻页搜索。',
-  'Only emergencies': '只看紧急发布',
+  'Only emergency publishes': '只看紧急发布',
   'Custom range…': '自定义时间…',
   'Prompt released': '发布提示词',
   'Emergency publish': '紧急发布',

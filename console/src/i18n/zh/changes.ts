@@ -1,6 +1,6 @@
 /** Proposals, releases, syntax checks and webhooks. */
 export const changes: Record<string, string> = {
-  '{{given}} of {{needed}} approvals': '待审批 {{given}}/{{needed}}',
+  '{{given}} of {{needed}} approvals': '已批准 {{given}}/{{needed}}',
   'Approval rules for {{name}}': '{{name}} 的审批规则',
   Approve: '批准',
   'These API clients published in the last 30 days and would be rejected:': '以下程序在 30 天内发布过配置，之后会被拒绝：',
@@ -243,5 +243,8 @@ export const changes: Record<string, string> = {
   'Approvers must be administrators.': '审批人必须是管理员。',
   'Approvers need write access to everything that this proposal changes in {{place}}.': '审批人需要对此申请在 {{place}} 中变更的所有内容有写权限。',
   'An administrator can tell you who has it.': '可向管理员询问谁有此权限。',
+  'A user cannot approve it if their account or password is newer than the proposal.': '在申请提交后才创建账号或修改密码的用户不能审批。',
+  'The gray and stable versions are identical.': '灰度版本与正式版本相同。',
+  'Propose a change to {{name}} in {{place}}': '申请变更 {{place}} 中的 {{name}}',
   'Can approve: {{names}}': '可审批的用户：{{names}}',
 };

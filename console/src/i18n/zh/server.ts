@@ -51,7 +51,7 @@ export const server: Record<string, string> = {
   'the proposal has changed since you loaded it: review it again': '该变更申请已被修改：请重新查看',
   'only a logged-in user can approve a proposal': '只有已登录的用户才能批准变更申请',
   'you cannot approve a proposal that you created or edited: another user must approve it': '你参与了该变更申请的编写：须由他人批准',
-  'your account or password is newer than the proposal: another user must approve it': '你的账号或密码晚于该变更申请：须由他人批准',
+  'your account or password is newer than the proposal: ask another approver, or submit it again': '你的账号创建或密码修改晚于该变更申请：请由他人审批，或重新提交申请',
   'you have reached the limit of {} open proposals: publish or withdraw some; `rnacos config proposals` lists them': '你已有 {1} 个未结束的变更申请：请先发布或撤回一些',
   'the limit of {} open proposals has been reached: publish, reject or withdraw some; `rnacos config proposals` lists them': '已有 {1} 个未结束的变更申请：请先发布、驳回或撤回一些',
   'it was closed: it is outdated, and nobody has changed it for 30 days': '已自动关闭：该变更申请已失效，且 30 天内无人修改',

@@ -56,7 +56,7 @@ export function Filters({ children }: { children: ReactNode }) {
         <KindSelect />
         <label className="pick">
           <input type="checkbox" checked={about.emergency ?? false} onChange={event => setFilters({ emergency: event.target.checked ? 'true' : '' })} />
-          {t('Only emergencies')}
+          {t('Only emergency publishes')}
         </label>
       </div>
       <div className="bar row period">

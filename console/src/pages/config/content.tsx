@@ -7,7 +7,7 @@ import { Link, useLocation, useSearchParams } from 'react-router';
 import type { ConfigName, GrayVersion } from '../../api';
 import { AI_GROUPS } from '../../lib/ai';
 import { Superseded, TYPES, canCheck, canFormat, format } from '../../lib/checker';
-import { type DraftName, loadDraft } from '../../lib/drafts';
+import { type DraftName, FLUSH_DRAFTS, loadDraft } from '../../lib/drafts';
 import { normalizeLineEndings } from '../../lib/ends';
 import { resolveConflicts, hasConflictMarkers } from '../../lib/merge';
 import { useIsRefused } from '../../lib/namespaces';
@@ -52,8 +52,13 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
   const shown = grayVersions.find(one => one.grayName === gray);
   if (!config && grayVersions.length === 0 && !(isNew && canWrite)) return <Absent name={name} canWrite={canWrite} onWrite={() => setIsNew(true)} />;
   const choice = grayVersions.length > 0 && <VersionChoice name={name} grayVersions={grayVersions} chosen={shown?.grayName ?? STABLE} onChoose={setGray} />;
+  const addGrayRelease = (): void => {
+    // The dialog offers the draft, which must include the last keystrokes.
+    dispatchEvent(new Event(FLUSH_DRAFTS));
+    setAdding(true);
+  };
   const addition = config && canWrite && (
-    <button type="button" className="button plain" onClick={() => setAdding(true)}>
+    <button type="button" className="button plain" onClick={addGrayRelease}>
       {t('New gray release…')}
     </button>
   );
@@ -319,7 +324,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
         />
       </div>
       {convertedLine !== null && <ConvertToSecret name={name} writing={writing} line={convertedLine} onClose={() => setConvertedLine(null)} />}
-      {dialog && <Release {...dialog} title={t('Publish {{name}} in {{place}}', { name: name.dataId, place })} action={t('Publish to {{place}}', { place })} allowed={published.rights} />}
+      {dialog && <Release {...dialog} title={needsOthers && dialog.begin?.choice !== 'emergency' ? t('Propose a change to {{name}} in {{place}}', { name: name.dataId, place }) : t('Publish {{name}} in {{place}}', { name: name.dataId, place })} action={t('Publish to {{place}}', { place })} allowed={published.rights} />}
     </>
   );
 }

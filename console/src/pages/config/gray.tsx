@@ -6,6 +6,7 @@ import { useTranslation } from 'react-i18next';
 import type { ConfigName, GrayVersion } from '../../api';
 import { isAddress, partsOf } from '../../lib/addresses';
 import { loadDraft } from '../../lib/drafts';
+import { restoreLineEndings } from '../../lib/ends';
 import { addressesOf, listenersOf, reach, ruleOf, grayKeyFor } from '../../lib/published';
 import { inList } from '../../lib/punctuation';
 import { type Change, asGray, changeOf } from '../../lib/release';
@@ -78,7 +79,9 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
   const [kind, setKind] = useState('beta');
   const [expression, setExpression] = useState('');
   const { user } = useSession();
-  const hasDraft = loadDraft({ ...name, user, gray: '' }) !== null;
+  const [draft] = useState(() => loadDraft({ ...name, user, gray: '' }));
+  const [usesDraft, setUsesDraft] = useState(true);
+  const content = draft && usesDraft && config ? restoreLineEndings(config.content, draft.text) : undefined;
   const rule = useRuleCheck(name, kind, expression);
   const help: Record<string, string> = {
     beta: t('Client IP addresses, separated by commas.'),
@@ -90,7 +93,7 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
   const known = grayVersions.find(one => one.grayName === wanted.grayName);
   const ofAddresses = kind === 'beta' ? known : undefined;
   const isTaken = known !== undefined && !ofAddresses;
-  const change = ofAddresses ? withAddresses(name, ofAddresses, [...addressesOf(ofAddresses), ...partsOf(given)]) : config && asGray(changeOf(name, config, config.content), wanted);
+  const change = ofAddresses ? withAddresses(name, ofAddresses, [...addressesOf(ofAddresses), ...partsOf(given)]) : config && asGray(changeOf(name, config, content ?? config.content), wanted);
   const changes = change && given !== '' && !isTaken ? [change] : [];
   const error = isTaken ? t('A gray release for these clients already exists.') : rule.error;
   return (
@@ -116,12 +119,14 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
         <input name="expression" className="mono" required autoFocus aria-invalid={error !== ''} value={expression} onChange={event => setExpression(event.target.value)} />
       </Field>
       <Reach name={name} kind={kind} expression={expression.trim()} />
-      <p className="second">
-        {ofAddresses
-          ? t('A gray release is already running on {{addresses}}. The new addresses are added to it.', { addresses: inList(addressesOf(ofAddresses)) })
-          : t('The gray version starts as a copy of the stable version.')}
-      </p>
-      {hasDraft && !ofAddresses && <p className="warn">{t('Your draft is not included. It remains under “Stable version”.')}</p>}
+      {ofAddresses && <p className="second">{t('A gray release is already running on {{addresses}}. The new addresses are added to it.', { addresses: inList(addressesOf(ofAddresses)) })}</p>}
+      {!ofAddresses && draft && (
+        <label className="pick">
+          <input type="checkbox" checked={usesDraft} onChange={event => setUsesDraft(event.target.checked)} />
+          {t('Use my draft as the gray version')}
+        </label>
+      )}
+      {!ofAddresses && content === undefined && <p className="second">{t('The gray version starts as a copy of the stable version.')}</p>}
     </Release>
   );
 }

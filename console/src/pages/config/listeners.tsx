@@ -51,7 +51,7 @@ export function Listeners({ name, published }: { name: ConfigName; published: Pu
 function All({ name, published, found, atMs }: { name: ConfigName; published: Published; found: Found; atMs: number }) {
   const { t } = useTranslation();
   const { listening, current, clients, silent } = found;
-  const counted = t('{{current}} of {{all}} listeners are up to date', { current, all: listening });
+  const counted = listening === 0 ? t('No listeners') : t('{{current}} of {{all}} listeners are up to date', { current, all: listening });
   const isGray = published.grayVersions.length > 0;
   const late = clients.filter(one => !one.isCurrent);
   const upToDate = clients.filter(one => one.isCurrent);

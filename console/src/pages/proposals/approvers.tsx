@@ -26,6 +26,7 @@ export function ProposalApprovers({ proposal: { configs, rules, editors, approva
     <>
       <p className="help">
         {rules ? t('Approvers must be administrators.') : t('Approvers need write access to everything that this proposal changes in {{place}}.', { place: inList(namespaces.map(id => namespaceName(id))) })}{' '}
+        {t('A user cannot approve it if their account or password is newer than the proposal.')}{' '}
         {!rules && !isAdministrator && t('An administrator can tell you who has it.')}
       </p>
       {names.length > 0 && <p>{t('Can approve: {{names}}', { names: truncatedList(names) })}</p>}

@@ -119,7 +119,7 @@ function BackToStable({ change }: { change: Change }) {
   if (isPending) return <div className="editor" />;
   if (!stable) return <ChangeDiff change={change} />;
   const gray = change.before?.content ?? '';
-  if (gray === stable.content) return <p className="second">{t('The content is unchanged.')}</p>;
+  if (gray === stable.content) return <p className="second">{t('The gray and stable versions are identical.')}</p>;
   return <Diff before={withReturnsMarked(gray)} after={withReturnsMarked(stable.content)} type={typeOf(change)} labels={[t('Current version'), t('Stable version')]} />;
 }
 
