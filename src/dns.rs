@@ -86,7 +86,7 @@ impl DnsServer {
             while services
                 .cluster
                 .readiness
-                .wait_until_replicated_data_readable()
+                .wait_until_state_readable()
                 .await
                 .is_err()
             {}

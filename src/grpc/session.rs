@@ -276,7 +276,7 @@ impl GrpcSession {
 
     /// Waits briefly until a starting node can serve configs. Returns the error response if it still cannot.
     async fn wait_for_log_catch_up(&self, name: &str, sender: ClientHeaderInfo) -> Option<EncodedResponse> {
-        let readable = self.gateway.readiness.wait_until_replicated_data_readable();
+        let readable = self.gateway.readiness.wait_until_state_readable();
         if !(sender.is_python && name == ConfigBatchListenRequest::TYPE) {
             return readable.await.err().map(|_| EncodedResponse::starting());
         }

@@ -78,7 +78,7 @@ impl AiRegistry {
     /// # Errors
     /// The node has not caught up in time.
     pub async fn wait_until_ready(&self) -> Result<()> {
-        self.readiness.wait_until_replicated_data_readable().await
+        self.readiness.wait_until_state_readable().await
     }
 }
 

@@ -327,13 +327,7 @@ impl ServiceRegistry {
     /// unknown, returns the default set by operators.
     async fn instance_kind_after_catch_up(&self, service: &ServiceKey, endpoint: &Endpoint) -> InstanceKind {
         // Without a quorum, fall back to the local state.
-        if self
-            .readiness
-            .wait_until_replicated_data_readable()
-            .await
-            .is_err()
-            || self.log.catch_up().await.is_err()
-        {
+        if self.readiness.wait_until_state_readable().await.is_err() || self.log.catch_up().await.is_err() {
             tracing::debug!(%service, "cannot determine whether the instance to deregister is ephemeral or persistent: no quorum");
         }
         let default = || InstanceKind::from_ephemeral(self.switches().default_instance_ephemeral);
@@ -446,7 +440,7 @@ impl ServiceRegistry {
     /// # Errors
     /// Queries for the service cannot be served yet.
     pub fn check_service_readable(&self, service: &ServiceKey) -> Result<()> {
-        if let Err(not_yet) = self.readiness.check_replicated_data_readable() {
+        if let Err(not_yet) = self.readiness.check_state_readable() {
             return match self.service_kind(service) {
                 Some(InstanceKind::Ephemeral) => check_ready(self.discovery.service_readiness(service)),
                 Some(InstanceKind::Persistent) | None => Err(not_yet),
@@ -463,7 +457,7 @@ impl ServiceRegistry {
     /// # Errors
     /// Queries cannot be served yet.
     pub fn check_readable(&self) -> Result<()> {
-        self.readiness.check_replicated_data_readable()?;
+        self.readiness.check_state_readable()?;
         check_ready(self.discovery.readiness())
     }
 }

@@ -236,7 +236,7 @@ async fn ensure_ready(
     services
         .cluster
         .readiness
-        .wait_until_replicated_data_readable()
+        .wait_until_state_readable()
         .await
         .map_err(|_| Failure::starting())?;
     is_ready(services).map_err(|_| Failure::starting())

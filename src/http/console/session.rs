@@ -60,11 +60,7 @@ fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::deferred(async move {
         // A node that has just started must first load its users from the Raft log. Without a quorum, it responds from
         // local state after a timeout, so that operators can still see the cluster status.
-        let _late = services
-            .cluster
-            .readiness
-            .wait_until_replicated_data_readable()
-            .await;
+        let _late = services.cluster.readiness.wait_until_state_readable().await;
         let credentials = Credentials {
             token: token.as_deref(),
             ..Credentials::default()

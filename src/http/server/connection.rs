@@ -286,11 +286,7 @@ async fn admit_and_handle(
         admission::admission_client_key(&request),
     );
     if matches!(route.required_data, RequiredData::Log | RequiredData::Leader)
-        && let Err(not_yet) = services
-            .cluster
-            .readiness
-            .wait_until_replicated_data_readable()
-            .await
+        && let Err(not_yet) = services.cluster.readiness.wait_until_state_readable().await
     {
         return error_reply(route.dialect, &not_yet);
     }

@@ -321,13 +321,7 @@ impl PeerService for PeerHandler {
 
     fn has_current_membership(&self) -> bool {
         let services = self.services.get().and_then(Weak::upgrade);
-        services.is_some_and(|services| {
-            services
-                .cluster
-                .readiness
-                .check_replicated_data_readable()
-                .is_ok()
-        })
+        services.is_some_and(|services| services.cluster.readiness.check_state_readable().is_ok())
     }
 
     fn on_rejected_by_peer(&self, _peer: NodeId, reason: &HandshakeRejection) {

@@ -147,7 +147,7 @@ impl Readiness {
     ///
     /// # Errors
     /// This node is still starting.
-    pub fn check_replicated_data_readable(&self) -> Result<()> {
+    pub fn check_state_readable(&self) -> Result<()> {
         if self.stage() >= STAGE_LEADERLESS {
             return Ok(());
         }
@@ -160,27 +160,27 @@ impl Readiness {
     /// Waits briefly until replicated data may be served.
     ///
     /// # Errors
-    /// Same as [`Readiness::check_replicated_data_readable`].
+    /// Same as [`Readiness::check_state_readable`].
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn wait_until_replicated_data_readable(&self) -> Result<()> {
+    pub async fn wait_until_state_readable(&self) -> Result<()> {
         let risen = async {
             loop {
                 let mut risen = std::pin::pin!(self.stage_changed.notified());
                 // Registers for notifications before the check, so that no change in between is missed.
                 risen.as_mut().enable();
-                if self.check_replicated_data_readable().is_ok() {
+                if self.check_state_readable().is_ok() {
                     return;
                 }
                 risen.await;
             }
         };
-        if self.check_replicated_data_readable().is_err() {
+        if self.check_state_readable().is_err() {
             // Ignore a timeout: readiness is checked again below.
             let _late = timeout(CATCH_UP_WAIT, risen).await;
         }
-        self.check_replicated_data_readable()
+        self.check_state_readable()
     }
 
     /// Marks this node as up to date.
