@@ -24,6 +24,9 @@
 //! The documented API is stable across versions. Everything else is internal and may change in any version: the hidden
 //! modules, and the other crates of the workspace. docs/internals/architecture.md describes them.
 
+// Proving that the future of an HTTP connection is `Send` takes about as many levels as the default limit allows.
+#![recursion_limit = "256"]
+
 pub mod server;
 
 /// The settings of a server. docs/reference/settings.md lists their names and values.
