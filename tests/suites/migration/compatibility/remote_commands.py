@@ -81,7 +81,7 @@ def encrypted_config_is_copied_with_key_or_not_at_all(fixture: Fixture) -> None:
             continue
         for options in ["--dry-run"], []:
             output = fixture.on_remote("config", *command, "--yes", *options, code=1)
-            must_contain(output, "cipher.yaml: the config is encrypted by a client")
+            must_contain(output, "cipher.yaml: the config uses client-side encryption")
         must(not remote.has(copy), f"{copy} was created without its data key")
     must_equal("the unencrypted config", remote.config("to/g/plain.yaml").content, "a: 1\n")
 
