@@ -13,6 +13,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use proto::nacos::remote::ErrorResponse;
 use proto::nacos::{self, Message, Payload, Response, Text, code};
+use storage::RandomSeedHashBuilder;
 
 use super::admission;
 use super::connection::{Client, Connections};
@@ -343,13 +344,13 @@ impl EncodedResponse {
 #[derive(Debug)]
 pub(super) struct HandlerTable {
     entries: Vec<&'static HandlerEntry>,
-    by_name: HashMap<&'static str, usize>,
+    by_name: HashMap<&'static str, usize, RandomSeedHashBuilder>,
 }
 
 impl HandlerTable {
     pub(super) fn new(entries: impl Iterator<Item = &'static HandlerEntry>) -> HandlerTable {
         let entries: Vec<_> = entries.collect();
-        let by_name: HashMap<_, _> = entries
+        let by_name: HashMap<_, _, _> = entries
             .iter()
             .enumerate()
             .map(|(at, row)| (row.name, at))

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use proto::nacos::remote::Ack;
 use proto::nacos::{self, Message, Text};
+use storage::RandomSeedHashBuilder;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
@@ -59,7 +60,7 @@ struct PendingAcks {
     /// The last request ID. IDs start at 1 and are unique within a connection.
     last: u64,
     /// Pushes that await a response, by request ID. An entry is removed when its task stops waiting.
-    waiting: HashMap<u64, PendingPush>,
+    waiting: HashMap<u64, PendingPush, RandomSeedHashBuilder>,
     ended: bool,
 }
 

@@ -40,6 +40,7 @@ mod patterns;
 mod renotify;
 mod subscription_storm;
 mod udp;
+mod unknown_services;
 mod watch;
 
 pub use config::{ConfigPush, TooManyWatches};
@@ -56,6 +57,7 @@ pub use outbox::{Outbox, PushFailureAction, PushRetryPolicy};
 pub use pacing::{PushPacer, coalescing_window};
 pub use patterns::{FuzzyIndex, FuzzyPattern, MATCHES_PER_PATTERN_MAX, SearchId, TooManyPatterns};
 pub use renotify::RenotifySchedule;
-pub use subscription_storm::STORM_DELAY_MAX;
+pub use subscription_storm::{STORM_CHANGE_DELAY, STORM_DELAY_MAX};
 pub use udp::{UdpClientInfo, UdpNotification, UdpPush, UdpTarget};
+pub use unknown_services::UNKNOWN_SERVICE_DELAY_MAX;
 pub use watch::ClientConfigWatches;

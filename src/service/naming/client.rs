@@ -211,16 +211,16 @@ impl NamingClient {
     /// briefly.
     pub fn subscribe_response(&self, service: &ServiceKey, filter: &Filter) -> SharedJson {
         let (state, json) = self.discovery.initial_response(service, filter, self.format);
+        let agent = &self.watcher().client.agent;
+        let needs_push = !SDKS_USING_SUBSCRIBE_RESPONSE
+            .iter()
+            .any(|sdk| agent.starts_with(sdk));
         if let Some(subscription) = self.subscriptions().get_mut(service) {
-            subscription.known = state;
+            subscription.known = state.filter(|_| !needs_push).unwrap_or_default();
             subscription.held_until_us = self.earliest_push_us();
         }
-        let agent = &self.watcher().client.agent;
-        if !SDKS_USING_SUBSCRIBE_RESPONSE
-            .iter()
-            .any(|sdk| agent.starts_with(sdk))
-        {
-            self.push(service);
+        if needs_push && (state.is_some() || !self.watch.postpone_first_push(service)) {
+            self.mark_changed(service.clone());
         }
         json
     }
@@ -230,9 +230,12 @@ impl NamingClient {
         if let Some(subscription) = self.subscriptions().get_mut(service) {
             subscription.known = Timestamp::default();
         }
-        self.watcher()
-            .marks
-            .mark_dirty(WatcherTask::Service(service.clone()), clock::now());
+        self.mark_changed(service.clone());
+    }
+
+    fn mark_changed(&self, service: ServiceKey) {
+        let task = WatcherTask::Service(service);
+        self.watcher().marks.mark_dirty(task, clock::now());
     }
 
     /// Like [`NamingClient::subscribe`], for use while this node has not loaded all instances. The service is
@@ -244,9 +247,7 @@ impl NamingClient {
         let service = self.add_subscription(service, filter).inspect_err(|_| {
             self.metrics().refused.fetch_add(1, Relaxed);
         })?;
-        self.watcher()
-            .marks
-            .mark_dirty(WatcherTask::Service(service), clock::now());
+        self.mark_changed(service);
         Ok(())
     }
 

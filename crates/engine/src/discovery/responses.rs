@@ -20,14 +20,15 @@ use domain::seeded::{self, Bug};
 const INJECTED_EMPTY_INSTANCE_LIST_MS: u64 = 3_000;
 
 impl DiscoveryState {
-    /// Returns the cached response or the job to render it, with the logical timestamp of the state that it reflects.
+    /// Returns the cached response or the job to render it, with the logical timestamp of the state that it reflects;
+    /// `None` for an unknown service.
     fn find_response(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
         filter: &Filter,
         form: ResponseFormat,
-    ) -> (Timestamp, ResponseLookup) {
+    ) -> (Option<Timestamp>, ResponseLookup) {
         let state = self
             .registry
             .service_timestamps(service)
@@ -40,7 +41,7 @@ impl DiscoveryState {
             self.response_cache
                 .find(&self.registry, now_ms, service, filter, form)
         };
-        (state.unwrap_or_default(), found)
+        (state, found)
     }
 }
 
@@ -62,14 +63,15 @@ impl Discovery {
         self.get_or_render(found)
     }
 
-    /// Returns the first response to a new subscriber, and the logical timestamp of the state that it reflects. The
-    /// timestamp in the response is raised above any that the subscriber may have received from another node.
+    /// Returns the first response to a new subscriber, and the logical timestamp of the state that it reflects;
+    /// `None` for an unknown service. The timestamp in the response is raised above any that the subscriber may have
+    /// received from another node.
     pub fn initial_response(
         &self,
         service: &ServiceKey,
         filter: &Filter,
         form: ResponseFormat,
-    ) -> (Timestamp, SharedJson) {
+    ) -> (Option<Timestamp>, SharedJson) {
         let (state, found) = {
             let mut shared = self.lock();
             let now_ms = self.now_ms();
@@ -108,7 +110,7 @@ impl Discovery {
             }
             shared.find_response(self.now_ms(), service, filter, form)
         };
-        Some((state, self.get_or_render(found)))
+        Some((state.unwrap_or_default(), self.get_or_render(found)))
     }
 
     /// Services whose instance lists are at least [`super::OVERSIZED_LIST_BYTES`], with their sizes. A size is only

@@ -7,7 +7,8 @@
 //! ```
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
@@ -17,7 +18,8 @@ use super::dirty_set::DirtySet;
 use super::fuzzy::FuzzyPush;
 use super::listeners::{Slot, WatchIndex, WatcherId};
 use super::pacing::{PushPacer, coalescing_window};
-use super::subscription_storm::SubscriptionStormDetector;
+use super::subscription_storm::{STORM_CHANGE_DELAY, SubscriptionStormDetector};
+use super::unknown_services::PostponedPushes;
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::metrics::NamingPushMetrics as Counters;
@@ -83,6 +85,15 @@ struct ServiceSubscriptions {
     /// Changed services that have subscribers.
     pacing: PushPacer<ServiceKey>,
     storm: SubscriptionStormDetector,
+    postponed: PostponedPushes<Weak<NamingWatcher>>,
+}
+
+impl ServiceSubscriptions {
+    /// When the push task has work next.
+    fn next_deadline(&self) -> Option<Instant> {
+        let postponed = self.postponed.deadline(self.storm.empty_at());
+        self.pacing.next_deadline().into_iter().chain(postponed).min()
+    }
 }
 
 impl NamingPush {
@@ -104,7 +115,10 @@ impl NamingPush {
             match event {
                 RegistryEvent::Changed { .. } if seeded::is_enabled(Bug::NeverNotified) => {}
                 RegistryEvent::Changed { service, .. } if shared.listeners.is_watched(&service) => {
-                    shared.pacing.record_change(service, now);
+                    let storm = shared.storm.storm_end(now);
+                    let delay = storm.map_or(Duration::ZERO, |_| STORM_CHANGE_DELAY);
+                    shared.postponed.cancel(&service);
+                    shared.pacing.record_change(service, now, delay);
                 }
                 RegistryEvent::HiddenByTombstone(connection) => {
                     if let Some(watcher) = shared.watchers.get(&connection) {
@@ -140,12 +154,31 @@ impl NamingPush {
 
     async fn run_service_push_loop(&self, bytes_of: impl Fn(&ServiceKey) -> usize + Send) {
         loop {
-            let wakes_at = self.lock().pacing.next_deadline();
+            let wakes_at = self.lock().next_deadline();
             tokio::select! {
                 () = self.changed.notified() => {}
                 () = sleep_until(wakes_at.unwrap_or_else(clock::now)), if wakes_at.is_some() => {}
             }
             self.dispatch_changes(&bytes_of).await;
+            self.dispatch_postponed().await;
+        }
+    }
+
+    async fn dispatch_postponed(&self) {
+        let now = clock::now();
+        let due = {
+            let mut shared = self.lock();
+            let subsided_at = shared.storm.empty_at();
+            shared.postponed.take_due(subsided_at, now)
+        };
+        let mut marked = 0;
+        for (service, watchers) in due {
+            for watcher in watchers.iter().filter_map(Weak::upgrade) {
+                watcher
+                    .marks
+                    .mark_dirty(WatcherTask::Service(service.clone()), now);
+                yield_periodically(&mut marked).await;
+            }
         }
     }
 
@@ -294,6 +327,22 @@ impl ClientSubscriptions {
         }
         shared.storm.record_subscription(clock::now());
         Ok(shared.listeners.watch(self.id, service, filter))
+    }
+
+    /// During a subscription storm, postpones the first push of a service that this node does not know until the
+    /// service changes or the storm has subsided. Returns false if the caller must push it now.
+    pub fn postpone_first_push(&self, service: &ServiceKey) -> bool {
+        let now = clock::now();
+        let mut shared = self.push.lock();
+        let was_idle = shared.next_deadline().is_none();
+        let is_postponed = shared.storm.storm_end(now).is_some()
+            && shared.postponed.add(service, Arc::downgrade(&self.watcher), now);
+        drop(shared);
+        // Otherwise the push task wakes within a second, for a service change, or already has this deadline.
+        if is_postponed && was_idle {
+            self.push.changed.notify_one();
+        }
+        is_postponed
     }
 
     /// Changes the cluster filter of a subscription.

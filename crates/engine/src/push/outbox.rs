@@ -21,6 +21,7 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::hash::Hash;
 use std::time::Duration;
 
+use storage::RandomSeedHashBuilder;
 use tokio::time::Instant;
 
 /// Maximum number of unacknowledged pushes per client. Additional ones wait until one is acknowledged or has timed out.
@@ -63,7 +64,7 @@ impl PushRetryPolicy {
 /// The pending pushes of a client. `K` is the key of the pushed config or service.
 #[derive(Debug)]
 pub struct Outbox<K> {
-    subjects: HashMap<K, PendingPush>,
+    subjects: HashMap<K, PendingPush, RandomSeedHashBuilder>,
     /// Configs or services whose push is ready to send, oldest first. Contains each exactly once.
     ready: VecDeque<K>,
     /// Keys whose push is waiting for a retry, ordered by retry time. Contains each exactly once.
@@ -115,7 +116,7 @@ impl<K> Outbox<K> {
     /// Creates an empty outbox.
     pub fn new(retries: PushRetryPolicy) -> Outbox<K> {
         Outbox {
-            subjects: HashMap::new(),
+            subjects: HashMap::default(),
             ready: VecDeque::new(),
             awaiting_retry: BTreeSet::new(),
             outstanding: 0,
@@ -247,7 +248,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     fn remove(&mut self, subject: &K) {
         self.subjects.remove(subject);
         if self.subjects.is_empty() && self.subjects.capacity() > RETAINED_CAPACITY {
-            self.subjects = HashMap::new();
+            self.subjects = HashMap::default();
             self.ready = VecDeque::new();
         }
     }

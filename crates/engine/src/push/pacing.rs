@@ -76,11 +76,12 @@ impl<K> Default for PushPacer<K> {
 }
 
 impl<K: Clone + Eq + Hash + Ord> PushPacer<K> {
-    /// Records that a service has changed, so that it is pushed when due.
-    pub fn record_change(&mut self, subject: K, now: Instant) {
+    /// Records that a service has changed. It is due after `delay`, unless it is already scheduled or in its
+    /// coalescing window.
+    pub fn record_change(&mut self, subject: K, now: Instant, delay: Duration) {
         match self.subjects.entry(subject) {
             Entry::Vacant(entry) => {
-                self.timers.insert((now, entry.key().clone()));
+                self.timers.insert((now + delay, entry.key().clone()));
                 entry.insert(PacingWindow { since: Some(now) });
             }
             Entry::Occupied(mut entry) => {
@@ -142,11 +143,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn first_change_is_sent_immediately_and_last_at_window_end() {
         let (mut pacing, now) = (PushPacer::default(), clock::now());
-        pacing.record_change("s", now);
+        pacing.record_change("s", now, Duration::ZERO);
         assert_eq!(pacing.take_due(now), [("s", now)]);
         pacing.record_sent("s", now + 100 * MS);
         for ms in 1..100 {
-            pacing.record_change("s", now + ms * MS);
+            pacing.record_change("s", now + ms * MS, Duration::ZERO);
             assert_eq!(pacing.take_due(now + ms * MS), []);
         }
         assert_eq!(pacing.next_deadline(), Some(now + 100 * MS));
@@ -159,9 +160,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn change_during_push_is_sent_afterwards() {
         let (mut pacing, now) = (PushPacer::default(), clock::now());
-        pacing.record_change("s", now);
+        pacing.record_change("s", now, Duration::ZERO);
         assert_eq!(pacing.take_due(now), [("s", now)]);
-        pacing.record_change("s", now + MS);
+        pacing.record_change("s", now + MS, Duration::ZERO);
         assert_eq!(pacing.take_due(now + 5 * MS), []);
         pacing.record_sent("s", now + 20 * MS);
         assert_eq!(pacing.take_due(now + 20 * MS), [("s", now + MS)]);
@@ -170,11 +171,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn services_do_not_wait_for_each_other() {
         let (mut pacing, now) = (PushPacer::default(), clock::now());
-        pacing.record_change("loud", now);
+        pacing.record_change("loud", now, Duration::ZERO);
         pacing.take_due(now);
         pacing.record_sent("loud", now + 500 * MS);
-        pacing.record_change("loud", now + MS);
-        pacing.record_change("quiet", now + 2 * MS);
+        pacing.record_change("loud", now + MS, Duration::ZERO);
+        pacing.record_change("quiet", now + 2 * MS, Duration::ZERO);
         assert_eq!(pacing.take_due(now + 2 * MS), [("quiet", now + 2 * MS)]);
     }
 

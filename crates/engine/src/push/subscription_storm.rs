@@ -7,13 +7,16 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Leak rate of the leaky bucket: one subscription per this interval. A subscription storm thus needs more than 1,000
-/// subscriptions per second.
-const DRAIN_INTERVAL: Duration = Duration::from_millis(1);
+/// Leak rate of the leaky bucket: one subscription per this interval. A subscription storm thus needs more than 250
+/// subscriptions per second. The rate is low, because a node that a storm has saturated accepts few subscriptions.
+const DRAIN_INTERVAL: Duration = Duration::from_millis(4);
 /// Leaky bucket level above which a subscription storm is detected. It allows a burst of 1,000 subscriptions.
-const STORM_THRESHOLD: Duration = Duration::from_secs(1);
-/// Maximum delay of a push during a subscription storm. Nacos delays every push by 500 ms.
+const STORM_THRESHOLD: Duration = DRAIN_INTERVAL.saturating_mul(1_000);
+/// Maximum time for which a client's pushes are batched during a subscription storm.
 pub const STORM_DELAY_MAX: Duration = Duration::from_millis(150);
+/// Delay of a service's first change during a subscription storm, so that one push covers the instances that start
+/// together. With [`STORM_DELAY_MAX`], it stays below the 500 ms by which Nacos delays every push.
+pub const STORM_CHANGE_DELAY: Duration = Duration::from_millis(250);
 
 /// A leaky bucket of new subscriptions. Does not read the clock.
 #[derive(Debug, Default)]
@@ -34,6 +37,12 @@ impl SubscriptionStormDetector {
         (level > STORM_THRESHOLD).then(|| now + (level - STORM_THRESHOLD))
     }
 
+    /// When the leaky bucket will be empty, if no more subscriptions arrive. Unlike [`Self::storm_end`], this time is
+    /// not reached during a short pause in a storm.
+    pub(super) fn empty_at(&self) -> Option<Instant> {
+        self.empty_at
+    }
+
     fn bucket_level(&self, now: Instant) -> Duration {
         self.empty_at
             .map_or(Duration::ZERO, |empty_at| empty_at.saturating_duration_since(now))
@@ -48,8 +57,8 @@ mod tests {
     #[test]
     fn burst_followed_by_steady_rate_is_not_subscription_storm() {
         let (mut detector, start) = (SubscriptionStormDetector::default(), clock::now());
-        for elapsed_ms in std::iter::repeat_n(0, 1_000).chain(1..10_000) {
-            let now = start + Duration::from_millis(elapsed_ms);
+        for intervals in std::iter::repeat_n(0, 1_000).chain(1..10_000) {
+            let now = start + DRAIN_INTERVAL * intervals;
             detector.record_subscription(now);
             assert_eq!(detector.storm_end(now), None);
         }

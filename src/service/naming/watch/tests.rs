@@ -13,7 +13,9 @@ use crate::service::naming::client::POST_RESPONSE_DELAY;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Filter, Instance, Origin, Registry, TimestampClock};
 use engine::discovery::{Discovery, DiscoveryParams, ResponseFormat};
-use engine::push::{NamingClientInfo, NamingPush, STORM_DELAY_MAX};
+use engine::push::{
+    NamingClientInfo, NamingPush, STORM_CHANGE_DELAY, STORM_DELAY_MAX, UNKNOWN_SERVICE_DELAY_MAX,
+};
 use engine::shutdown::Shutdown;
 
 const MILLISECOND: Duration = Duration::from_millis(1);
@@ -75,12 +77,17 @@ impl TestNode {
         }
     }
 
+    /// A client of the Go SDK. If its ID starts with `java`, it uses the Java SDK, which needs a push after subscribing.
     fn client(&self, id: &str) -> Arc<NamingClient> {
+        let agent = match id.starts_with("java") {
+            true => "Nacos-Java-Client:v2.5.1",
+            false => "Nacos-Go-Client:v2.3.5",
+        };
         let who = NamingClientInfo {
             id: id.into(),
             ip: "10.9.9.9".into(),
             port: 1,
-            agent: "Nacos-Go-Client:v2.3.5".into(),
+            agent: agent.into(),
             app: "".into(),
         };
         Arc::new(NamingClient::new(
@@ -99,6 +106,24 @@ impl TestNode {
             run_push_loop(&own, &carried, &AtomicU64::new(0), || true).await;
         }));
         (client, pusher)
+    }
+
+    /// Starts a subscription storm, and keeps it going for `duration`.
+    async fn storm_for(&self, duration: Duration) {
+        let (fleet, end) = (self.client("fleet"), clock::now() + duration);
+        let other = ServiceKey::new(&NamespaceId::default(), "g", "other");
+        let mut subscription_count = 2_000;
+        loop {
+            for _ in 0..subscription_count {
+                fleet.subscribe(&other, Filter::default()).unwrap();
+                fleet.unsubscribe(&other);
+            }
+            if clock::now() >= end {
+                return;
+            }
+            subscription_count = 4;
+            tokio::time::sleep(10 * MILLISECOND).await;
+        }
     }
 
     fn instance_ports(&self) -> Vec<u16> {
@@ -553,23 +578,20 @@ async fn all_subscribers_converge_to_current_list() {
 #[tokio::test(start_paused = true)]
 async fn pushes_are_batched_only_during_a_subscription_storm() {
     let node = TestNode::new().await;
-    let (publisher, fleet) = (node.client("publisher"), node.client("fleet"));
+    let publisher = node.client("publisher");
     let (subscriber, pusher) = node.connect_with_push_loop("subscriber");
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).unwrap();
     tokio::time::sleep(SECOND).await;
 
-    // The subscription burst lasts longer than the batching window, which must not be extended.
-    let step = STORM_DELAY_MAX / 4 + MILLISECOND;
+    // The storm lasts longer than both delays, which must not be extended.
+    let step = (STORM_CHANGE_DELAY + STORM_DELAY_MAX) / 4 + 10 * MILLISECOND;
+    node.storm_for(Duration::ZERO).await;
     for port in 1..=4 {
-        for number in 0..2_000 {
-            let other = ServiceKey::new(&NamespaceId::default(), "g", &format!("{port}-{number}"));
-            fleet.subscribe(&other, Filter::default()).unwrap();
-        }
         publisher
             .register(&service(), vec![instance_on_port(port)])
             .unwrap();
-        tokio::time::sleep(step).await;
+        node.storm_for(step).await;
     }
     assert_eq!(pusher.take(), [[4]]);
 
@@ -577,6 +599,61 @@ async fn pushes_are_batched_only_during_a_subscription_storm() {
     publisher.register(&service(), vec![instance_on_port(5)]).unwrap();
     tokio::time::sleep(2 * MILLISECOND).await;
     assert_eq!(pusher.take(), [[5]]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn first_push_of_a_new_service_has_its_instances_during_a_storm() {
+    let node = TestNode::new().await;
+    let (subscriber, pusher) = node.connect_with_push_loop("java");
+    pusher.set_ack_delay(Some(MILLISECOND));
+    node.storm_for(Duration::ZERO).await;
+    subscriber.subscribe(&service(), Filter::default()).unwrap();
+    node.storm_for(SECOND).await;
+    // A short pause does not release the postponed push.
+    tokio::time::sleep(SECOND).await;
+    node.storm_for(Duration::ZERO).await;
+    let publisher = node.client("publisher");
+    publisher.register(&service(), vec![instance_on_port(1)]).unwrap();
+    node.storm_for(SECOND / 2).await;
+    assert_eq!(pusher.take(), [[1]]);
+
+    // A client that fails over gets a known service within the batching delay, even if it has just become empty.
+    publisher.on_disconnect();
+    node.storm_for(SECOND).await;
+    let (moved, moved_pusher) = node.connect_with_push_loop("java-moved");
+    moved_pusher.set_ack_delay(Some(MILLISECOND));
+    moved.subscribe(&service(), Filter::default()).unwrap();
+    node.storm_for(STORM_DELAY_MAX + POST_RESPONSE_DELAY).await;
+    assert_eq!(moved_pusher.take(), [[0; 0]]);
+
+    tokio::time::sleep(UNKNOWN_SERVICE_DELAY_MAX).await;
+    assert_eq!((pusher.take().len(), moved_pusher.take().len()), (1, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn unknown_service_is_always_pushed_once() {
+    // The duration of the storm after the subscription, and the time until the push arrives after that.
+    for (storm, wait) in [
+        (None, 2 * POST_RESPONSE_DELAY),
+        (Some(SECOND), 5 * SECOND),
+        (Some(UNKNOWN_SERVICE_DELAY_MAX + SECOND), Duration::ZERO),
+    ] {
+        let node = TestNode::new().await;
+        let (subscriber, pusher) = node.connect_with_push_loop("java");
+        pusher.set_ack_delay(Some(MILLISECOND));
+        if storm.is_some() {
+            node.storm_for(Duration::ZERO).await;
+        }
+        subscriber.subscribe(&service(), Filter::default()).unwrap();
+        if let Some(duration) = storm {
+            node.storm_for(duration).await;
+        }
+        tokio::time::sleep(wait).await;
+        assert_eq!(pusher.take(), [[0; 0]], "{storm:?}");
+        node.storm_for(SECOND).await;
+        tokio::time::sleep(UNKNOWN_SERVICE_DELAY_MAX).await;
+        assert_eq!(pusher.take().len(), 0, "{storm:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

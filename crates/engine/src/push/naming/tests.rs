@@ -117,6 +117,8 @@ async fn ten_thousand_subscribers_are_all_notified() {
     let watches: Vec<_> = (0..10_000)
         .map(|client| subscribe_client(&push, &client.to_string(), &["x"]))
         .collect();
+    // Wait until the subscription storm is over.
+    tokio::time::sleep(crate::push::STORM_DELAY_MAX).await;
     push.on_events(vec![service_changed_event("x")]);
     tokio::time::sleep(MS).await;
     assert!(watches.iter().all(|watch| take_pending_services(watch) == ["x"]));
