@@ -11,7 +11,7 @@ use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
 use super::secret_resolver::SecretResolver;
-use domain::state::{Feature, Reader};
+use domain::state::Reader;
 pub use engine::backup::BackupScope;
 use engine::backup::Manifest;
 use engine::clock;
@@ -162,8 +162,11 @@ impl Backups {
         // values of secrets. A restored cluster does not need the stored signing keys if its settings provide one.
         let omits_token_keys =
             self.resolver.is_enabled() && !self.state.access_directory().secrets().configured.is_empty();
-        self.state
-            .write_backup(out, scope, omits_token_keys, |point, feature_level| {
+        self.state.write_backup(
+            out,
+            scope,
+            omits_token_keys,
+            |point, feature_level, is_omitted| {
                 let manifest = Manifest {
                     made_ms: clock::wall_ms(),
                     node: self.node.id(),
@@ -175,16 +178,13 @@ impl Backups {
                     is_current,
                     with_users: scope.users,
                     with_secrets: match scope.has_secrets() {
-                        true if omits_token_keys
-                            || !Feature::SecretRotation.is_enabled_at_level(feature_level) =>
-                        {
-                            None
-                        }
+                        true if is_omitted => None,
                         with_secrets => Some(with_secrets),
                     },
                 };
                 // Serialization cannot fail: the manifest contains only strings and numbers.
                 serde_json::to_vec(&manifest).unwrap_or_default()
-            })
+            },
+        )
     }
 }

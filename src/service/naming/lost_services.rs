@@ -210,8 +210,7 @@ impl UnavailableServices {
                 }
                 RegistryEvent::Appeared(service) => {
                     lock(&self.deregistered).remove(service);
-                    self.lock()
-                        .resolve_outage(service, clock::wall_ms(), OutageResolution::Recovered);
+                    lock(&self.list).resolve_outage(service, clock::wall_ms(), OutageResolution::Recovered);
                 }
                 _ => {}
             }
@@ -237,7 +236,7 @@ impl UnavailableServices {
         };
         let now_ms = clock::wall_ms();
         let deregistered = latest_since(&lock(&self.deregistered), now_ms - DEREGISTERED_RETENTION_MS);
-        let list = self.lock();
+        let list = lock(&self.list);
         let mut older = list.unrecovered_services(now_ms).filter(is_shown);
         let lost: Vec<_> = older.by_ref().take(SHOWN_SERVICES_MAX).cloned().collect();
         EmptyServices {
@@ -251,7 +250,7 @@ impl UnavailableServices {
     /// Lost-service events since the given time that the caller may see, newest first, including resolved
     /// ones. Limited to one day and `LISTED_OUTAGES_MAX`.
     pub fn outages_since(&self, from_ms: i64, visible: &VisibilityFilter) -> Vec<ServiceOutage> {
-        let mut all = self.lock().outages_since(from_ms, clock::wall_ms());
+        let mut all = lock(&self.list).outages_since(from_ms, clock::wall_ms());
         all.retain(|loss| visible.is_visible(&Resource::service(&loss.lost.service)));
         all.truncate(LISTED_OUTAGES_MAX);
         all
@@ -259,7 +258,7 @@ impl UnavailableServices {
 
     /// The lost services that have not recovered.
     pub fn unrecovered_service_keys(&self) -> Vec<ServiceKey> {
-        let list = self.lock();
+        let list = lock(&self.list);
         let lost = list.unrecovered_services(clock::wall_ms());
         lost.map(|lost| lost.service.clone()).collect()
     }
@@ -267,12 +266,7 @@ impl UnavailableServices {
     /// Removes a service from the lists of this node.
     pub(in crate::service) fn dismiss(&self, service: &ServiceKey) {
         lock(&self.deregistered).remove(service);
-        self.lock()
-            .resolve_outage(service, clock::wall_ms(), OutageResolution::Dismissed);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, UnavailableServiceList> {
-        lock(&self.list)
+        lock(&self.list).resolve_outage(service, clock::wall_ms(), OutageResolution::Dismissed);
     }
 }
 
@@ -432,7 +426,7 @@ mod tests {
         };
         lost.on_events(&[vanished("a", false), vanished("b", true), vanished("c", false)]);
         lost.on_events(&[RegistryEvent::Appeared(service("a"))]);
-        let left: Vec<_> = lost.lock().numbers.keys().cloned().collect();
+        let left: Vec<_> = lock(&lost.list).numbers.keys().cloned().collect();
         assert_eq!(left, [service("c")]);
         let empty = lost.list_visible(&VisibilityFilter::allow_all(), &[NamespaceId::default()], |_| {
             true
@@ -441,7 +435,7 @@ mod tests {
         let listed = listed.map(|all| all.into_iter().map(|one| one.service).collect::<Vec<_>>());
         assert_eq!(listed, [vec![], vec![service("c")], vec![service("b")]]);
         lost.dismiss(&service("c"));
-        assert!(lost.lock().services.is_empty());
+        assert!(lock(&lost.list).services.is_empty());
     }
 
     #[test]
@@ -449,8 +443,7 @@ mod tests {
         let lost = UnavailableServices::default();
         let longer_ago = clock::wall_ms() - RECONNECT_GRACE_MS;
         for number in 0..SHOWN_SERVICES_MAX + 3 {
-            lost.lock()
-                .add(service(&number.to_string()), last_endpoint(), longer_ago);
+            lock(&lost.list).add(service(&number.to_string()), last_endpoint(), longer_ago);
         }
         let EmptyServices {
             lost: latest,

@@ -81,8 +81,8 @@ impl Reader {
     }
 
     /// Writes the current state to `out`. `manifest` is called with the log position that the backup
-    /// represents, and with the feature level at that position. `omits_token_keys` leaves out the secrets that sign
-    /// login tokens, whatever the scope.
+    /// represents, the feature level at that position, and whether the secrets that sign login tokens are omitted.
+    /// They are omitted, whatever the scope, if `omits_token_keys` is set or the feature level cannot rotate them.
     ///
     /// # Errors
     /// Writing to `out` or reading the tables failed.
@@ -91,7 +91,7 @@ impl Reader {
         out: impl io::Write,
         scope: BackupScope,
         omits_token_keys: bool,
-        manifest: impl FnOnce(LogPosition, u32) -> Vec<u8>,
+        manifest: impl FnOnce(LogPosition, u32, bool) -> Vec<u8>,
     ) -> io::Result<()> {
         let view = self.tables_snapshot().map_err(io::Error::other)?;
         let membership = view
@@ -109,7 +109,7 @@ impl Reader {
         let omits_token_keys = omits_token_keys || !Feature::SecretRotation.is_enabled_at_level(level);
         storage::backup::write(
             out,
-            &manifest(view.applied_position(), level),
+            &manifest(view.applied_position(), level, omits_token_keys),
             &view,
             &configuration,
             |table, key, value| {

@@ -20,7 +20,9 @@ fn backups_include_token_secret_since_level_3() {
             secrets: true,
         };
         let out = std::fs::File::create(&path).expect("a file");
-        let created = node.reader().write_backup(out, scope, false, |_, _| Vec::new());
+        let created = node
+            .reader()
+            .write_backup(out, scope, false, |_, _, _| Vec::new());
         created.expect("written");
         let backup = storage::backup::BackupFile::open(&path).expect("opens");
         let rows = backup.rows().expect("rows").map(|row| row.expect("a row"));
@@ -85,7 +87,7 @@ fn stored_credentials_are_stripped_from_reads_and_shared_backups() {
         let out = std::fs::File::create(&path).expect("a file");
         let created = node
             .reader()
-            .write_backup(out, BackupScope { users, secrets }, false, |_, _| Vec::new());
+            .write_backup(out, BackupScope { users, secrets }, false, |_, _, _| Vec::new());
         created.expect("written");
         let text = String::from_utf8_lossy(&std::fs::read(&path).expect("a file")).into_owned();
         let found = ["in-the-url", "$2a$10$hash", "hash of an API token"].map(|secret| text.contains(secret));
