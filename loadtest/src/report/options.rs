@@ -44,7 +44,7 @@ pub struct ReportOptions {
     #[arg(long, default_value = "1.5", value_parser = parse_seconds)]
     pub(super) seconds: Duration,
     /// Maximum seconds of load to warm up Nacos, per operation.
-    #[arg(long, default_value = "40", value_parser = parse_seconds)]
+    #[arg(long, default_value = "120", value_parser = parse_seconds)]
     pub(super) warm_up_max: Duration,
     /// Number of applications on a single node.
     #[arg(long, default_value_t = 3_000, value_parser = count_parser())]
