@@ -105,7 +105,8 @@ def size(bytes_):
     def case(run):
         a, b, key = run.client("a"), run.client("b"), run.key()
         # The server compresses the larger contents for SDKs that offer gzip. For the smaller one that saves too little.
-        alphabet = string.ascii_letters + string.digits + " \n" if bytes_ < 1 << 20 else "abcdef \n"
+        # Line breaks are rare, because each takes two bytes in JSON, and a message is limited to 10 MiB.
+        alphabet = (string.ascii_letters + string.digits + " " if bytes_ < 1 << 20 else "abcdef " * 9) + "\n"
         content = "".join(run.random.choices(alphabet, k=bytes_)) + "€"
         check(a.publish(key, content, within=60), "publish failed")
         found = b.eventually(key, content)
