@@ -41,8 +41,8 @@ pub trait NamingPusher: Sized {
 /// may be larger.
 const UNACKNOWLEDGED_BYTES_MAX: usize = 64 << 10;
 /// Maximum number of a client's unacknowledged pushes during a subscription storm. The frame queues of an HTTP/2
-/// connection never shrink, so each push of its largest batch costs about 600 bytes until it closes.
-const STORM_UNACKED_PUSHES_MAX: usize = 5;
+/// connection start with room for four frames and never shrink, so a larger batch costs memory until it closes.
+const STORM_UNACKED_PUSHES_MAX: usize = 4;
 
 /// A push in flight.
 struct InFlightPush {

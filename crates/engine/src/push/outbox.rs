@@ -27,9 +27,6 @@ use tokio::time::Instant;
 /// Maximum number of unacknowledged pushes per client. Additional ones wait until one is acknowledged or has timed out.
 pub(super) const UNACKED_PUSHES_MAX: usize = 256;
 
-/// An empty outbox retains capacity for this many pending pushes.
-const RETAINED_CAPACITY: usize = 4;
-
 /// Retry policy for failed pushes (nacos-protocol.md, "Pushes").
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PushRetryPolicy {
@@ -247,9 +244,11 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     /// burst of pushes and then few for days.
     fn remove(&mut self, subject: &K) {
         self.subjects.remove(subject);
-        if self.subjects.is_empty() && self.subjects.capacity() > RETAINED_CAPACITY {
-            self.subjects = HashMap::default();
-            self.ready = VecDeque::new();
+        if self.subjects.is_empty() {
+            self.subjects.shrink_to_fit();
+            self.ready.shrink_to_fit();
+            // An emptied set keeps its root node.
+            self.awaiting_retry = BTreeSet::new();
         }
     }
 
