@@ -20,28 +20,27 @@ use domain::seeded::{self, Bug};
 const INJECTED_EMPTY_INSTANCE_LIST_MS: u64 = 3_000;
 
 impl DiscoveryState {
-    /// Returns the cached response or the job to render it, with the logical timestamp of the state that it reflects;
-    /// `None` for an unknown service.
+    /// The logical timestamp of the latest change of a service; `None` for an unknown service.
+    fn content_timestamp(&self, service: &ServiceKey) -> Option<Timestamp> {
+        self.registry
+            .service_timestamps(service)
+            .map(|(content, _)| content)
+    }
+
+    /// Returns the cached response or the job to render it.
     fn find_response(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
         filter: &Filter,
         form: ResponseFormat,
-    ) -> (Option<Timestamp>, ResponseLookup) {
-        let state = self
-            .registry
-            .service_timestamps(service)
-            .map(|(content, _)| content);
-        let found = if seeded::is_enabled(Bug::EmptyAtOnce)
-            && now_ms < CLOCK_START_MS + INJECTED_EMPTY_INSTANCE_LIST_MS
-        {
+    ) -> ResponseLookup {
+        if seeded::is_enabled(Bug::EmptyAtOnce) && now_ms < CLOCK_START_MS + INJECTED_EMPTY_INSTANCE_LIST_MS {
             ResponseLookup::Ready(empty_response(&self.registry, service, filter, form))
         } else {
             self.response_cache
                 .find(&self.registry, now_ms, service, filter, form)
-        };
-        (state, found)
+        }
     }
 }
 
@@ -59,7 +58,7 @@ impl Discovery {
         filter: &Filter,
         form: ResponseFormat,
     ) -> SharedJson {
-        let (_, found) = self.lock().find_response(self.now_ms(), service, filter, form);
+        let found = self.lock().find_response(self.now_ms(), service, filter, form);
         self.get_or_render(found)
     }
 
@@ -76,7 +75,10 @@ impl Discovery {
             let mut shared = self.lock();
             let now_ms = self.now_ms();
             shared.registry.raise_timestamp(now_ms, service);
-            shared.find_response(now_ms, service, filter, form)
+            (
+                shared.content_timestamp(service),
+                shared.find_response(now_ms, service, filter, form),
+            )
         };
         (state, self.get_or_render(found))
     }
@@ -92,10 +94,7 @@ impl Discovery {
     ) -> Option<(Timestamp, SharedJson)> {
         let (state, found) = {
             let mut shared = self.lock();
-            let state = shared
-                .registry
-                .service_timestamps(service)
-                .map(|(content, _)| content);
+            let state = shared.content_timestamp(service);
             if state == Some(known) {
                 return None;
             }
@@ -108,7 +107,7 @@ impl Discovery {
                 let json = empty_response(&shared.registry, service, filter, form);
                 return Some((state.unwrap_or_default(), json));
             }
-            shared.find_response(self.now_ms(), service, filter, form)
+            (state, shared.find_response(self.now_ms(), service, filter, form))
         };
         Some((state.unwrap_or_default(), self.get_or_render(found)))
     }

@@ -111,12 +111,14 @@ impl NamingPush {
         let now = clock::now();
         let mut shared = self.lock();
         let before = shared.pacing.next_deadline();
+        let delay = shared
+            .storm
+            .storm_end(now)
+            .map_or(Duration::ZERO, |_| STORM_CHANGE_DELAY);
         for event in events {
             match event {
                 RegistryEvent::Changed { .. } if seeded::is_enabled(Bug::NeverNotified) => {}
                 RegistryEvent::Changed { service, .. } if shared.listeners.is_watched(&service) => {
-                    let storm = shared.storm.storm_end(now);
-                    let delay = storm.map_or(Duration::ZERO, |_| STORM_CHANGE_DELAY);
                     shared.postponed.cancel(&service);
                     shared.pacing.record_change(service, now, delay);
                 }
@@ -334,12 +336,12 @@ impl ClientSubscriptions {
     pub fn postpone_first_push(&self, service: &ServiceKey) -> bool {
         let now = clock::now();
         let mut shared = self.push.lock();
-        let was_idle = shared.next_deadline().is_none();
+        let before = shared.next_deadline();
         let is_postponed = shared.storm.storm_end(now).is_some()
             && shared.postponed.add(service, Arc::downgrade(&self.watcher), now);
+        let is_sooner = shared.next_deadline() != before;
         drop(shared);
-        // Otherwise the push task wakes within a second, for a service change, or already has this deadline.
-        if is_postponed && was_idle {
+        if is_sooner {
             self.push.changed.notify_one();
         }
         is_postponed
