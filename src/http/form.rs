@@ -87,10 +87,17 @@ impl<'a> Params<'a> {
             ..Params::default()
         };
         for source in [query, body] {
+            // Pairs before the first escape need no decoding, and are validated together.
+            let unescaped = memchr::memchr2(b'%', b'+', source).map_or(source, |at| source.split_at(at).0);
+            let plain = simdutf8::basic::from_utf8(unescaped).unwrap_or_default();
             let mut begin = 0;
             for end in memchr::memchr_iter(b'&', source).chain([source.len()]) {
                 if let Some(pair) = source.get(begin..end).filter(|pair| !pair.is_empty()) {
-                    params.add(decode_pair(pair))?;
+                    params.add(
+                        plain
+                            .get(begin..end)
+                            .map_or_else(|| decode_pair(pair), |pair| Ok(split_pair(pair))),
+                    )?;
                 }
                 begin = end + 1;
             }
@@ -264,6 +271,11 @@ pub(super) fn parse_numeric_param<Number: FromStr>(
     })
 }
 
+fn split_pair(pair: &str) -> (Cow<'_, str>, Cow<'_, str>) {
+    let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+    (name.into(), value.into())
+}
+
 fn decode_pair(pair: &[u8]) -> Result<(Cow<'_, str>, Cow<'_, str>), FormError> {
     let mut parts = pair.splitn(2, |byte| *byte == b'=');
     let name = parts.next().unwrap_or_default();
@@ -415,6 +427,24 @@ mod tests {
             Params::parse(many.as_bytes(), b"").unwrap_err(),
             FormError::TooMany
         );
+    }
+
+    #[test]
+    fn pairs_before_and_after_first_escape_are_parsed_alike() {
+        let pairs = |source: &[u8]| Params::parse(source, b"").map(|params| format!("{:?}", params.pairs));
+        let alphabet = ["a", "=", "&", "名", "+", "%41", "%e5"].map(str::as_bytes);
+        let alphabet = [&alphabet[..], &[b"\x90\x8d", b"%"]].concat();
+        for number in 0..alphabet.len().pow(4) {
+            let digits = (0..4).map(|place| number / alphabet.len().pow(place) % alphabet.len());
+            let source: Vec<u8> = digits.flat_map(|digit| alphabet[digit].to_vec()).collect();
+            let decoded = source.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty());
+            let expected: Result<Vec<_>, _> = decoded.map(decode_pair).collect();
+            assert_eq!(
+                pairs(&source),
+                expected.map(|pairs| format!("{pairs:?}")),
+                "{source:?}"
+            );
+        }
     }
 
     /// Any form-encoded string decodes to the original.

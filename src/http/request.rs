@@ -100,9 +100,9 @@ impl Request {
     /// Finds a header by linear search. Requests have few headers, so this costs less than parsing and hashing the
     /// name.
     fn raw_header(&self, name: &str) -> Option<&http::HeaderValue> {
-        let mut headers = self.headers.iter();
-        let found = headers.find(|(known, _)| known.as_str().eq_ignore_ascii_case(name));
-        found.map(|(_, value)| value)
+        let mut names = self.headers.keys();
+        self.headers
+            .get(names.find(|known| known.as_str().eq_ignore_ascii_case(name))?)
     }
 
     /// Name of the application, as sent by the client; may be empty. Unlike other headers, it may contain non-ASCII
@@ -149,7 +149,7 @@ impl Request {
 }
 
 /// True if a content type, which may have parameters, is `wanted`.
-fn is_content_type(content_type: &[u8], wanted: &[u8]) -> bool {
+pub(super) fn is_content_type(content_type: &[u8], wanted: &[u8]) -> bool {
     let kind = content_type.get(..wanted.len());
     kind.is_some_and(|kind| kind.eq_ignore_ascii_case(wanted))
 }

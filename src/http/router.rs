@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::LazyLock;
 
 use http::Method;
+use storage::RandomSeedHashBuilder;
 
 use super::request::strip_context_path;
 use super::routes::{Route, Verb};
@@ -21,9 +22,10 @@ pub(super) enum RouteMatch {
 }
 
 type RoutesByMethod = [Option<usize>; Verb::COUNT];
+type RoutesByPath = HashMap<&'static str, RoutesByMethod, RandomSeedHashBuilder>;
 
-static ROUTES_BY_PATH: LazyLock<HashMap<&'static str, RoutesByMethod>> = LazyLock::new(|| {
-    let mut table: HashMap<&'static str, RoutesByMethod> = HashMap::with_capacity(ROUTES.len());
+static ROUTES_BY_PATH: LazyLock<RoutesByPath> = LazyLock::new(|| {
+    let mut table = RoutesByPath::default();
     for (position, route) in ROUTES.iter().enumerate() {
         let methods = table.entry(route.path).or_insert([None; Verb::COUNT]);
         let before = methods[route.method as usize].replace(position);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::TryFutureExt as _;
 use serde::Serialize;
 
 use super::dialect::Dialect;
@@ -203,10 +204,10 @@ impl Call<'_> {
         value: impl Serialize + Send + 'static,
     ) -> Result<HandlerOutput> {
         let dialect = self.route.dialect;
-        Ok(HandlerOutput::deferred(async move {
-            change.await?;
-            Ok(dialect.success_reply(value))
-        }))
+        // An `async` block would store `change` twice, which doubles the size of the future.
+        Ok(HandlerOutput::deferred(
+            change.map_ok(move |()| dialect.success_reply(value)),
+        ))
     }
 
     /// True for a web console route. Some console routes return an empty response where the admin API returns

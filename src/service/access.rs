@@ -235,8 +235,8 @@ impl Access {
             };
         }
         match credentials.login {
-            Some((user, password)) => self
-                .check_password(user, password, from)
+            // Boxed to keep the future small, because most requests have a token or no credentials.
+            Some((user, password)) => Box::pin(self.check_password(user, password, from))
                 .await
                 .map(Identity::User),
             None => Ok(Identity::Anonymous),

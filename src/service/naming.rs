@@ -398,9 +398,11 @@ impl ServiceRegistry {
             endpoint,
             kind,
         };
-        let named = operation.service.grouped_name().to_owned();
+        let service = operation.service.clone();
         match self.discovery.handle_operation(operation).await {
-            OperationResult::WrongKind(holds) => Err(instance_kind_mismatch_error(&named, holds)),
+            OperationResult::WrongKind(holds) => {
+                Err(instance_kind_mismatch_error(service.grouped_name(), holds))
+            }
             OperationResult::Full => Err(Error::Overloaded(
                 "this node has reached its instance limit".to_owned(),
             )),

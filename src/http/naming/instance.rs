@@ -90,22 +90,25 @@ pub(super) fn register(call: Call<'_>) -> Result<HandlerOutput> {
         new_instance(params)?.validate(call.services.naming.registry.metadata_length_max())?;
     let healthy = flag_with_aliases(params, &["healthy"]).unwrap_or(true);
     check_no_forwarding_loop(call.services, call.request, &service)?;
-    let ephemeral = is_ephemeral(call.services, params);
-    let (services, caller) = (Arc::clone(call.services), call.caller());
-    let registered = async move {
-        if ephemeral {
+    let services = Arc::clone(call.services);
+    // Separate futures, because that of a Raft write is much larger.
+    if is_ephemeral(call.services, params) {
+        let registered = async move {
             services
                 .naming
                 .registry
                 .register(service, endpoint, instance, healthy)
                 .await
-        } else {
-            services
-                .naming
-                .registry
-                .register_persistent(service, endpoint, instance, healthy, &caller)
-                .await
-        }
+        };
+        return call.await_and_reply_success(registered, "ok");
+    }
+    let caller = call.caller();
+    let registered = async move {
+        services
+            .naming
+            .registry
+            .register_persistent(service, endpoint, instance, healthy, &caller)
+            .await
     };
     call.await_and_reply_success(registered, "ok")
 }

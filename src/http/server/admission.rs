@@ -78,9 +78,12 @@ pub(super) fn is_write(route: &Route) -> bool {
 
 /// True for the routes that a user needs in order to log in: the console's files, its session, and the login routes.
 fn is_login(route: &Route) -> bool {
+    if route.access != RouteAccess::Open {
+        return false;
+    }
     let is_page = matches!(route.path, "/" | "/index.html" | "/rnacos") || route.path.contains("/assets/");
     let ends = ["/login", "/oidc/callback", "/session", "/server/state"];
-    route.access == RouteAccess::Open && (is_page || ends.iter().any(|end| route.path.ends_with(end)))
+    is_page || ends.iter().any(|end| route.path.ends_with(end))
 }
 
 fn classify_exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {

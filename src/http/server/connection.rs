@@ -324,7 +324,8 @@ async fn admit_and_handle(
     let permissions = guard::is_checked_by_handler(&call).then(|| call.permissions());
     let called = catch_unwind(AssertUnwindSafe(|| call_handler(call)));
     // Drop the request before waiting, because a long poll may last half a minute and its body may be up to 32 MiB.
-    let uri = request.uri.clone();
+    // The path is copied, because a clone of the URI would keep the connection's read buffer allocated.
+    let path = request.uri.path().to_owned();
     drop(request);
     let result = match called {
         Ok(Ok(HandlerOutput::Ready(reply))) => Ok(Ok(reply)),
@@ -334,7 +335,7 @@ async fn admit_and_handle(
     };
     let result = result.unwrap_or_else(|()| Err(handler_panic_error(services, route)));
     let reply =
-        result.unwrap_or_else(|error| handler_error_reply(route, uri.path(), permissions.as_ref(), &error));
+        result.unwrap_or_else(|error| handler_error_reply(route, &path, permissions.as_ref(), &error));
     finish_request(services, route, reply, audited, client, tally, head_only)
 }
 

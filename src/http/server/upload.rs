@@ -6,7 +6,7 @@ use std::io::{self, Write};
 
 use bytes::Bytes;
 use http::StatusCode;
-use http::header::{CONTENT_TYPE, HeaderMap};
+use http::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use hyper::body::{Body as _, Incoming};
 use tokio::sync::Semaphore;
 
@@ -14,6 +14,7 @@ use super::body::{BodyRejection, body_rejection, declared_length, next_frame};
 use super::limits::{BODY_BYTES_MAX, DISK_UPLOAD_THRESHOLD_BYTES, UPLOAD_BYTES_MAX, UPLOADS_MAX};
 use crate::http::file::Upload;
 use crate::http::multipart::FileExtractor;
+use crate::http::request::is_content_type;
 use crate::http::routes::Route;
 use crate::service::Services;
 
@@ -33,12 +34,8 @@ const UPLOAD_ROUTES: [&str; 4] = [
 
 /// True if the body must be received as a file.
 pub(super) fn is_file_upload(route: Option<&Route>, headers: &HeaderMap) -> bool {
-    let is_form = headers.get(CONTENT_TYPE).is_some_and(|kind| {
-        kind.as_bytes()
-            .to_ascii_lowercase()
-            .starts_with(b"multipart/form-data")
-    });
-    is_form
+    let is_form = |kind: &HeaderValue| is_content_type(kind.as_bytes(), b"multipart/form-data");
+    headers.get(CONTENT_TYPE).is_some_and(is_form)
         && route.is_some_and(|route| UPLOAD_ROUTES.contains(&route.path))
         && declared_length(headers).is_none_or(|bytes| bytes > DISK_UPLOAD_THRESHOLD_BYTES)
 }

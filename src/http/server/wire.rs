@@ -22,11 +22,12 @@ mod hyper_errors;
 use std::io;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
+use memchr::memmem::Finder;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 
@@ -483,19 +484,15 @@ fn is_start_of_long_line(bytes: &[u8]) -> bool {
         let common = method.len().min(bytes.len());
         method.get(..common) == bytes.get(..common)
     });
-    method && !bytes.contains(&b'\n')
+    method && memchr::memchr(b'\n', bytes).is_none()
 }
 
 /// Length of the request head at the start of `bytes`; 0 if it is incomplete.
 fn head_length(bytes: &[u8]) -> u64 {
-    const HEAD_TERMINATOR: &[u8] = b"\r\n\r\n";
-    if bytes.ends_with(HEAD_TERMINATOR) && bytes.starts_with(b"GET ") {
-        return bytes.len() as u64;
-    }
-    bytes
-        .windows(HEAD_TERMINATOR.len())
-        .position(|window| window == HEAD_TERMINATOR)
-        .map_or(0, |at| (at + HEAD_TERMINATOR.len()) as u64)
+    static TERMINATOR: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(b"\r\n\r\n"));
+    TERMINATOR
+        .find(bytes)
+        .map_or(0, |at| (at + TERMINATOR.needle().len()) as u64)
 }
 
 /// Removes the query from the request line that ends at `end`. `None` if it has no query or is invalid.

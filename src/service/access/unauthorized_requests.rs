@@ -249,8 +249,8 @@ fn truncate(text: &str) -> String {
 impl Access {
     /// True while applications are served without a login and such requests are recorded.
     pub fn is_recording_unauthorized_requests(&self) -> bool {
-        self.application_auth_mode() == Guarded::FromFirstAdministrator
-            && self.state.access_directory().is_initialized()
+        self.state.access_directory().is_initialized()
+            && self.application_auth_mode() == Guarded::FromFirstAdministrator
     }
 
     /// The user and the reason to record for a rejected request. The user is the authenticated one, the subject of the
