@@ -119,7 +119,11 @@ fn classify_exempt_request(name: &str, json: &[u8]) -> Option<ExemptRequest> {
     let operation = || serde_json::from_slice::<OperationFields<'_>>(json).ok();
     let is_upkeep = match name {
         "HealthCheckRequest" => return Some(ExemptRequest::Probe),
-        "InstanceRequest" | "PersistentInstanceRequest" => operation()?.kind? == "deregisterInstance",
+        // The search spares registrations, which are most of these requests, from being parsed twice.
+        "InstanceRequest" | "PersistentInstanceRequest" => {
+            memchr::memmem::find(json, b"deregisterInstance").is_some()
+                && operation()?.kind? == "deregisterInstance"
+        }
         "McpServerEndpointRequest" | "AgentEndpointRequest" => operation()?.kind? == "deregisterEndpoint",
         "LockOperationRequest" => matches!(operation()?.of_lock?, "RELEASE" | "RENEW" | "CANCEL_WAIT"),
         _ => false,

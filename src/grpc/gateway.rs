@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use http::HeaderMap;
+use http::{HeaderMap, HeaderName};
 use tracing::warn;
 
 use super::body::{MemoryBudget, TOTAL_BODY_BYTES_MAX};
@@ -128,7 +128,8 @@ impl Gateway {
 
     /// True if responses on a stream with these headers may be compressed with gzip.
     pub(super) fn may_compress(&self, headers: &HeaderMap) -> bool {
-        let lists = headers.get_all("grpc-accept-encoding").into_iter();
+        static ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
+        let lists = headers.get_all(&ACCEPT_ENCODING).into_iter();
         let mut offered = lists.flat_map(|list| list.as_bytes().split(|byte| *byte == b','));
         self.compresses && offered.any(|name| name.trim_ascii() == b"gzip")
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use h2::server::SendResponse;
 use h2::{Reason, RecvStream, SendStream};
-use http::{HeaderMap, HeaderValue, Request, Response, header};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, header};
 use proto::nacos::config::{ConfigBatchListenRequest, ConfigChangeBatchListenResponse};
 use proto::nacos::remote::{HealthCheckRequest, ServerCheckRequest, ServerCheckResponse};
 use proto::nacos::{self, Message as _, Payload, Response as _, code};
@@ -510,7 +510,7 @@ const INVALID_PAYLOAD_STATUS: GrpcStatus = GrpcStatus {
 /// The headers of every response. With `uses_gzip`, each message indicates whether it is compressed.
 pub(super) fn response_headers(uses_gzip: bool) -> Response<()> {
     let mut head = Response::new(());
-    let grpc = HeaderValue::from_static("application/grpc");
+    let grpc = const { HeaderValue::from_static("application/grpc") };
     head.headers_mut().insert(header::CONTENT_TYPE, grpc);
     if uses_gzip {
         head.headers_mut()
@@ -521,7 +521,10 @@ pub(super) fn response_headers(uses_gzip: bool) -> Response<()> {
 
 fn ok_trailers() -> HeaderMap {
     let mut trailers = HeaderMap::with_capacity(1);
-    trailers.insert("grpc-status", HeaderValue::from_static("0"));
+    trailers.insert(
+        const { HeaderName::from_static("grpc-status") },
+        const { HeaderValue::from_static("0") },
+    );
     trailers
 }
 

@@ -225,7 +225,12 @@ pub fn read<'a, M: serde::Deserialize<'a>>(json: &'a [u8]) -> Result<M, ReadErro
     if json.trim_ascii_start().first() != Some(&b'{') {
         return Err(ReadError::NoObject);
     }
-    Ok(serde_json::from_slice(json)?)
+    // Validating the whole text once is faster than validating each string. Invalid UTF-8 in an ignored field is
+    // tolerated.
+    Ok(match std::str::from_utf8(json) {
+        Ok(text) => serde_json::from_str(text),
+        Err(_) => serde_json::from_slice(json),
+    }?)
 }
 
 /// Encodes a response or a push as a complete gRPC frame: prefix, envelope, JSON.
