@@ -182,7 +182,10 @@ impl WriteBuffer {
     ///
     /// Returns the fill level of the write buffer: its size, or a fraction of its memory use if that is larger.
     pub(crate) fn put(&self, mut changes: RowChanges) -> usize {
-        changes.values.shrink_to_fit();
+        // Shrinking copies the values, so it is not worth a small saving.
+        if changes.values.capacity() > changes.values.len() + changes.values.len() / 4 {
+            changes.values.shrink_to_fit();
+        }
         let mut rows = self.write();
         rows.values.push(changes.values.into());
         for places in changes.rows {
@@ -264,7 +267,7 @@ impl WriteBuffer {
         // Sort each table separately, because that is very fast for tables that are written in key order.
         let mut order = Vec::with_capacity(visible.len());
         for mut table in tables {
-            table.sort_by_key(|(key, _)| *key);
+            table.sort_unstable_by_key(|(key, _)| *key);
             order.extend(table.iter().map(|(_, index)| *index));
         }
         order.into_iter().map(move |index| {

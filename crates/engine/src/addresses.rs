@@ -8,12 +8,14 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use storage::RandomSeedHashBuilder;
+
 /// A client address with fewer connections than this may exceed the port's connection limit by 10%.
 const HEADROOM_CONNECTIONS_PER_ADDRESS: usize = 100;
 
 /// Number of open connections per address. Addresses without connections have no entry.
 #[derive(Debug, Default)]
-pub struct ConnectionsByAddress(Mutex<HashMap<IpAddr, usize>>);
+pub struct ConnectionsByAddress(Mutex<HashMap<IpAddr, usize, RandomSeedHashBuilder>>);
 
 /// Guard that counts a connection until it is dropped.
 #[derive(Debug)]
@@ -38,7 +40,7 @@ impl ConnectionsByAddress {
         }
     }
 
-    fn lock_counts(&self) -> MutexGuard<'_, HashMap<IpAddr, usize>> {
+    fn lock_counts(&self) -> MutexGuard<'_, HashMap<IpAddr, usize, RandomSeedHashBuilder>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,5 +1,6 @@
 //! Header values that are computed once per write and sent with every read.
 
+use std::cell::Cell;
 use std::fmt;
 use std::io::Write as _;
 use std::time::{Duration, SystemTime};
@@ -62,12 +63,25 @@ impl fmt::Display for Md5Hex {
 pub struct HttpDate(InlineAscii<29>);
 
 impl HttpDate {
+    const EPOCH: HttpDate = HttpDate(InlineAscii(*b"Thu, 01 Jan 1970 00:00:00 GMT"));
+
     /// Converts a Unix time in milliseconds, rounded down to seconds. Times outside the years 1970..=9999 are clamped
     /// to that range.
     pub fn from_ms(ms: i64) -> HttpDate {
-        let mut text = *b"Thu, 01 Jan 1970 00:00:00 GMT";
-        let since_epoch = Duration::from_secs((ms / 1_000).clamp(0, UNIX_SECONDS_MAX).unsigned_abs());
-        let date = httpdate::HttpDate::from(SystemTime::UNIX_EPOCH + since_epoch);
+        thread_local! {
+            /// The latest result, with its Unix time in seconds. Consecutive writes mostly share it.
+            static LATEST: Cell<(u64, HttpDate)> = const { Cell::new((0, HttpDate::EPOCH)) };
+        }
+        let seconds = (ms / 1_000).clamp(0, UNIX_SECONDS_MAX).unsigned_abs();
+        if LATEST.get().0 != seconds {
+            LATEST.set((seconds, HttpDate::format(seconds)));
+        }
+        LATEST.get().1
+    }
+
+    fn format(seconds: u64) -> HttpDate {
+        let HttpDate(InlineAscii(mut text)) = HttpDate::EPOCH;
+        let date = httpdate::HttpDate::from(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds));
         let written = write!(&mut text[..], "{date}");
         debug_assert!(written.is_ok(), "an HTTP date has a fixed length");
         HttpDate(InlineAscii(text))

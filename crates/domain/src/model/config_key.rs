@@ -95,11 +95,7 @@ impl ConfigKey {
     /// Returns whether the parts can be separated unambiguously and the mandatory ones are not empty. The state machine
     /// requires this before it stores a config under the key.
     pub fn is_storable(&self) -> bool {
-        let separators = self
-            .text
-            .bytes()
-            .filter(|&byte| byte == ConfigKey::SEPARATOR as u8)
-            .count();
+        let separators = memchr::memchr_iter(ConfigKey::SEPARATOR as u8, self.as_bytes()).count();
         separators == 2 && !self.group().is_empty() && !self.data_id().is_empty()
     }
 }

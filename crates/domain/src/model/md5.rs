@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use bytes::Bytes;
 use md5::Digest;
 
 use super::Md5Hex;
@@ -39,6 +40,11 @@ impl Md5 {
     /// Returns the raw 16-byte digest.
     pub fn as_bytes(&self) -> &[u8] {
         &self.0
+    }
+
+    /// Returns the raw digest for a protobuf field. The encoder clones it, which needs no further allocation.
+    pub fn to_bytes(self) -> Bytes {
+        Bytes::from_owner(self.0)
     }
 
     /// Returns the digest in hexadecimal.

@@ -20,7 +20,7 @@ impl NamespaceId {
         let blank = text.trim().is_empty();
         let default =
             blank || text.eq_ignore_ascii_case(NamespaceId::PUBLIC) || text.eq_ignore_ascii_case("null");
-        NamespaceId(if default { Arc::from("") } else { Arc::from(text) })
+        NamespaceId(if default { Arc::default() } else { Arc::from(text) })
     }
 
     /// Returns whether this is the default namespace.

@@ -43,7 +43,7 @@ impl ServiceKey {
     /// Builds a service key from client input. A name that already contains its group (`group@@service`) takes
     /// precedence over `group`, and a blank group becomes the default one.
     pub fn from_client(namespace: &NamespaceId, group: &str, name: &str) -> ServiceKey {
-        let (group, name) = match name.split_once(ServiceKey::GROUP_SEPARATOR) {
+        let (group, name) = match ServiceKey::split_group(name) {
             Some((own, name)) if !own.is_empty() => (own, name),
             _ => (group, name),
         };
@@ -52,6 +52,17 @@ impl ServiceKey {
             group => group,
         };
         ServiceKey::new(namespace, group, name.trim())
+    }
+
+    /// Splits a name at its first [`ServiceKey::GROUP_SEPARATOR`]. For names, this is several times faster than
+    /// `str::split_once`, which prepares a search through long text.
+    pub(super) fn split_group(name: &str) -> Option<(&str, &str)> {
+        let separator = ServiceKey::GROUP_SEPARATOR.as_bytes();
+        let at = name
+            .as_bytes()
+            .windows(separator.len())
+            .position(|window| window == separator)?;
+        Some((&name[..at], &name[at + separator.len()..]))
     }
 
     /// Namespace ID; empty for the default namespace.

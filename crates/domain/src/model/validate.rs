@@ -4,6 +4,8 @@
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
+use super::ServiceKey;
+
 /// Maximum length of a namespace ID.
 pub const NAMESPACE_ID_MAX: usize = 64;
 /// Maximum length of a namespace's display name.
@@ -186,7 +188,7 @@ pub fn group(text: &str) -> Result<(), ValidationError> {
 pub fn service_name(text: &str) -> Result<(), ValidationError> {
     let name = "serviceName";
     check_name_length(name, text, SERVICE_NAME_MAX)?;
-    if text.starts_with('@') || text.contains("@@") {
+    if text.starts_with('@') || ServiceKey::split_group(text).is_some() {
         return Err(ValidationError::IllegalCharacters { name });
     }
     check_characters_if_enabled(name, text, is_visible_character)
@@ -264,7 +266,7 @@ pub fn metadata<'a>(
 /// The Data ID or the group is blank.
 pub fn key(data_id: &str, group: &str) -> Result<(), ValidationError> {
     for (name, value) in [("dataId", data_id), ("group", group)] {
-        if value.trim().is_empty() || !value.chars().all(is_name_character) {
+        if value.is_empty() || !value.bytes().map(char::from).all(is_name_character) {
             return Err(ValidationError::InvalidName {
                 name,
                 value: value.into(),

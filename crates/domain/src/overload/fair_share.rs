@@ -15,6 +15,8 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use storage::RandomSeedHashBuilder;
+
 use super::rate_limiter::GcraLimiter;
 use super::{Client, RATE_LIMIT_TRACKED_CLIENTS_MAX, Request, THROTTLE_DELAY_MAX, request_cost};
 
@@ -57,7 +59,7 @@ pub(super) struct FairShareThrottle {
     /// Quota of each client, in cost per second. `None` while no client needs to be throttled.
     quota: Option<f64>,
     /// Usage of each client. Empty while throttling is inactive.
-    usage: HashMap<Client, ClientUsage>,
+    usage: HashMap<Client, ClientUsage, RandomSeedHashBuilder>,
     /// Length of the usage accounting period in seconds. It decays exponentially at the same rate as the clients'
     /// accumulated costs.
     seconds: f64,

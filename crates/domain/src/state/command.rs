@@ -10,7 +10,7 @@ mod proposal;
 mod resource;
 mod secret;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use prost::Message;
 use proto::command as wire;
 use raft::{Boot, Incarnation, NodeId};
@@ -249,10 +249,10 @@ impl Command {
             }),
             command: Some(self.to_wire()),
         };
-        let mut bytes = BytesMut::with_capacity(1 + envelope.encoded_len());
-        bytes.put_u8(ENVELOPE_VERSION);
+        let mut bytes = Vec::with_capacity(1 + envelope.encoded_len());
+        bytes.push(ENVELOPE_VERSION);
         envelope.encode_raw(&mut bytes);
-        bytes.freeze()
+        bytes.into()
     }
 
     fn uses_secrets(&self) -> bool {
@@ -653,12 +653,12 @@ fn has_tagv2_gray_rule(publish: &Publish) -> bool {
 fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
     let cas_md5 = match publish.precondition {
         PublishPrecondition::None => None,
-        PublishPrecondition::Md5(md5) => Some(Bytes::copy_from_slice(md5.as_bytes())),
+        PublishPrecondition::Md5(md5) => Some(md5.to_bytes()),
     };
     wire::ConfigPut {
         key: Some(key_to_wire(&publish.key)),
         content: publish.content.clone(),
-        md5: Bytes::copy_from_slice(publish.md5.as_bytes()),
+        md5: publish.md5.to_bytes(),
         r#type: type_to_wire(publish.kind).into(),
         app_name: publish.app_name.clone(),
         tags: publish.tags.as_ref().map(|tags| wire::Tags {

@@ -269,7 +269,7 @@ pub(super) fn encode_config(detail: &EntryWithAuthor) -> wire::ConfigRow {
     wire::ConfigRow {
         id: entry.id.0,
         content: entry.content.clone(),
-        md5: Bytes::copy_from_slice(entry.md5.as_bytes()),
+        md5: entry.md5.to_bytes(),
         r#type: type_to_wire(*kind).into(),
         created_ms: entry.created_ms,
         modified_ms: entry.modified_ms,
@@ -415,7 +415,7 @@ pub(super) fn encode_gray_version(gray: &GrayVersion) -> Bytes {
     let row = wire::GrayRow {
         id: gray.id.0,
         content: gray.content.clone(),
-        md5: Bytes::copy_from_slice(gray.md5.as_bytes()),
+        md5: gray.md5.to_bytes(),
         r#type: type_to_wire(*kind).into(),
         created_ms: gray.created_ms,
         modified_ms: gray.modified_ms,
@@ -548,7 +548,7 @@ pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool)
         } else {
             row.content.clone()
         },
-        md5: Bytes::copy_from_slice(row.md5.as_bytes()),
+        md5: row.md5.to_bytes(),
         r#type: type_to_wire(*kind).into(),
         app_name: app_name.as_ref().to_owned(),
         encrypted_data_key: encrypted_data_key.as_ref().to_owned(),

@@ -9,6 +9,7 @@ use std::sync::Mutex;
 
 use bytes::Bytes;
 use raft::{Boot, Identity, Incarnation, ProposalId, RejectionReason, Term};
+use storage::RandomSeedHashBuilder;
 use tokio::sync::oneshot;
 
 use super::handle::ProposeError;
@@ -43,7 +44,7 @@ struct PendingState {
     /// this one, and its writer would get "not written" instead of "unknown".
     last_attempt: u64,
     /// Proposal attempts that no leader has rejected, with the sequence numbers of their operations.
-    open_attempts: HashMap<ProposalId, u64>,
+    open_attempts: HashMap<ProposalId, u64, RandomSeedHashBuilder>,
     /// If set, new operations are rejected with this error.
     closed: Option<ProposeError>,
 }
@@ -111,7 +112,7 @@ impl PendingOperations {
                 operations: BTreeMap::new(),
                 bytes: 0,
                 last_attempt: request_id_base(identity.incarnation, identity.boot),
-                open_attempts: HashMap::new(),
+                open_attempts: HashMap::default(),
                 closed: None,
             }),
         }

@@ -553,7 +553,7 @@ pub(super) fn to_response_host<'a>(
 pub fn instance_id(service: &ServiceKey, endpoint: &Endpoint, metadata: &Metadata) -> String {
     let Endpoint { ip, port, cluster } = endpoint;
     if metadata.get(preserved::ID_GENERATOR_KEY) != Some("snowflake") {
-        return format!("{ip}#{port}#{cluster}#{}", service.grouped_name());
+        return [&**ip, &port.to_string(), cluster, service.grouped_name()].join("#");
     }
     let mut hash = xxhash_rust::xxh3::Xxh3::new();
     for part in [service.as_bytes(), ip.as_bytes(), cluster.as_bytes()] {

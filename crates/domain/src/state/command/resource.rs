@@ -1,6 +1,5 @@
 //! Changes of prompts and skills, and their encoding in the log.
 
-use bytes::Bytes;
 use proto::command as wire;
 
 use super::{CommandError, md5_from_wire, namespace_from_wire};
@@ -108,7 +107,7 @@ fn version_to_wire(stored: &StoredVersion) -> wire::ResourceVersion {
             State::Online => 1,
             State::Offline => 2,
         },
-        md5: Bytes::copy_from_slice(stored.md5.as_bytes()),
+        md5: stored.md5.to_bytes(),
         size: stored.bytes,
         author: stored.author.to_string(),
         message: stored.message.to_string(),

@@ -44,7 +44,7 @@ pub(in crate::state) fn read_row_range(row: Bytes) -> Result<AuditRowRange, RowE
 }
 
 pub(in crate::state) fn encode_record(record: Record) -> wire::AuditRow {
-    let md5 = |md5: Option<Md5>| md5.map_or_else(Bytes::new, |md5| Bytes::copy_from_slice(md5.as_bytes()));
+    let md5 = |md5: Option<Md5>| md5.map_or_else(Bytes::new, Md5::to_bytes);
     wire::AuditRow {
         at_ms: record.at_ms,
         user: record.user,
