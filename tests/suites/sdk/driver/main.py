@@ -21,6 +21,7 @@ import cases_maintainer
 import cases_naming
 import cases_naming_faults
 import cases_naming_growth
+import cases_naming_storm
 import cases_secrets
 import cases_secrets_backup
 import cases_secrets_database
@@ -38,7 +39,7 @@ DOMAINS: dict[str, list] = {
     "secrets": cases_secrets.CASES,
     "database": cases_secrets_database.CASES,
     "backup": cases_secrets_backup.CASES,
-    "naming": cases_naming.CASES + cases_naming_faults.CASES + cases_naming_growth.CASES,
+    "naming": cases_naming.CASES + cases_naming_faults.CASES + cases_naming_growth.CASES + cases_naming_storm.CASES,
     "ai": cases_ai.CASES,
     "app": cases_apps.CASES,
     "sentinel": cases_apps.SENTINEL,

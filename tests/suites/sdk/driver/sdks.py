@@ -342,6 +342,7 @@ NO_SKILLS = "the SDK does not download skills"
 OLD_CARDS = "the SDK supports only the old agent card format"
 NO_CACHE_QUERY = "the SDK does not respond to queries for its cached configs"
 NO_ENDPOINT = "the test client has no endpoint option"
+NO_STORM = "the server detects subscription storms only over gRPC"
 
 NO_BATCHES = {"batch": NO_BATCH, "wide": NO_BATCH, "too-wide": NO_BATCH}
 # Cases that do not apply to SDKs with gRPC.
@@ -355,6 +356,7 @@ HTTP = {
     "beta": NO_GRAY,
     "tag": NO_GRAY,
     "endpoint": NO_ENDPOINT,
+    "storm": NO_STORM,
     **NO_BATCHES,
     **OLD,
 }
