@@ -10,8 +10,8 @@ use crate::statistics::median;
 pub const COST_GROWTH_RATIO_MAX: f64 = 1.3;
 
 /// Maximum allowed cost ratio for a config history query. These queries read from disk and search every sorted run of
-/// the LSM tree, and the number of runs grows.
-pub const HISTORY_GROWTH_RATIO_MAX: f64 = 2.0;
+/// the LSM tree. Depending on the latest compaction, the ratio is 1.1 to 2.1; linear growth would give 8 or more.
+pub const HISTORY_GROWTH_RATIO_MAX: f64 = 3.0;
 
 pub(super) const HISTORY_QUERY_LABEL: &str = "history";
 
@@ -111,10 +111,10 @@ mod tests {
             verdict("update", [1.35, 1.0, 1.4]),
             ["update: 1.35 times, limit 1.3"]
         );
-        assert_eq!(verdict(HISTORY_QUERY_LABEL, [1.9; 3]), [""; 0]);
+        assert_eq!(verdict(HISTORY_QUERY_LABEL, [2.9; 3]), [""; 0]);
         assert_eq!(
-            verdict(HISTORY_QUERY_LABEL, [2.1; 3]),
-            ["history: 2.10 times, limit 2"]
+            verdict(HISTORY_QUERY_LABEL, [3.1; 3]),
+            ["history: 3.10 times, limit 3"]
         );
     }
 }
