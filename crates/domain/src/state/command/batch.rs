@@ -20,7 +20,7 @@ pub(in crate::state) fn to_wire(steps: &[BatchStep]) -> wire::ConfigBatch {
         expected: match step.expected {
             BatchStepPrecondition::Any => None,
             BatchStepPrecondition::Absent => Some(Bytes::new()),
-            BatchStepPrecondition::Content(md5) => Some(Bytes::copy_from_slice(md5.as_bytes())),
+            BatchStepPrecondition::Content(md5) => Some(md5.to_bytes()),
         },
     };
     wire::ConfigBatch {

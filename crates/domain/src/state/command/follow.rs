@@ -1,6 +1,5 @@
 //! Log encoding of changes to the registry sync task and its per-object sync state.
 
-use bytes::Bytes;
 use proto::command as wire;
 use proto::command::follow_edit::Edit as Wire;
 use proto::command::follow_note::About;
@@ -165,7 +164,7 @@ fn sync_entry_from_wire(note: wire::FollowNote) -> Result<(SyncKey, Option<SyncR
 }
 
 pub(in crate::state) fn sync_record_to_wire(note: &SyncRecord) -> wire::FollowMemory {
-    let bytes = |md5: &Md5| Bytes::copy_from_slice(md5.as_bytes());
+    let bytes = |md5: &Md5| md5.to_bytes();
     match note {
         SyncRecord::RemoteCopy => wire::FollowMemory::default(),
         SyncRecord::InSync {
