@@ -92,7 +92,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rnacos
-          image: "rnacos:0.5.0"
+          image: "rnacos:0.6.0"
           imagePullPolicy: IfNotPresent
           env:
             - name: POD_NAME

@@ -22,7 +22,7 @@ use support::process::{
 use support::wait::wait_until_blocking;
 
 /// The released commits, oldest first.
-const RELEASE_COMMITS: [&str; 4] = ["64e7c5f", "3f045f5", "c6013ff", "f9e5643"];
+const RELEASE_COMMITS: [&str; 5] = ["64e7c5f", "3f045f5", "c6013ff", "f9e5643", "1cf278ec"];
 
 /// Starts nodes with their original env files, replays the recorded requests, compares the responses, and stops the
 /// nodes.
@@ -67,9 +67,10 @@ fn killed_cluster_of_each_release_opens_intact() {
 
 /// Uses its own ports, so that it can run in parallel with the tests that need the recorded ports.
 #[test]
-fn backups_of_feature_levels_3_and_4_restore_intact() {
+fn backups_of_feature_levels_3_to_5_restore_intact() {
     assert_backup_restores_intact("c6013ff", "level-3.backup");
     assert_backup_restores_intact("f9e5643", "level-4.backup");
+    assert_backup_restores_intact("1cf278ec", "level-5.backup");
 }
 
 fn assert_backup_restores_intact(release: &str, backup: &str) {

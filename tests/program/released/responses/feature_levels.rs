@@ -53,5 +53,41 @@ pub(super) fn collect_responses(node: &Node, token: &str, stored: &Map<String, V
     questions
         .filter(|(name, _)| stored.contains_key(name))
         .map(ask)
+        .chain(
+            stored
+                .contains_key("level 5 secrets")
+                .then(|| secret_responses(node, token))
+                .into_iter()
+                .flatten(),
+        )
         .collect()
+}
+
+/// The list of secrets, and what a user without and one with permission read from a config that uses one.
+fn secret_responses(node: &Node, token: &str) -> Vec<(String, Value)> {
+    let list = node.send_request_with_token(
+        token,
+        "GET",
+        "/nacos/v3/console/rnacos/secrets?namespaceId=team-b",
+    );
+    let mut responses = vec![(
+        "level 5 secrets".to_owned(),
+        json!([list.status, body_as_json(&list.body)["data"]["secrets"]]),
+    )];
+    for number in 0..2 {
+        let token = super::permissions::login(
+            node,
+            &json!([format!("user{number}"), format!("Long-enough-{number}")]),
+        );
+        let read = node.send_request_with_token(
+            &token,
+            "GET",
+            "/nacos/v1/cs/configs?tenant=team-b&group=S&dataId=db.yaml",
+        );
+        responses.push((
+            format!("level 5 read by user{number}"),
+            json!([read.status, (read.status == 200).then_some(read.body)]),
+        ));
+    }
+    responses
 }

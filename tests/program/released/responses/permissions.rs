@@ -7,7 +7,7 @@ use super::{BodyExtractor, body_as_json, body_as_string, map_rows, sort_rows, to
 use support::process::Node;
 
 /// Logs in and returns the token.
-pub(super) fn login(node: &Node, administrator: &Value) -> String {
+pub(crate) fn login(node: &Node, administrator: &Value) -> String {
     let word = |place: usize| administrator[place].as_str().expect("a name and a password");
     let target = login_request_path(word(0), word(1));
     let response = body_as_json(&node.send_request("POST", &target).body);
