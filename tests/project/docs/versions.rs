@@ -13,7 +13,7 @@ const RELEASES: [(&str, &str); 5] = [
     ("0.2", "3f045f5"),
     ("0.3", "c6013ff"),
     ("0.4", "f9e5643"),
-    ("0.5", "1cf278ec"),
+    ("0.5.0", "1cf278ec"),
 ];
 
 const CURRENT_VERSION: &str = env!("CARGO_PKG_VERSION");
