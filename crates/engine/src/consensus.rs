@@ -13,7 +13,6 @@ mod loader;
 mod node;
 mod pending;
 mod queues;
-pub mod simulation;
 mod status;
 #[cfg(test)]
 mod tests;
