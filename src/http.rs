@@ -38,6 +38,7 @@ mod console;
 mod namespace;
 mod naming;
 
+pub(crate) use server::connect_in_memory;
 pub use server::{HttpAcceptor, Port, StartupState, serve};
 
 /// Creates the request metrics for all HTTP routes.

@@ -7,6 +7,9 @@ mod membership;
 
 mod tasks;
 
+#[doc(hidden)]
+pub mod simulation;
+
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 use std::time::Duration;

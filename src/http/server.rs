@@ -15,6 +15,7 @@ mod upload;
 mod wire;
 
 pub use acceptor::{HttpAcceptor, StartupState};
+pub(crate) use listener::connect_in_memory;
 pub use listener::serve;
 
 use super::routes::{Route, RouteAccess};

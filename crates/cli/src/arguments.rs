@@ -298,6 +298,14 @@ pub(crate) fn from_process() -> Result<ParsedCommandLine, ArgumentsError> {
     parse_command_line(std::env::args_os(), settings::environment(), settings::read_file)
 }
 
+/// Parses a command without loading any settings.
+pub(crate) fn parse_command(words: &[&str]) -> Result<Command, clap::Error> {
+    thread_local! {
+        static GRAMMAR: std::cell::RefCell<clap::Command> = build_cli().into();
+    }
+    Command::from_arg_matches(&GRAMMAR.with_borrow_mut(|grammar| grammar.try_get_matches_from_mut(words))?)
+}
+
 /// Parses the arguments (the first is the program name), and loads the settings from flags, the environment and files.
 pub(crate) fn parse_command_line<A>(
     arguments: impl IntoIterator<Item = A>,

@@ -42,6 +42,7 @@ mod watch;
 mod webhook;
 
 use std::path::Path;
+use std::pin::Pin;
 use std::process::ExitCode;
 
 use self::arguments::secret::SecretCommand;
@@ -94,6 +95,25 @@ pub fn start() -> StartupAction {
             invocation.json,
         )),
     }
+}
+
+/// Runs a command that has `--url` on the current runtime, for simulators. Returns whether it succeeded, and its output
+/// or error.
+pub fn run_in_process(words: &[&str], settings: Settings) -> Pin<Box<dyn Future<Output = (bool, String)>>> {
+    let parsed = arguments::parse_command(words);
+    Box::pin(async move {
+        let result = match parsed {
+            Ok(command) => execute(command, &settings, &ServerSelection::default()).await,
+            Err(error) => Err(Failure::Failed(error.to_string())),
+        };
+        match result {
+            Ok(output) => (
+                output.exit == Exit::Success,
+                String::from_utf8_lossy(&output.text).into_owned(),
+            ),
+            Err(failure) => (false, failure.to_string()),
+        }
+    })
 }
 
 fn report_invalid_arguments(rejection: ArgumentsError) -> ExitCode {

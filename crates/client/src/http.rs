@@ -5,6 +5,7 @@
 mod body;
 mod connect;
 mod happy_eyeballs;
+pub mod simulation;
 mod tls;
 mod trust;
 mod url;
@@ -19,7 +20,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::header::HOST;
 use http::{HeaderValue, Request, Response};
-use http_body_util::Full;
+use http_body_util::{Either, Full};
 use hyper::client::conn::http1::SendRequest;
 use tokio::time::timeout;
 
@@ -253,6 +254,10 @@ impl HttpClient {
     }
 
     async fn send(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
+        if let Some(network) = simulation::NETWORK.get() {
+            let response = network(&self.route.url.host, request).await?;
+            return Ok(response.map(|body| Body::new(Either::Right(Full::new(body)), self.route.limits)));
+        }
         let mut request = self.prepare_request(request)?;
         let within = self.route.limits.response;
         // The server may have closed the idle connection. In that case, hyper returns the request without sending it.
@@ -269,7 +274,7 @@ impl HttpClient {
             match sent {
                 Ok(response) => {
                     self.connection = Some(open);
-                    return Ok(response.map(|body| Body::new(body, self.route.limits)));
+                    return Ok(response.map(|body| Body::new(Either::Left(body), self.route.limits)));
                 }
                 Err(mut error) => match error.take_message() {
                     Some(unsent) if !is_new => {

@@ -3,11 +3,15 @@
 
 mod validity;
 
+use std::sync::OnceLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::time::Instant;
 
 pub use self::validity::Validity;
+
+/// Replaces the wall clock in a simulator.
+pub static SIMULATED_WALL_MS: OnceLock<fn() -> i64> = OnceLock::new();
 
 /// Monotonic time for deadlines and durations. It follows tokio's clock, which tests can pause and advance.
 pub fn now() -> Instant {
@@ -17,6 +21,9 @@ pub fn now() -> Instant {
 /// Wall-clock time as Unix time in milliseconds. It can jump forwards and backwards, so it is only used for display and
 /// as data in commands, never for decisions.
 pub fn wall_ms() -> i64 {
+    if let Some(simulated) = SIMULATED_WALL_MS.get() {
+        return simulated();
+    }
     let since_epoch = SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .unwrap_or(Duration::ZERO);

@@ -13,6 +13,7 @@ mod loader;
 mod node;
 mod pending;
 mod queues;
+pub mod simulation;
 mod status;
 #[cfg(test)]
 mod tests;

@@ -111,6 +111,16 @@ pub async fn serve(
     }
 }
 
+/// Serves a connection without a socket, for simulators. Returns the client's end.
+pub(crate) fn connect_in_memory(services: Arc<Services>, shutdown: Shutdown) -> tokio::io::DuplexStream {
+    let ((client, socket), peer) = (tokio::io::duplex(1 << 16), SocketAddr::from(([127, 0, 0, 1], 1)));
+    drop(shutdown.clone().spawn(async move {
+        let slot = services.clients.admission.connection_slot(peer.ip());
+        connection::serve(socket, peer, Port::Main, &slot, services, shutdown).await;
+    }));
+    client
+}
+
 /// Serves a connection as HTTPS or HTTP, depending on its first byte.
 async fn serve_tls_or_plaintext(
     socket: TcpStream,

@@ -1,7 +1,7 @@
 //! HTTP response bodies.
 
 use bytes::{Bytes, BytesMut};
-use http_body_util::BodyExt as _;
+use http_body_util::{BodyExt as _, Either, Full};
 use hyper::body::Incoming;
 use tokio::time::timeout;
 
@@ -10,12 +10,12 @@ use super::{HttpError, Limits, Result};
 /// A response body that is still being received.
 #[derive(Debug)]
 pub struct Body {
-    incoming: Incoming,
+    incoming: Either<Incoming, Full<Bytes>>,
     limits: Limits,
 }
 
 impl Body {
-    pub(super) fn new(incoming: Incoming, limits: Limits) -> Body {
+    pub(super) fn new(incoming: Either<Incoming, Full<Bytes>>, limits: Limits) -> Body {
         Body { incoming, limits }
     }
 

@@ -90,6 +90,12 @@ async fn connect_without_timeout(route: &Route) -> Result<HttpRequestSender> {
 
 /// Connects to the first allowed address of the server that responds.
 async fn open_tcp_stream(route: &Route) -> Result<TcpStream> {
+    if super::simulation::NETWORK.get().is_some() {
+        return Err(unreachable_error(
+            &route.url,
+            "the network is simulated".to_owned(),
+        ));
+    }
     connect_with_resolver(route, resolve, connect_tcp).await
 }
 

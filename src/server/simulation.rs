@@ -1,0 +1,88 @@
+//! A node for simulators: the real HTTP routes, services and state, on a log that the simulator drives. It starts no
+//! periodic tasks, and runs in virtual time.
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+use tokio::io::DuplexStream;
+
+use super::membership::peer_connections::PeerConnections;
+use super::start::observers::Observers;
+use super::start::ports::Ports;
+use super::start::wiring::{ServiceBuildContext, build_services};
+use super::{Tuning, build_consensus_dependencies, start};
+use crate::service::Services;
+use domain::state::Reader;
+use engine::cluster::ClusterToken;
+use engine::consensus::simulation::{LogRequests, SimulatedLog};
+use engine::settings::Settings;
+use engine::shutdown::Shutdown;
+
+/// A simulated node. It stops with its runtime.
+pub struct SimulatedNode {
+    /// The services of the node.
+    pub services: Arc<Services>,
+    /// The replicated state.
+    pub state: Arc<Reader>,
+    /// The log.
+    pub log: SimulatedLog,
+    stopping: Shutdown,
+}
+
+type Starting = Pin<Box<dyn Future<Output = anyhow::Result<(SimulatedNode, LogRequests)>>>>;
+
+impl SimulatedNode {
+    /// Starts a node. The caller must pass the requests to [`SimulatedLog::serve`].
+    pub fn start(mut settings: Settings) -> Starting {
+        Box::pin(async move {
+            let (tuning, stopping) = (Tuning::default(), Shutdown::new());
+            let authenticator =
+                start::external_auth::create_authenticator(&settings.access.company, None).await?;
+            let (ports, listener) = Ports::open(&mut settings).await?;
+            let (token, level) = (
+                ClusterToken::for_node(&settings.cluster, None),
+                tuning.feature_level,
+            );
+            let forming =
+                start::data_dir::bootstrap_or_join(&settings, &token, listener, level, &ports.startup);
+            let (dir, _) = Box::pin(forming).await?;
+            let (opened, state, reader) = start::data_dir::load(dir, &settings, level).await?;
+            let connections = PeerConnections::new(&settings, token, &opened, &tuning, &stopping)?;
+            let observers = Observers::open(opened.identity.id, &settings, &reader, &ports.capacity).await?;
+            let parts =
+                build_consensus_dependencies(opened, state, &connections, &observers, &tuning, &stopping);
+            let writer = parts.writer.metrics();
+            let (log, handle, requests) = SimulatedLog::start(parts)?;
+            let context = ServiceBuildContext {
+                settings: &settings,
+                tuning: &tuning,
+                ports: &ports,
+                connections: &connections,
+                observers: &observers,
+                reader: &reader,
+                handle: &handle,
+                writer,
+                stopping: &stopping,
+            };
+            let services = build_services(&context, authenticator);
+            let (cluster, applied) = (Arc::clone(&services.cluster), handle.applied());
+            stopping.spawn_until_shutdown(async move { cluster.catch_up_after_start(applied).await });
+            stopping.spawn_until_shutdown(Arc::clone(&observers.discovery).run());
+            stopping.spawn_until_shutdown(start::discovery::watch_members(handle, observers.discovery));
+            Ok((
+                SimulatedNode {
+                    services,
+                    state: reader,
+                    log,
+                    stopping,
+                },
+                requests,
+            ))
+        })
+    }
+
+    /// Opens an HTTP connection to the node.
+    pub fn connect(&self) -> DuplexStream {
+        crate::http::connect_in_memory(Arc::clone(&self.services), self.stopping.clone())
+    }
+}
