@@ -367,6 +367,7 @@ impl Call<'_> {
             request: self.route.path.to_owned(),
         });
         Caller {
+            sync_guard: None,
             identity: self.identity.clone(),
             address: Some(trusted_client_ip(self.request)),
             ip: self.request.client_ip(),

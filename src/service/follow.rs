@@ -11,6 +11,7 @@
 //! | loop | purpose |
 //! |---|---|
 //! | `sync_loop`, once for `configs` and once for `instances` | reads changes, compares, and copies |
+//! | `persistent` | syncs the persistent instances in the lists of `instances` |
 //! | `watch`, for each of these | maintains the connections for notifications |
 //! | `heartbeats` | sends heartbeats for the instances that were synced to the remote registry |
 //! | `consistency_check` | compares what applications receive on both sides |
@@ -19,35 +20,42 @@
 
 mod ai_resources;
 mod attributes;
-mod config_copy;
+mod bases;
 mod configs;
 mod consistency_check;
 mod error;
+mod final_comparison;
 pub mod finish;
 mod full_listing;
 mod gray_versions;
 mod heartbeats;
 mod instance_counts;
 mod instances;
+mod item_sync;
 mod keys;
 mod last_synced;
 mod leader;
+mod local_items;
 mod namespaces;
 pub mod pending_changes;
 mod periodic_sync;
+mod persistent;
 mod plan_execution;
 mod pool;
 mod preview;
 mod progress;
+mod registries;
 mod remote_configs;
 mod report;
 mod secrets;
+mod selection;
 mod services;
 mod site_replication;
 mod start;
 mod sync_loop;
 mod sync_ownership;
 mod sync_state;
+mod undecided;
 mod watch;
 mod worker;
 
@@ -55,13 +63,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 
+pub(in crate::service) use self::bases::{Bases, BasesByItem};
 pub use self::leader::run;
 use self::pending_changes::LocalChanges;
 pub use self::preview::{PlannedWrite, Preview};
+pub use self::registries::{RegistryAddress, Selection};
 pub use self::report::{PendingRemovals, SyncReport};
 pub use self::site_replication::SiteInfo;
 pub(in crate::service) use self::site_replication::is_same_cluster;
 pub use self::start::SyncOptions;
+pub use self::undecided::UndecidedItem;
 pub use self::worker::SyncDependencies;
 use super::base::dependencies::SharedDependencies;
 use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
@@ -69,7 +80,7 @@ use super::base::failure_log::FailureLog;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
 use crate::service::base::caller::Caller;
-use domain::follow::{SyncEdit, SyncEditRejection, SyncKey, SyncRecord};
+use domain::follow::{ItemBase, SyncEdit, SyncEditRejection, SyncKey, SyncKeyRange, SyncRecord};
 pub use domain::follow::{SyncPhase, SyncSide, SyncTask};
 use domain::state::{Command, NAMING_BATCH_MAX, Outcome, Reader};
 use engine::clock;
@@ -129,6 +140,8 @@ pub struct SyncStatus {
     pub lost: Vec<OverwrittenContent>,
     /// Persistent instances that both registries have changed, each with its service.
     pub instance_conflicts: Vec<String>,
+    /// The items that are not synced until a user chooses a side, because it is unknown which one changed them.
+    pub undecided: Vec<String>,
     /// Whether the sync task began with a known last-synced state. Without it, any initial difference between
     /// the two registries counts as a conflict.
     pub has_base: bool,
@@ -189,12 +202,47 @@ impl RegistrySync {
     ///
     /// # Errors
     /// Same as [`RegistrySync::set_phase`].
-    pub async fn dismiss_conflicts(&self) -> Result<()> {
-        let mut notes = Vec::new();
-        self.for_each_conflict(|about, agreed, _| {
-            notes.push((about, Some(SyncRecord::for_current_task(agreed, None))));
-        })?;
-        self.store_sync_records(notes).await
+    pub async fn dismiss_conflicts(self: &Arc<Self>) -> Result<()> {
+        match self.state.sync_task() {
+            Some(task) => self.dismiss_conflicts_of(&task).await,
+            None => Ok(()),
+        }
+    }
+
+    /// The items that have had a conflict in the running sync.
+    ///
+    /// # Errors
+    /// Reading from storage fails.
+    pub async fn conflicts(self: &Arc<Self>) -> Result<Vec<String>> {
+        let Some(task) = self.state.sync_task() else {
+            return Ok(Vec::new());
+        };
+        let all = Bases::of_task(self, &task).load(vec![SyncKeyRange::All]).await?;
+        Ok(all
+            .iter()
+            .filter_map(|(key, it)| it.own.conflict.map(|_| key.to_string()))
+            .collect())
+    }
+
+    async fn dismiss_conflicts_of(self: &Arc<Self>, task: &SyncTask) -> Result<()> {
+        let bases = Bases::of_task(self, task);
+        let conflicts = bases
+            .load(vec![SyncKeyRange::All])
+            .await?
+            .into_iter()
+            .filter(|(_, it)| it.own.conflict.is_some());
+        let updates = conflicts
+            .map(|(key, it)| {
+                (
+                    key,
+                    ItemBase {
+                        conflict: None,
+                        ..it.own
+                    },
+                )
+            })
+            .collect();
+        bases.store(updates).await.map(drop)
     }
 
     /// The registry sync task and its progress; `None` if there is none. Reads from storage, so call it from
@@ -202,23 +250,29 @@ impl RegistrySync {
     ///
     /// # Errors
     /// Reading from storage fails.
-    pub fn status(&self) -> Result<Option<SyncStatus>> {
+    pub fn status(self: &Arc<Self>) -> Result<Option<SyncStatus>> {
         let Some((task, mut report)) = self.task_and_report()? else {
             return Ok(None);
         };
-        let (mut lost, mut instance_conflicts) = (Vec::new(), Vec::new());
-        self.for_each_conflict(|about, _, md5| match about {
-            SyncKey::Config(key) => lost.push(OverwrittenContent {
-                namespace_id: key.namespace_id().to_string(),
-                group_name: key.group().to_owned(),
-                data_id: key.data_id().to_owned(),
-                md5: md5.to_string(),
-            }),
-            SyncKey::Persistent(service, at) => {
-                instance_conflicts.push(format!("{at} of {}", keys::service_path(&service)))
+        let (mut lost, mut instance_conflicts, mut undecided) = (Vec::new(), Vec::new(), Vec::new());
+        let read = Bases::of_task(self, &task).for_each(&[SyncKeyRange::All], |key, bases| {
+            if bases.own.undecided.is_some() && task.includes_namespace(&key.namespace_id()) {
+                undecided.push(key.to_string());
             }
-            SyncKey::Copy(..) | SyncKey::Namespace(_) => {}
-        })?;
+            match (key, bases.own.conflict) {
+                (SyncKey::Config(key), Some(md5)) => lost.push(OverwrittenContent {
+                    namespace_id: key.namespace_id().to_string(),
+                    group_name: key.group().to_owned(),
+                    data_id: key.data_id().to_owned(),
+                    md5: md5.to_string(),
+                }),
+                (SyncKey::Persistent(service, at), Some(_)) => {
+                    instance_conflicts.push(format!("{at} of {}", keys::service_path(&service)))
+                }
+                _ => {}
+            }
+        });
+        read.map_err(table_read_error)?;
         let now_ms = clock::wall_ms();
         Ok(Some(SyncStatus {
             url: task.redacted_url().into(),
@@ -237,25 +291,9 @@ impl RegistrySync {
             report,
             lost,
             instance_conflicts,
+            undecided,
             has_base: !task.bases.is_empty(),
         }))
-    }
-
-    fn for_each_conflict(
-        &self,
-        mut found: impl FnMut(SyncKey, domain::follow::LastSyncedMd5Pair, domain::model::Md5),
-    ) -> Result<()> {
-        let read = self.state.for_each_sync_record(|about, note| {
-            if let SyncRecord::InSync {
-                md5s,
-                loser_md5: Some(md5),
-                ..
-            } = note
-            {
-                found(about, md5s, md5);
-            }
-        });
-        read.map_err(table_read_error)
     }
 
     /// The registry sync task and its latest progress report.

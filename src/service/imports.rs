@@ -7,27 +7,24 @@ mod job;
 mod resources;
 mod services;
 mod source;
+mod tracked;
 
 use std::sync::Arc;
 
 use futures_util::future::join_all;
 use migration::item::{Item, ItemName, Namespace};
-use migration::last_synced::{Drift, sync_key_and_md5};
 use migration::notice::Topic;
 pub use migration::report::{ItemImportResult, Outcome};
+use migration::sync::CHANGED_CONCURRENTLY;
 
 pub use self::accounts::DryRunAccounts;
 pub use self::job::{ImportJobs, JobStatus};
 pub use self::source::ImportSource;
+use self::tracked::Tracking;
 use super::access::{Access, ApiArea};
-use super::ai::resources::AiResources;
 use super::base::caller::Caller;
-use super::config::Configs;
-use super::follow::RegistrySync;
-use super::namespace::Namespaces;
-use super::naming::ServiceRegistry;
-use domain::follow::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId, SyncKey, instance_md5};
-use domain::model::{Md5, NamespaceId};
+use super::follow::{RegistryAddress, SyncDependencies};
+use domain::model::NamespaceId;
 use domain::state::Feature;
 use engine::error::{Error, Result};
 use engine::settings::HealthChecks;
@@ -44,7 +41,9 @@ pub struct ImportOptions {
     pub message: String,
     /// The registry for which the import records the last-synced state; `None` for a source that is not a
     /// registry, such as a zip file.
-    pub registry: Option<RegistryId>,
+    pub registry: Option<RegistryAddress>,
+    /// The log index from before the source was read. An item that was synced later is not written.
+    pub since: Option<u64>,
     /// Whether to ignore the last-synced state, so that local changes since the last sync are treated like
     /// any other difference.
     pub ignores_base: bool,
@@ -88,7 +87,7 @@ impl ImportOptions {
 }
 
 /// The config to which an item belongs. Items of one config are written sequentially.
-fn owning_config((item, _): &(Item, Option<LastSyncedMd5Pair>)) -> Option<&ItemName> {
+fn owning_config(item: &Item) -> Option<&ItemName> {
     match item {
         Item::Config(it) => Some(&it.name),
         Item::Variant(it) => Some(&it.config.name),
@@ -101,22 +100,14 @@ fn owning_config((item, _): &(Item, Option<LastSyncedMd5Pair>)) -> Option<&ItemN
 pub struct Importer {
     /// Imports users, roles and permissions.
     pub access: Arc<Access>,
-    /// Imports configs and their gray versions.
-    pub configs: Arc<Configs>,
-    /// Imports namespaces.
-    pub namespaces: Namespaces,
-    /// Imports services and persistent instances.
-    pub registry: Arc<ServiceRegistry>,
-    /// Imports prompts and skills.
-    pub resources: Arc<AiResources>,
-    /// Stores the last-synced state of the imported items.
-    pub follow: Arc<RegistrySync>,
+    /// Imports all other items, and stores their sync bases.
+    pub sync: Arc<SyncDependencies>,
 }
 
 impl Importer {
     /// Topics of import warnings that do not apply, because the settings of this node already cover them.
     pub fn suppressed_warning_topics(&self) -> Vec<Topic> {
-        let mut met = match self.registry.health_checks() {
+        let mut met = match self.sync.registry.health_checks() {
             // If all health checks are off, the general warning already covers HTTP checks.
             HealthChecks::Off => vec![Topic::HttpChecks],
             HealthChecks::Tcp => vec![Topic::HealthChecks],
@@ -134,58 +125,18 @@ impl Importer {
     /// A write failed that may succeed later, for example because there is no leader. Some items may have been written;
     /// the import can be repeated.
     pub async fn import(&self, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<ItemImportResult>> {
-        let Some(registry) = options
-            .registry
-            .filter(|_| self.follow.supports_last_synced_state())
-        else {
-            return self
-                .import_all(items.into_iter().map(|item| (item, None)).collect(), options)
-                .await;
-        };
-        let subjects: Vec<_> = items.iter().map(sync_key_and_md5).collect();
-        let keys = subjects.iter().map(|it| Some(it.as_ref()?.0.clone()));
-        let bases = self.follow.last_synced_entries(keys.collect()).await?;
-        let used = bases
-            .into_iter()
-            .map(|base| base.filter(|_| !options.ignores_base));
-        let done = self
-            .import_all(items.into_iter().zip(used).collect(), options)
-            .await?;
-        if options.caller.release_options.is_dry_run {
-            return Ok(done);
+        let tracking = self.track(&items, options).await?;
+        let done = self.import_all(items, tracking.as_ref(), options).await;
+        if let Some(tracking) = tracking.filter(|_| !options.caller.release_options.is_dry_run) {
+            tracking.finish().await?;
         }
-        let md5s = subjects.into_iter().zip(&done).filter_map(|(subject, done)| {
-            let (key, md5) = subject?;
-            let is_written = matches!(done.outcome, Outcome::Created | Outcome::Changed);
-            let is_agreed =
-                done.outcome != Outcome::Refused && (is_written || self.local_md5(&key) == Some(md5));
-            let md5s = LastSyncedMd5Pair::with_same_md5(md5);
-            is_agreed.then(|| (key.clone(), Some(LastSyncedEntry { key, md5s, registry })))
-        });
-        self.follow.store_last_synced_state(md5s.collect()).await?;
-        Ok(done)
+        done
     }
 
-    /// MD5 of the local version of an item, as recorded in the last-synced state; `None` if there is none.
-    fn local_md5(&self, about: &SyncKey) -> Option<Md5> {
-        match about {
-            SyncKey::Config(key) => self.configs.state.get(key).map(|entry| entry.md5),
-            SyncKey::Namespace(id) => self
-                .namespaces
-                .get(id.as_public_str())
-                .ok()
-                .map(|_| LastSyncedMd5Pair::NAMESPACE_EXISTS.local),
-            SyncKey::Persistent(service, at) | SyncKey::Copy(service, at) => {
-                let it = self.registry.instance(service, at).ok()?.instance;
-                Some(instance_md5(it.weight, it.enabled, it.metadata.iter()))
-            }
-        }
-    }
-
-    /// Imports items, each with its last-synced state.
     async fn import_all(
         &self,
-        items: Vec<(Item, Option<LastSyncedMd5Pair>)>,
+        items: Vec<Item>,
+        tracking: Option<&Tracking>,
         options: &ImportOptions,
     ) -> Result<Vec<ItemImportResult>> {
         let mut done = Vec::with_capacity(items.len());
@@ -208,8 +159,8 @@ impl Importer {
             }
             let groups = groups.into_iter().map(|group| async {
                 let mut done = Vec::with_capacity(group.len());
-                for (item, base) in group {
-                    done.push(self.import_one(item, base, options).await);
+                for item in group {
+                    done.push(Box::pin(self.import_one(item, tracking, options)).await);
                 }
                 done
             });
@@ -223,39 +174,59 @@ impl Importer {
     async fn import_one(
         &self,
         item: Item,
-        base: Option<LastSyncedMd5Pair>,
+        tracking: Option<&Tracking>,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
-        let drift = base.and_then(|base| {
-            let (about, md5) = sync_key_and_md5(&item)?;
-            Some(Drift::from_md5s(
-                md5,
-                self.local_md5(&about),
-                Some((base.remote, base.local)),
-            ))
-        });
-        let drift = drift.unwrap_or(Drift::None);
-        if let Some(kept) = drift.result_if_skipped(options.overwrites) {
-            return Ok(kept);
+        let without_beta = match &item {
+            Item::Config(it) if it.has_no_beta => Some(it.name.clone()),
+            _ => None,
+        };
+        let done = async {
+            let mut done = match tracking {
+                Some(tracking) => self.import_tracked(item, tracking, options).await?,
+                None => self.write_item(item, options).await?,
+            };
+            if let Some(name) = without_beta
+                && let Some(stopped) = self.stop_beta(&name, tracking, options).await?
+            {
+                done.outcome = if done.outcome == Outcome::Refused {
+                    done.outcome
+                } else {
+                    stopped.outcome
+                };
+                done.why = Vec::from_iter([done.why, stopped.why].into_iter().filter(|it| !it.is_empty()))
+                    .join("; ");
+            }
+            Ok(done)
+        };
+        match done.await {
+            Err(Error::CasMismatch) => Ok(ItemImportResult::new(Outcome::Kept, CHANGED_CONCURRENTLY)),
+            Err(error) if !is_transient(&error) => {
+                Ok(ItemImportResult::new(Outcome::Refused, error.to_string()))
+            }
+            done => done,
         }
-        let done = match item {
+    }
+
+    /// Writes an item if it is missing, or if it differs and the policy allows it.
+    async fn write_item(&self, item: Item, options: &ImportOptions) -> Result<ItemImportResult> {
+        match item {
             Item::Namespace(it) => self.import_namespace(it, options).await,
-            Item::Config(it) => self.configs.import_config(*it, options).await,
-            Item::Variant(it) => self.configs.import_gray_version(*it, options).await,
+            Item::Config(it) => self.sync.configs.import_config(*it, options).await,
+            Item::Variant(it) => self.sync.configs.import_gray_version(*it, options).await,
             Item::User(it) => self.access.import_user(&it, options).await,
             Item::Role(it) => self.access.import_role(&it, options).await,
             Item::Permission(it) => self.access.import_permission(&it, options).await,
             Item::Service(it) => {
-                let may_await = self.configs.state.has_feature(Feature::ImportedServiceSettings);
-                self.registry.import_service(it, may_await, options).await
+                let may_await = self
+                    .sync
+                    .configs
+                    .state
+                    .has_feature(Feature::ImportedServiceSettings);
+                self.sync.registry.import_service(it, may_await, options).await
             }
-            Item::Instance(it) => self.registry.import_instance(it, options).await,
+            Item::Instance(it) => self.sync.registry.import_instance(it, options).await,
             Item::Resource(it) => Box::pin(self.import_resource(*it, options)).await,
-        };
-        match done {
-            Err(error) if is_transient(&error) => Err(error),
-            Err(error) => Ok(ItemImportResult::new(Outcome::Refused, error.to_string())),
-            Ok(done) => Ok(drift.add_conflict_reason(done)),
         }
     }
 
@@ -270,7 +241,7 @@ impl Importer {
         if known.is_default() {
             return Ok(Outcome::Equal.into());
         }
-        let known = self.namespaces.get(known.as_public_str()).ok();
+        let known = self.sync.namespaces.get(known.as_public_str()).ok();
         // Most export files contain only the namespace ID, without a name or description.
         if known.is_some() && name == id && description.is_empty() {
             return Ok(Outcome::Equal.into());
@@ -286,6 +257,7 @@ impl Importer {
             ImportStep::Skip(done) => Ok(done),
             ImportStep::Write(Outcome::Created) => {
                 match self
+                    .sync
                     .namespaces
                     .create(&id, &name, &description, &options.caller)
                     .await
@@ -294,8 +266,17 @@ impl Importer {
                     // Create the namespace with its ID as its name; without it, its configs would be visible
                     // only to users who know the ID.
                     Err(Error::NamespaceIllegal(reason)) if name != id => {
-                        self.namespaces
-                            .create(&id, &id, &description, &options.caller)
+                        self.sync
+                            .namespaces
+                            .create(
+                                &id,
+                                &id,
+                                &description,
+                                &Caller {
+                                    sync_guard: None,
+                                    ..options.caller.clone()
+                                },
+                            )
                             .await?;
                         let reason = format!("the namespace was created with its ID as its name: {reason}");
                         Ok(ItemImportResult::new(Outcome::Created, reason))
@@ -304,7 +285,10 @@ impl Importer {
                 }
             }
             ImportStep::Write(outcome) => {
-                let write = self.namespaces.update(&id, &name, &description, &options.caller);
+                let write = self
+                    .sync
+                    .namespaces
+                    .update(&id, &name, &description, &options.caller);
                 options.write_unless_dry_run(outcome, write).await
             }
         }

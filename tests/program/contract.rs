@@ -64,6 +64,7 @@ const RENAMED_COMMANDS: &[(&str, &str)] = &[
 
 /// Commands that version 0.4 does not have.
 const NEW_COMMANDS: &[&str] = &[
+    "follow resolve",
     "secret ls",
     "secret new-key",
     "secret rm",

@@ -6,6 +6,7 @@
 //! that version.
 
 pub(crate) mod responses;
+mod running_work;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -2,11 +2,12 @@
 
 mod accounts;
 mod backup_items;
-mod instances;
+mod base;
 mod prompts_and_skills;
 mod r_nacos_file;
 mod remote_only;
 mod secrets;
+mod synced;
 mod target;
 
 use std::fs::File;
@@ -15,16 +16,17 @@ use std::path::Path;
 
 use tokio::sync::mpsc::{self, Receiver};
 
+use self::base::ExportBase;
 use self::remote_only::{LocalItems, RemoteOnlyScan};
 use self::secrets::SecretFilter;
+use self::synced::{Clients, SyncedExport};
 use self::target::TargetRegistry;
 use crate::arguments::import::{
     ConflictPolicyArg, ExportCommand, ExportSecretsArgs, MigrationOptions, RemoteRegistryArgs,
 };
-use crate::import::report::output;
+use crate::import::report::{output, print_conflicts};
 use crate::import::sources::{remote_credentials, remote_registry_route};
 use crate::import::{config_md5s, finish_report, ignore_closed_channel};
-use crate::last_synced::LastSyncedState;
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, ClientError, StreamedResponse, Transport, is_cipher_data_id};
@@ -34,8 +36,9 @@ use engine::terminal::print_error;
 use migration::batcher::ImportFilter;
 use migration::item::{Item, SkippedItem, SourceEvent};
 use migration::live_server::{self, SourceProduct};
-use migration::report::{Outcome, Report};
+use migration::report::Report;
 use migration::skipped_data;
+use migration::sync::RemoteRegistry;
 
 /// Number of items that are read ahead.
 const READ_AHEAD_ITEMS: usize = 64;
@@ -157,42 +160,46 @@ async fn export_to_registry(
     secrets: ExportSecretsArgs,
     settings: &Settings,
 ) -> CommandResult {
-    // With `--prune`, a stale read would delete configs from the target only because the node has not
-    // received them yet.
-    let open = if prunes { Context::open } else { Context::read_only };
-    let mut context = open(&how.server, settings)?;
+    let mut context = Context::read_only(&how.server, settings)?;
     let mut client = Client::new(
         Transport::with_route(remote_registry_route(remote)?, remote_credentials(remote)?)?
             .with_read_consistency(client::ReadConsistency::Linearizable),
     );
-    let base = LastSyncedState::open(&mut context.client, &mut client, &remote.at, how.ignore_base).await?;
+    let base = ExportBase::open(&mut context.client, &mut client, &remote.at, how).await?;
     if !base.exists() && !how.ignore_base && how.policy == ConflictPolicyArg::Overwrite {
         print_error(
             "warning: no earlier import or sync with the remote registry is recorded, so all remote items that \
              differ are overwritten, even if they are newer",
         );
     }
-    let mut target = TargetRegistry::open(client, context.client.clone(), kind, base).await?;
+    let mut target = TargetRegistry::open(
+        Clients {
+            source: context.client,
+            target: client,
+        },
+        kind,
+    )
+    .await?;
     if how.policy == ConflictPolicyArg::Abort {
-        let planned =
-            copy_items_to_target(&mut context.client, &mut target, how, prunes, secrets, true).await?;
+        let planned = copy_items_to_target(&base, &mut target, how, prunes, secrets, true).await?;
         if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
             let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
             return Ok(output(&planned, context.json, true).with_failure_exit_code(is_no));
         }
     }
-    let mut report = copy_items_to_target(
-        &mut context.client,
-        &mut target,
-        how,
-        prunes,
-        secrets,
-        how.dry_run,
-    )
-    .await?;
+    let mut report = copy_items_to_target(&base, &mut target, how, prunes, secrets, how.dry_run).await?;
     if !how.dry_run {
-        target.base.store(&mut context.client).await;
-        compare_configs(&mut target.client, &mut report).await?;
+        if let Some(error) = base.failure.get() {
+            let why = format!("the export recorded no base for some or all items: {error}");
+            report.add_skipped(SkippedItem {
+                what: "sync base".to_owned(),
+                why,
+                is_failure: false,
+            });
+        }
+        compare_configs(&mut target.clients.target, &mut report)
+            .await
+            .inspect_err(|_| print_conflicts(&report))?;
     }
     let is_incomplete = report.is_incomplete();
     Ok(output(&report, context.json, how.dry_run).with_failure_exit_code(is_incomplete))
@@ -201,12 +208,11 @@ async fn export_to_registry(
 /// Compares the configs listed in the export report with the configs in the target registry.
 async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(), Failure> {
     let mut there = config_md5s(client, report).await?;
-    // Depending on its version, Nacos lists an encrypted config with the MD5 of either its plaintext or its ciphertext.
-    for (name, md5) in report
-        .md5s
-        .iter()
-        .filter(|(name, _)| is_cipher_data_id(&name.name))
-    {
+    // A listed MD5 can be that of the ciphertext, or an outdated database column.
+    for (name, md5) in &report.md5s {
+        if !is_cipher_data_id(&name.name) && there.get(name).is_none_or(|listed| listed == md5) {
+            continue;
+        }
         match client.get_config(name.key()).await {
             Ok(Some(config)) if config.has_md5(md5) => drop(there.insert(name.clone(), md5.clone())),
             Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
@@ -219,7 +225,7 @@ async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(),
 
 /// Reads all items from the rnacos server and writes them to the target registry.
 async fn copy_items_to_target(
-    source_client: &mut Client,
+    base: &ExportBase,
     target: &mut TargetRegistry,
     how: &MigrationOptions,
     prunes: bool,
@@ -228,6 +234,16 @@ async fn copy_items_to_target(
 ) -> Result<Report, Failure> {
     let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
     let wanted = ImportFilter::new([], how.without_users);
+    let source_client = &mut target.clients.source.clone();
+    let pass = &SyncedExport {
+        base,
+        product: target.product,
+        info: target.info.clone(),
+        remote: RemoteRegistry::new(target.product, &target.info),
+        overwrites: how.policy == ConflictPolicyArg::Overwrite,
+        ignores_base: how.ignore_base,
+        dry_run,
+    };
     let secrets = SecretFilter {
         source: source_client.clone(),
         args: secrets,
@@ -237,45 +253,48 @@ async fn copy_items_to_target(
         drop(sender);
         ignore_closed_channel(read)
     };
-    let mut ours = LocalItems::default();
-    let taking = write_items(receiver, target, &mut ours, secrets, how, dry_run);
-    let (read, taken) = tokio::join!(Box::pin(reading), Box::pin(taking));
-    let mut report = finish_report(read, taken?)?;
-    for (label, done) in report.items() {
-        if let Some((about, md5)) = ours
-            .sync_key_and_md5(label)
-            .filter(|_| !matches!(done.outcome, Outcome::Kept | Outcome::Refused))
-        {
-            target.base.update(about.clone(), Some(*md5));
+    let (mut ours, mut report) = (LocalItems::default(), Report::default());
+    let taking = write_items(receiver, target, pass, &mut ours, secrets, &mut report);
+    let (read, mut done) = tokio::join!(Box::pin(reading), Box::pin(taking));
+    if read.is_ok() && done.is_ok() {
+        let mut clients = target.clients.clone();
+        if prunes {
+            // A stale read would delete items only because the node has not received them yet.
+            clients
+                .source
+                .set_read_consistency(client::ReadConsistency::Linearizable);
         }
+        done = Box::pin(
+            RemoteOnlyScan {
+                clients,
+                pass,
+                kind: target.kind,
+                prunes,
+            }
+            .run(&ours, &wanted, &mut report),
+        )
+        .await;
     }
-    if report.abort_reason.is_none() {
-        let search = RemoteOnlyScan {
-            source_client,
-            target_client: &mut target.client,
-            base: &mut target.base,
-            kind: target.kind,
-            prunes,
-            dry_run,
-        };
-        search.run(&ours, &wanted, &mut report).await?;
-    }
-    Ok(report)
+    base.store_remaining(&mut target.clients.source).await;
+    done.inspect_err(|_| print_conflicts(&report))?;
+    finish_report(read, report)
 }
 
 async fn write_items(
     mut found: Receiver<SourceEvent>,
     target: &mut TargetRegistry,
+    pass: &SyncedExport<'_>,
     ours: &mut LocalItems,
     mut secrets: SecretFilter,
-    how: &MigrationOptions,
-    dry_run: bool,
-) -> Result<Report, Failure> {
+    report: &mut Report,
+) -> Result<(), Failure> {
     let progress = Progress::new(None, Unit::Items);
-    let mut report = Report::default();
     while let Some(found) = found.recv().await {
         match found {
-            SourceEvent::Skipped(left) => report.add_skipped(left),
+            SourceEvent::Skipped(left) => {
+                ours.is_incomplete |= left.is_failure;
+                report.add_skipped(left);
+            }
             SourceEvent::Configs(_) | SourceEvent::Notice(..) => continue,
             SourceEvent::Item(item) => {
                 ours.add(&item);
@@ -287,25 +306,24 @@ async fn write_items(
                     });
                     continue;
                 }
-                let Some(item) = secrets.apply(item, &mut report).await? else {
+                let uses_secrets = match &item {
+                    Item::Config(it) => !it.attributes.secret_versions.is_empty(),
+                    Item::Variant(it) => !it.config.attributes.secret_versions.is_empty(),
+                    _ => false,
+                };
+                let Some(item) = secrets.apply(item, report).await? else {
                     continue;
                 };
                 if let Item::Config(it) = &item {
                     let md5 = domain::model::Md5::of(it.content.as_bytes()).to_string();
                     report.md5s.insert(it.name.clone(), md5);
                 }
-                let outcome = target
-                    .export_item(&item, how.policy == ConflictPolicyArg::Overwrite, dry_run)
-                    .await?;
-                if let Some(outcome) = outcome {
-                    report.add(item.label(), outcome);
-                }
+                target.export_item(pass, item, uses_secrets, report).await?;
             }
         }
         progress.increment();
     }
-    target.report_delayed_results(&mut report).await?;
-    Ok(report)
+    target.export_instances(pass, report).await
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! `rnacos follow …`
 
 mod preview;
+mod resolve;
 
 use http::Method;
 use serde_json::{Value, json};
@@ -9,11 +10,14 @@ use crate::arguments::follow::{FollowCommand, RemoteRegistryArgs};
 use crate::output::{sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::follow::normalize_registry_address;
+use domain::model::without_credentials;
 use engine::settings::Settings;
 use engine::terminal::{print, print_error};
 
 /// The API route for all `follow` subcommands.
 const SYNC_API_PATH: &str = "/v3/console/rnacos/follow";
+/// Before it ends the sync, the server reads every config from the remote registry.
+const FINISH_TIMEOUT: std::time::Duration = std::time::Duration::from_mins(30);
 
 pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> CommandResult {
     match command {
@@ -24,10 +28,13 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             take_over,
             decrypt,
             ignore_base,
+            same_as,
             server,
         } => {
             let mut context = Context::open(server, settings)?;
+            let same_as = without_credentials(same_as.as_deref().unwrap_or_default());
             let more = [
+                ("sameAs", same_as.as_str()),
                 ("configs", configs.as_str()),
                 ("namespaces", namespaces),
                 ("decrypt", if *decrypt { "true" } else { "false" }),
@@ -67,6 +74,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             send_sync_action(&mut context, "resume").await?;
             Ok(Output::success(context.json, "sync resumed"))
         }
+        FollowCommand::Resolve(arguments) => resolve::run(arguments, settings).await,
         FollowCommand::Finish { force, server } => {
             let mut context = Context::open(server, settings)?;
             context.confirm_write("finish the registry sync and remove the mirrored instances")?;
@@ -156,6 +164,7 @@ async fn start_sync(
 
 /// Ends the sync, or lists the clients that still use the remote registry.
 async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
+    context.client.set_response_timeout(FINISH_TIMEOUT);
     let force = if force { "true" } else { "false" };
     let done = context
         .client
@@ -164,6 +173,18 @@ async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
     let remaining = done.get("remaining").and_then(Value::as_array);
     let remaining = remaining.map(Vec::as_slice).unwrap_or_default();
     if remaining.is_empty() {
+        // The status, which has listed them so far, ends with the sync.
+        for item in done["conflicts"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str)
+        {
+            print_error(format!(
+                "conflict (changed on both sides): {}",
+                sanitize_line(item)
+            ));
+        }
         return Ok(Output::success(
             context.json,
             "finishing sync: the instances mirrored between the registries are being removed",
@@ -326,6 +347,13 @@ fn item_problem_lines(status: &Value) -> Vec<(&'static str, String)> {
         .saturating_sub(differences.len() as u64);
     if more > 0 {
         lines.push(("differs", format!("{more} more")));
+    }
+    for item in list("undecided") {
+        let item = sanitize_line(item.as_str().unwrap_or_default());
+        lines.push((
+            "undecided",
+            format!("{item}; choose a side with `rnacos follow resolve`"),
+        ));
     }
     for failure in list("failures") {
         lines.push((

@@ -11,17 +11,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 use tokio::sync::mpsc::{self, Receiver};
 
-use self::report::output;
+use self::report::{output, print_conflicts};
 use self::sources::ImportOrigin;
 use crate::arguments::import::{ConflictPolicyArg, ImportCommand, MigrationOptions};
+use crate::last_synced::{self, NamedRegistry};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
 use client::{Client, ClientError};
+use domain::follow::{RegistryId, resembling_registries};
 use engine::settings::Settings;
 use engine::terminal::print_error;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
 use migration::item::{Item, ItemName, SourceEvent, namespace_or_public};
-use migration::last_synced;
 use migration::notice::Topic;
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::source::SourceError;
@@ -48,18 +49,18 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
     let mut import = Import {
         client: context.client,
         message: format!("from {origin}"),
-        // A zip file is often an export for another environment, so its configs are not recorded as the last-synced
-        // state of a registry.
-        source: if matches!(origin, ImportOrigin::Zip { .. }) {
-            String::new()
-        } else {
-            origin.to_string()
-        },
+        registry: NamedRegistry::default(),
+        since: None,
         ignores_base: how.ignore_base,
         stores_base: true,
         filter,
         satisfied_topics: Vec::new(),
     };
+    // A zip file is often an export for another environment, so it has no sync base.
+    let has_base = !matches!(origin, ImportOrigin::Zip { .. });
+    if has_base {
+        import.select_base(&origin, &how).await?;
+    }
     if how.policy == ConflictPolicyArg::Abort {
         let planned = import.import_all(&origin, &how, true).await?;
         if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
@@ -67,13 +68,18 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
             return Ok(output(&planned, context.json, true).with_failure_exit_code(is_no));
         }
     }
-    let mut report = match how.dry_run || import.source.is_empty() {
-        true => import.import_all(&origin, &how, how.dry_run).await?,
-        false => import.import_with_last_synced_state(&origin, &how).await?,
-    };
+    let mut report = import.import_all(&origin, &how, how.dry_run).await?;
+    if has_base && !how.dry_run && !import.stores_base {
+        print_error(
+            "warning: the cluster is below feature level 5 and does not record what was imported; repeat the import \
+             after the upgrade; otherwise `rnacos follow` cannot detect which side has changed",
+        );
+    }
     let is_whole = matches!(origin, ImportOrigin::LiveServer(..)) && report.abort_reason.is_none();
     if is_whole || !how.dry_run {
-        let here = config_md5s(&mut import.client, &report).await?;
+        let here = config_md5s(&mut import.client, &report)
+            .await
+            .inspect_err(|_| print_conflicts(&report))?;
         if !how.dry_run {
             report.compare_with_target(|name| here.get(name));
         }
@@ -123,8 +129,9 @@ fn source_and_options(
 struct Import {
     client: Client,
     message: String,
-    /// The registry address under which the server records the last-synced state; empty to record none.
-    source: String,
+    registry: NamedRegistry,
+    /// The revision of the sync base before the source was read.
+    since: Option<String>,
     ignores_base: bool,
     /// Whether the server has recorded the imported MD5s as the last-synced state.
     stores_base: bool,
@@ -144,33 +151,29 @@ struct ImportBatchResponse {
 }
 
 impl Import {
-    /// Imports from a registry, and reuses the last-synced state recorded under another address of that registry.
-    async fn import_with_last_synced_state(
-        &mut self,
-        origin: &ImportOrigin,
-        how: &MigrationOptions,
-    ) -> Result<Report, Failure> {
-        let before = crate::last_synced::read(&mut self.client)
-            .await?
-            .unwrap_or_default();
-        let report = self.import_all(origin, how, false).await?;
-        let aliases: Vec<_> = last_synced::previous_source_ids(&before, &report.md5s)
-            .iter()
-            .map(ToString::to_string)
-            .collect();
-        if report.abort_reason.is_none() && !aliases.is_empty() {
-            let params = [("source", self.source.as_str()), ("aliases", &aliases.join(","))];
-            self.client
-                .request_extension(http::Method::PUT, last_synced::LAST_SYNCED_API_PATH, &params)
-                .await?;
+    /// Selects the sync base of the source, after comparing the source with the bases of other addresses.
+    async fn select_base(&mut self, origin: &ImportOrigin, how: &MigrationOptions) -> Result<(), Failure> {
+        let (address, stored) = (origin.to_string(), last_synced::read(&mut self.client).await?);
+        let (id, mut others) = (RegistryId::from_address(&address), stored.unwrap_or_default());
+        others
+            .retain(|it| it.registry != id && self.filter.includes_namespace(it.key.namespace_id().as_str()));
+        let md5s = origin.config_md5s(&self.filter, &others).await?;
+        self.registry = NamedRegistry::new(
+            &address,
+            how,
+            &resembling_registries(&others, |key| *md5s.get(key)?),
+        );
+        match self
+            .registry
+            .select_base(&mut self.client, !how.dry_run, false)
+            .await
+        {
+            // The import request opens the base itself, or reports the missing permission.
+            Err(ClientError::NotAllowed(_)) => {}
+            Ok(None) if !how.dry_run => self.registry.take_over_bases(&mut self.client).await?,
+            selected => self.since = selected?.map(|it| it.revision.to_string()),
         }
-        if !self.stores_base {
-            print_error(
-                "warning: the cluster is below feature level 5 and does not record what was imported; repeat the \
-                 import after the upgrade; otherwise `rnacos follow` cannot detect which side has changed",
-            );
-        }
-        Ok(report)
+        Ok(())
     }
 
     /// Runs one import pass over the entire source.
@@ -231,25 +234,27 @@ impl Import {
                 }
             }
         };
-        let (written, ()) = tokio::join!(self.send_batches(full, &how), reading);
-        for (shown, results) in written? {
+        let mut written = Vec::new();
+        let (sent, ()) = tokio::join!(self.send_batches(full, &how, &mut written), reading);
+        for (shown, results) in written {
             intake.record_results(shown, results);
         }
+        sent.inspect_err(|_| print_conflicts(&intake.report))?;
         intake.report.notices.remove(&self.satisfied_topics);
         Ok(intake.report)
     }
 
-    /// Sends batches until there are no more. Returns the names and results of all items.
+    /// Sends batches until there are no more. Collects the names and results of all items.
     async fn send_batches(
         &mut self,
         mut batches: Receiver<Batch>,
         how: &[(&str, &str)],
-    ) -> Result<Vec<(Vec<String>, Vec<ItemImportResult>)>, Failure> {
-        let mut written = Vec::new();
+        written: &mut Vec<(Vec<String>, Vec<ItemImportResult>)>,
+    ) -> Result<(), Failure> {
         while let Some(batch) = batches.recv().await {
             written.push(self.send(batch, how).await?);
         }
-        Ok(written)
+        Ok(())
     }
 
     async fn send(
@@ -261,7 +266,9 @@ impl Import {
         let json = serde_json::to_vec(&items).map_err(|error| Failure::Failed(error.to_string()))?;
         let params = [
             how,
-            &[("message", self.message.as_str()), ("source", &self.source)],
+            &[("message", self.message.as_str())],
+            &self.registry.params(),
+            self.since.as_deref().map(|since| ("since", since)).as_slice(),
         ]
         .concat();
         let mut attempt = 1;

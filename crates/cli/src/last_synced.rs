@@ -1,183 +1,114 @@
-//! Reads and writes the server's last-synced state (the MD5 of each item at the last sync with another registry), for
-//! import and export.
-
-use std::collections::{BTreeMap, BTreeSet};
+//! Selects the sync base of the registry that an import or export names.
 
 use http::Method;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use crate::Failure;
+use crate::arguments::import::MigrationOptions;
 use client::{Client, ClientError};
-use domain::follow::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId, SyncKey, matching_registries};
-use domain::model::{ConfigKey, Md5};
+use domain::follow::{LastSyncedEntry, RegistryId};
+use domain::model::without_credentials;
 use engine::terminal::print_error;
-use migration::last_synced::{Drift, LAST_SYNCED_API_PATH, LastSyncedJson};
+use migration::last_synced::{LAST_SYNCED_API_PATH, LastSyncedJson, SelectedBase};
 
-/// Maximum number of entries per request.
-const ENTRIES_PER_REQUEST_MAX: usize = 1_000;
+/// The route for the base of one registry. Servers before 0.6 do not have it.
+pub(crate) const REGISTRY_API_PATH: &str = "/v3/console/rnacos/follow/registry";
 
-/// Returns the last-synced MD5s of all items; `None` if the server stores none, or if the user may not read them.
+pub(crate) fn invalid_base(reason: impl std::fmt::Display) -> ClientError {
+    ClientError::Refused(format!("the server sent an invalid sync base: {reason}"))
+}
+
+/// Parses a response; `None` if the server is too old for the request.
+fn parse<T: DeserializeOwned>(response: client::Result<Value>) -> client::Result<Option<T>> {
+    match response {
+        Err(error) if error.is_unsupported() || matches!(error, ClientError::NotFound(_)) => Ok(None),
+        response => serde_json::from_value(response?).map_err(invalid_base),
+    }
+}
+
+/// Returns the last-synced MD5s for all registries; `None` if the server stores none, or if the user may not read them.
 pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<LastSyncedEntry>>, Failure> {
-    let rows = match own
-        .request_extension(Method::GET, LAST_SYNCED_API_PATH, &[])
-        .await
-    {
-        Ok(rows) => rows,
-        Err(ClientError::NotAllowed(_) | ClientError::NotFound(_)) => return Ok(None),
-        Err(error) if error.is_unsupported() => return Ok(None),
-        Err(error) => return Err(error.into()),
+    let rows: Vec<LastSyncedJson> = match parse(
+        own.request_extension(Method::GET, LAST_SYNCED_API_PATH, &[])
+            .await,
+    ) {
+        Ok(None) | Err(ClientError::NotAllowed(_)) => return Ok(None),
+        rows => rows?.unwrap_or_default(),
     };
-    let invalid = |reason: &dyn std::fmt::Display| {
-        Failure::Failed(format!(
-            "the server sent an invalid record of the last-synced state: {reason}"
-        ))
-    };
-    let rows: Vec<LastSyncedJson> = serde_json::from_value(rows).map_err(|error| invalid(&error))?;
-    let entries = rows
-        .iter()
-        .map(|row| row.parse().map_err(|reason| invalid(&reason)));
-    let entries: Vec<_> = entries.collect::<Result<_, _>>()?;
-    Ok(Some(entries.into_iter().filter_map(|(_, entry)| entry).collect()))
+    let mut entries = Vec::new();
+    for row in rows {
+        let (key, registry, record) = row.parse().map_err(invalid_base)?;
+        entries.extend(
+            record
+                .and_then(|it| it.last_synced_md5s())
+                .map(|md5s| LastSyncedEntry { key, md5s, registry }),
+        );
+    }
+    Ok(Some(entries))
 }
 
-/// The last-synced state (the MD5 of each item at the last sync) for the target registry of an export.
-#[derive(Debug, Default)]
-pub(crate) struct LastSyncedState {
-    registry: RegistryId,
-    /// Last synced MD5s, which the export uses to detect which side has changed.
-    entries: BTreeMap<SyncKey, LastSyncedMd5Pair>,
-    /// Items whose last-synced state belongs to another registry. An export to a second registry must not overwrite
-    /// them.
-    foreign_keys: BTreeSet<SyncKey>,
-    /// Pending updates; `None` removes the entry.
-    updates: BTreeMap<SyncKey, Option<LastSyncedMd5Pair>>,
-    /// Whether the server can store a last-synced state.
-    is_stored: bool,
-    /// Whether several configs were synced earlier and the remote registry now has none of them. The registry may have
-    /// lost its data.
-    pub(crate) is_remote_emptied: bool,
+/// A remote registry, as requests to the server name it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct NamedRegistry {
+    /// Empty for a source that has no base.
+    pub(crate) address: String,
+    same_as: String,
+    resembles: String,
 }
 
-impl LastSyncedState {
-    /// Reads the last-synced state, and selects the entries that belong to the registry at `address`. With
-    /// `is_ignored`, the export replaces them without using them.
-    pub(crate) async fn open(
-        own: &mut Client,
-        other: &mut Client,
-        address: &str,
-        is_ignored: bool,
-    ) -> Result<LastSyncedState, Failure> {
-        let stored = read(own).await?;
-        let mut base = LastSyncedState {
-            registry: RegistryId::from_address(address),
-            is_stored: stored.is_some(),
-            ..LastSyncedState::default()
-        };
-        let stored = stored.unwrap_or_default();
-        let there = remote_md5s(other, &stored).await?;
-        let matching = matching_registries(&stored, &[base.registry], |key| *there.get(key)?);
-        for entry in stored {
-            match matching.contains(&entry.registry) {
-                true if is_ignored => {}
-                true => drop(base.entries.insert(entry.key, entry.md5s)),
-                false => drop(base.foreign_keys.insert(entry.key)),
-            }
+impl NamedRegistry {
+    pub(crate) fn new(address: &str, how: &MigrationOptions, resembles: &[RegistryId]) -> NamedRegistry {
+        NamedRegistry {
+            address: without_credentials(address),
+            same_as: without_credentials(how.same_as.as_deref().unwrap_or_default()),
+            resembles: Vec::from_iter(resembles.iter().map(ToString::to_string)).join(","),
         }
-        let configs = base.entries.keys().filter_map(|about| match about {
-            SyncKey::Config(key) => Some(there.contains_key(key)),
-            _ => None,
-        });
-        let present: Vec<bool> = configs.collect();
-        base.is_remote_emptied = present.len() > 1 && !present.contains(&true);
-        Ok(base)
     }
 
-    /// Whether a last-synced state exists, so that the export can tell which side has changed.
-    pub(crate) fn exists(&self) -> bool {
-        !self.entries.is_empty()
+    pub(crate) fn params(&self) -> [(&'static str, &str); 3] {
+        [
+            ("source", &self.address),
+            ("sameAs", &self.same_as),
+            ("resembles", &self.resembles),
+        ]
     }
 
-    /// Returns the local and remote MD5s from the last time that both sides were in sync.
-    pub(crate) fn last_synced_md5s(&self, about: &SyncKey) -> Option<(Md5, Md5)> {
-        self.entries
-            .get(about)
-            .map(|agreed| (agreed.local, agreed.remote))
-    }
-
-    /// Determines which side changed an item, by comparing its MD5s with the last-synced MD5s. If the last-synced state
-    /// exists but has no entry for the item, either both sides created the item since the last sync, or the item
-    /// changed before its entry was stored. Different MD5s are then a conflict.
-    pub(crate) fn changes_since_last_sync(
+    /// Returns the base, and with `opens` lets the server store it; `None` below feature level 6.
+    pub(crate) async fn select_base(
         &self,
-        entry: Option<(Md5, Md5)>,
-        ours: Md5,
-        theirs: Option<Md5>,
-    ) -> Drift {
-        match entry {
-            None if self.exists() && theirs.is_some_and(|theirs| theirs != ours) => Drift::Conflict,
-            _ => Drift::from_md5s(ours, theirs, entry),
+        own: &mut Client,
+        opens: bool,
+        with_items: bool,
+    ) -> client::Result<Option<SelectedBase>> {
+        let params = [
+            &self.params()[..],
+            &[("items", if with_items { "true" } else { "false" })],
+        ]
+        .concat();
+        let method = if opens { Method::PUT } else { Method::GET };
+        let selected: Option<SelectedBase> =
+            parse(own.request_extension(method, REGISTRY_API_PATH, &params).await)?;
+        if let Some(notice) = selected.as_ref().and_then(|it| it.notice.as_ref()) {
+            print_error(format!("note: {notice}"));
         }
+        Ok(selected)
     }
 
-    /// Records that both sides now have this MD5, or that neither has the item.
-    pub(crate) fn update(&mut self, about: SyncKey, md5: Option<Md5>) {
-        if !self.foreign_keys.contains(&about) {
-            self.updates
-                .insert(about, md5.map(LastSyncedMd5Pair::with_same_md5));
-        }
-    }
-
-    /// Forgets the last-synced MD5s of items that exist in neither registry.
-    pub(crate) fn retain(&mut self, exists: impl Fn(&SyncKey) -> bool) {
-        let gone = self.entries.keys().filter(|about| !exists(about));
-        self.updates.extend(gone.map(|about| (about.clone(), None)));
-    }
-
-    /// Saves the updated last-synced MD5s on the server. Unchanged entries are reassigned to the target registry's
-    /// current ID, so that all entries share one registry ID.
-    pub(crate) async fn store(&self, own: &mut Client) {
-        let unchanged = self
-            .entries
-            .iter()
-            .filter(|(about, _)| !self.updates.contains_key(about));
-        let all = unchanged.map(|(about, agreed)| (about, Some(*agreed)));
-        let all = all.chain(self.updates.iter().map(|(about, agreed)| (about, *agreed)));
-        let rows: Vec<_> = all
-            .map(|(about, agreed)| LastSyncedJson::new(about, agreed, self.registry))
-            .collect();
-        for batch in rows.chunks(ENTRIES_PER_REQUEST_MAX).filter(|_| self.is_stored) {
-            if let Err(error) = own
-                .post_extension_json(LAST_SYNCED_API_PATH, &[], serde_json::json!(batch).to_string())
-                .await
-            {
-                print_error(format!(
-                    "warning: cannot record the last-synced state of the exported items, so a later export may \
-                     report conflicts: {error}"
-                ));
-                return;
-            }
-        }
-    }
-}
-
-/// Returns the MD5s of the remote configs in the previously synced namespaces.
-async fn remote_md5s(
-    other: &mut Client,
-    base: &[LastSyncedEntry],
-) -> Result<BTreeMap<ConfigKey, Option<Md5>>, Failure> {
-    let namespaces: BTreeSet<_> = base.iter().map(|entry| entry.key.namespace_id()).collect();
-    let mut md5s = BTreeMap::new();
-    for id in namespaces {
-        let listed = match other.configs(id.as_public_str(), "", "").await {
-            // Nacos rejects every request for certain namespace IDs.
-            Err(ClientError::Refused(_)) => continue,
-            listed => listed?,
-        };
-        md5s.extend(listed.iter().map(|it| {
-            (
-                ConfigKey::new(&id, &it.group, &it.data_id),
-                Md5::from_hex(it.md5()),
+    /// Below feature level 6, an item has only one base. This moves those of the resembling registries to this one.
+    pub(crate) async fn take_over_bases(&self, own: &mut Client) -> client::Result<()> {
+        let declared =
+            (!self.same_as.is_empty()).then(|| RegistryId::from_address(&self.same_as).to_string());
+        let aliases =
+            Vec::from_iter(self.resembles.split_terminator(',').chain(declared.as_deref())).join(",");
+        if !aliases.is_empty() {
+            own.request_extension(
+                Method::PUT,
+                LAST_SYNCED_API_PATH,
+                &[("source", &self.address), ("aliases", &aliases)],
             )
-        }));
+            .await?;
+        }
+        Ok(())
     }
-    Ok(md5s)
 }

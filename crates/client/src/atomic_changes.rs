@@ -58,7 +58,8 @@ impl<'a> ConfigChange<'a> {
         match self.condition {
             Condition::Any => {}
             Condition::Md5(md5) => fields.push(("md5", md5)),
-            Condition::Absent => fields.push(("md5", "")),
+            Condition::Replaces(Some(old)) => fields.push(("md5", &old.md5)),
+            Condition::Absent | Condition::Replaces(None) => fields.push(("md5", "")),
         }
         let fields = fields.into_iter().map(|(name, value)| match (name, self.new) {
             (REQUIRE_SECRETS_FIELD, Some(new)) => ("secretVersions", json!(new.attributes.secret_versions)),

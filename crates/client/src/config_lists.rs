@@ -8,9 +8,7 @@ use serde_json::Value;
 use smol_str::SmolStr;
 
 use super::configs::{v1_config_params, v3_config_params};
-use super::{
-    Attributes, Client, ClientError, ResourceKey, Result, first_field_as_string, page_rows_and_total,
-};
+use super::{Attributes, Client, ClientError, ResourceKey, Result, first_field_as_string, parse_page};
 use domain::model::{Md5, Md5Hex};
 
 /// Number of rows per page.
@@ -171,6 +169,14 @@ impl Client {
         if let Some(found) = self.fetch_compact_list(key, option).await? {
             return Ok(sort_and_dedup(found));
         }
+        let mut found = self.list_config_pages(key).await?;
+        if let Some(key) = self.key_in_public_tenant(key).await? {
+            found.extend(self.list_config_pages(key).await?);
+        }
+        Ok(sort_and_dedup(found))
+    }
+
+    async fn list_config_pages(&mut self, key: ResourceKey<'_>) -> Result<Vec<ListedConfig>> {
         let size = CONFIG_LIST_PAGE_SIZE.to_string();
         let (mut found, mut seen) = (Vec::new(), 0);
         for number in 1_u64.. {
@@ -192,7 +198,7 @@ impl Client {
                 break;
             }
         }
-        Ok(sort_and_dedup(found))
+        Ok(found)
     }
 
     /// Fetches one page of the config list. Returns its rows and the total number of configs.
@@ -213,7 +219,7 @@ impl Client {
                     .await?
             }
         };
-        Ok(page_rows_and_total(&response))
+        parse_page(&response)
     }
 
     /// All configs of a namespace, unsorted. `None` if the server is not rnacos or rejects the request; other requests
@@ -257,8 +263,16 @@ fn parse_listed_config(row: &Value) -> ListedConfig {
     ListedConfig {
         group: first_field_as_string(row, &["groupName", "group"]).into(),
         data_id: first_field_as_string(row, &["dataId"]).into(),
-        md5: parse_md5_hex(&first_field_as_string(row, &["md5"]))
-            .or_else(|| Some(Md5::of(content?.as_bytes()).hex())),
+        md5: match parse_md5_hex(&first_field_as_string(row, &["md5"])) {
+            // The stored MD5 can be outdated, but only it identifies the ciphertext of a decrypted config.
+            Some(stored)
+                if content.is_none_or(str::is_empty)
+                    || super::is_cipher_data_id(&first_field_as_string(row, &["dataId"])) =>
+            {
+                Some(stored)
+            }
+            _ => content.map(|content| Md5::of(content.as_bytes()).hex()),
+        },
         kind: first_field_as_string(row, &["type"]).into(),
         attributes: None,
     }

@@ -5,10 +5,11 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::limits::DataKeyTransport;
+use super::public_tenant::{PUBLIC_TENANT, tenant};
 use super::transport::ApiRequest;
 use super::{
     Attributes, Client, ClientError, DATA_KEYS_UNSUPPORTED_REASON, HttpResponse, ResourceKey, Result,
-    first_field_as_string, is_cipher_data_id,
+    first_field_as_string, invalid_response, is_cipher_data_id,
 };
 use domain::model::Md5;
 
@@ -21,7 +22,7 @@ const UNMATCHABLE_MD5: &str = "00000000000000000000000000000000";
 pub struct Config {
     /// Content of the config.
     pub content: String,
-    /// MD5 of the content, as the server compares it.
+    /// The MD5 that the server has stored, for use as `casMd5`. In Nacos it is a database column, which can be outdated.
     pub md5: String,
     /// Attributes of the config.
     #[serde(flatten)]
@@ -30,12 +31,28 @@ pub struct Config {
     /// key. See [`Client::fetch_encrypted_config`].
     #[serde(skip)]
     pub is_decrypted: bool,
+    /// If Nacos stores this content under the tenant `public`: the stored MD5 there, and whether it is the only row.
+    #[serde(skip)]
+    pub public_row: Option<(String, bool)>,
+    /// Whether Nacos stores another content under the tenant `public`.
+    #[serde(skip)]
+    pub tenants_differ: bool,
 }
 
 impl Config {
     /// Whether the stored or the decrypted content has this MD5.
     pub fn has_md5(&self, md5: &str) -> bool {
-        self.md5 == md5 || Md5::of(self.content.as_bytes()).to_string() == md5
+        (self.is_decrypted && self.md5 == md5) || Md5::of(self.content.as_bytes()).to_string() == md5
+    }
+
+    /// The key and stored MD5 of each row that has this content.
+    pub(super) fn rows<'a>(&self, key: ResourceKey<'a>) -> Vec<(ResourceKey<'a>, &str)> {
+        let default = (!matches!(self.public_row, Some((_, true)))).then_some((key, &*self.md5));
+        let public = self
+            .public_row
+            .iter()
+            .map(|(md5, _)| ((PUBLIC_TENANT, key.1, key.2), &**md5));
+        default.into_iter().chain(public).collect()
     }
 }
 
@@ -49,6 +66,8 @@ pub enum Condition<'a> {
     Md5(&'a str),
     /// The config must not exist.
     Absent,
+    /// The config must be as the caller has just read it.
+    Replaces(Option<&'a Config>),
 }
 
 impl Condition<'_> {
@@ -57,14 +76,16 @@ impl Condition<'_> {
         match self {
             Condition::Any => None,
             Condition::Md5(md5) => Some(md5),
-            Condition::Absent => Some(UNMATCHABLE_MD5),
+            Condition::Replaces(Some(old)) => Some(&old.md5),
+            Condition::Absent | Condition::Replaces(None) => Some(UNMATCHABLE_MD5),
         }
     }
 
     fn is_satisfied_by(&self, there: Option<&Config>) -> bool {
         match self {
             Condition::Any => true,
-            Condition::Md5(md5) => there.is_some_and(|there| there.md5 == *md5),
+            Condition::Md5(md5) => there.is_some_and(|there| there.md5 == *md5 || there.has_md5(md5)),
+            Condition::Replaces(old) => old.map(|it| &it.content) == there.map(|it| &it.content),
             Condition::Absent => there.is_none(),
         }
     }
@@ -83,6 +104,27 @@ pub struct NewConfig<'a> {
     pub condition: Condition<'a>,
 }
 
+impl NewConfig<'_> {
+    fn form_fields(&self, tags_name: &'static str) -> Vec<(&'static str, &str)> {
+        let mut fields = vec![("content", self.content)];
+        fields.extend(self.attributes.form_fields(tags_name));
+        fields.extend((!self.message.is_empty()).then_some(("changeMessage", self.message)));
+        // Servers keep these two attributes unless they are sent empty.
+        if let Condition::Replaces(Some(Config { attributes: old, .. })) = self.condition {
+            let both = [
+                ("appName", &old.app, &self.attributes.app),
+                (tags_name, &old.tags, &self.attributes.tags),
+            ];
+            fields.extend(
+                both.into_iter()
+                    .filter(|(_, old, new)| new.is_empty() && old != new)
+                    .map(|(name, ..)| (name, "")),
+            );
+        }
+        fields
+    }
+}
+
 pub(super) fn v3_config_params<'a>(
     (namespace, group, data_id): ResourceKey<'a>,
 ) -> Vec<(&'static str, &'a str)> {
@@ -96,9 +138,11 @@ pub(super) fn v3_config_params<'a>(
 pub(super) fn v1_config_params<'a>(
     (namespace, group, data_id): ResourceKey<'a>,
 ) -> Vec<(&'static str, &'a str)> {
-    // Nacos 1 and 2 use an empty ID for the default namespace.
-    let tenant = if namespace == "public" { "" } else { namespace };
-    vec![("tenant", tenant), ("group", group), ("dataId", data_id)]
+    vec![
+        ("tenant", tenant(namespace)),
+        ("group", group),
+        ("dataId", data_id),
+    ]
 }
 
 impl Client {
@@ -116,20 +160,42 @@ impl Client {
             Err(error) => return Err(error),
         };
         if let Some(found) = found {
-            return Ok(found.is_object().then(|| parse_config(&found)));
+            return (!found.is_null()).then(|| parse_found_config(&found)).transpose();
         }
-        let params = [v1_config_params(key), vec![("show", "all")]].concat();
-        let response = match self.request_v1(Method::GET, "/v1/cs/configs", &params).await {
-            Ok(response) => response,
-            Err(ClientError::NotFound(_)) => return Ok(None),
-            Err(error) => return Err(error),
+        let default = self.get_v1_config(key).await?;
+        let Some(key) = self.key_in_public_tenant(key).await? else {
+            return Ok(default);
         };
-        Ok(if is_raw_content_response(&response) {
-            Some(config_from_content(&response))
-        } else {
-            let found = serde_json::from_slice::<Value>(&response.body).unwrap_or_default();
-            found.is_object().then(|| parse_config(&found))
+        Ok(match (default, self.get_v1_config(key).await?) {
+            (default, None) => default,
+            (None, Some(public)) => Some(Config {
+                public_row: Some((public.md5.clone(), true)),
+                ..public
+            }),
+            (Some(default), Some(public)) if default.content == public.content => Some(Config {
+                public_row: Some((public.md5, false)),
+                ..default
+            }),
+            (Some(default), Some(_)) => Some(Config {
+                tenants_differ: true,
+                ..default
+            }),
         })
+    }
+
+    async fn get_v1_config(&mut self, key: ResourceKey<'_>) -> Result<Option<Config>> {
+        let params = [v1_config_params(key), vec![("show", "all")]].concat();
+        match self.request_v1(Method::GET, "/v1/cs/configs", &params).await {
+            Ok(response) if is_raw_content_response(&response) => Ok(Some(config_from_content(&response))),
+            Ok(response) if response.body.is_empty() => Ok(None),
+            Ok(response) => {
+                parse_found_config(&serde_json::from_slice(&response.body).unwrap_or_default()).map(Some)
+            }
+            // Any other 404 comes from a proxy.
+            Err(ClientError::NotFound(reason)) if reason.contains("not exist") => Ok(None),
+            Err(ClientError::NotFound(reason)) => Err(ClientError::Refused(reason)),
+            Err(error) => Err(error),
+        }
     }
 
     /// Publishes a config.
@@ -140,17 +206,14 @@ impl Client {
     pub async fn publish(&mut self, key: ResourceKey<'_>, new: NewConfig<'_>) -> Result<()> {
         self.check_secret_support([new.attributes]).await?;
         let condition = new.condition.cas_md5_header().map(|md5| ("casMd5", md5));
-        let with = |mut params: Vec<_>, tags_name: &'static str| {
-            params.push(("content", new.content));
-            params.extend(new.attributes.form_fields(tags_name));
-            if !new.message.is_empty() {
-                params.push(("changeMessage", new.message));
-            }
-            params
-        };
         // Attributes that another server accepted may exceed the length limits of a regular publish; the
         // `copy` parameter selects the higher limits for copied configs.
-        let params = [with(v3_config_params(key), "configTags"), vec![("copy", "true")]].concat();
+        let params = [
+            v3_config_params(key),
+            new.form_fields("configTags"),
+            vec![("copy", "true")],
+        ]
+        .concat();
         let done = self
             .send_v3_request(ApiRequest {
                 method: &Method::POST,
@@ -164,7 +227,27 @@ impl Client {
         }
         // r-nacos and Nacos before 2.3 do not support conditional publishing. Checking here narrows the window in which
         // a concurrent change could be overwritten.
-        self.check_precondition(key, new.condition).await?;
+        let there = match new.condition {
+            Condition::Replaces(there) => there.cloned(),
+            Condition::Any if self.key_in_public_tenant(key).await?.is_none() => None,
+            condition => self.check_precondition(key, condition).await?,
+        };
+        for (row, md5) in there
+            .as_ref()
+            .map_or_else(|| vec![(key, UNMATCHABLE_MD5)], |it| it.rows(key))
+        {
+            self.publish_v1(row, new, condition.map(|(name, _)| (name, md5)))
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn publish_v1(
+        &mut self,
+        key: ResourceKey<'_>,
+        new: NewConfig<'_>,
+        condition: Option<(&'static str, &str)>,
+    ) -> Result<()> {
         if self.needs_grpc(new.attributes).await? {
             let fields = new.attributes.form_fields("config_tags");
             return self.publish_over_grpc(key, new.content, &fields).await;
@@ -173,7 +256,7 @@ impl Client {
             .send_v1_request(ApiRequest {
                 method: &Method::POST,
                 path: "/v1/cs/configs",
-                params: &with(v1_config_params(key), "config_tags"),
+                params: &[v1_config_params(key), new.form_fields("config_tags")].concat(),
                 headers: condition.as_slice(),
             })
             .await;
@@ -186,7 +269,9 @@ impl Client {
             Err(error) => return Err(error),
         };
         // The error response does not say whether the precondition failed.
-        self.check_precondition(key, new.condition).await?;
+        if condition.is_some() {
+            self.check_precondition(key, new.condition).await?;
+        }
         Err(rejected)
     }
 
@@ -202,10 +287,15 @@ impl Client {
         }
     }
 
-    /// Checks that the config's current version meets the precondition.
-    async fn check_precondition(&mut self, key: ResourceKey<'_>, condition: Condition<'_>) -> Result<()> {
-        if condition == Condition::Any || condition.is_satisfied_by(self.get_config(key).await?.as_ref()) {
-            return Ok(());
+    /// Returns the config's current version, if it meets the precondition.
+    async fn check_precondition(
+        &mut self,
+        key: ResourceKey<'_>,
+        condition: Condition<'_>,
+    ) -> Result<Option<Config>> {
+        let there = self.get_config(key).await?;
+        if condition.is_satisfied_by(there.as_ref()) {
+            return Ok(there);
         }
         Err(ClientError::Conflict(
             "the config was modified concurrently".to_owned(),
@@ -220,14 +310,20 @@ impl Client {
         let done = self
             .request_v3(Method::DELETE, "/v3/admin/cs/config", &v3_config_params(key))
             .await?;
-        let done = match done {
-            Some(done) => done,
-            None => {
-                self.request_v1_json(Method::DELETE, "/v1/cs/configs", &v1_config_params(key))
-                    .await?
-            }
+        if let Some(done) = done {
+            return check_response_is_true(&done, "failed to delete the config");
+        }
+        let there = match self.key_in_public_tenant(key).await? {
+            Some(_) => self.get_config(key).await?,
+            None => None,
         };
-        check_response_is_true(&done, "failed to delete the config")
+        for (row, _) in there.unwrap_or_default().rows(key) {
+            let done = self
+                .request_v1_json(Method::DELETE, "/v1/cs/configs", &v1_config_params(row))
+                .await?;
+            check_response_is_true(&done, "failed to delete the config")?;
+        }
+        Ok(())
     }
 }
 
@@ -237,6 +333,13 @@ pub(super) fn check_response_is_true(response: &Value, otherwise: &str) -> Resul
         return Err(ClientError::Refused(otherwise.to_owned()));
     }
     Ok(())
+}
+
+fn parse_found_config(found: &Value) -> Result<Config> {
+    found
+        .get("content")
+        .map(|_| parse_config(found))
+        .ok_or_else(|| invalid_response("a config"))
 }
 
 /// Parses a config with its attributes from an API v3 or v1 response.
@@ -259,11 +362,12 @@ pub(super) fn parse_config(found: &Value) -> Config {
         md5,
         attributes,
         is_decrypted,
+        ..Config::default()
     }
 }
 
 /// Whether the response is only the raw content with its MD5, as r-nacos always sends it.
-fn is_raw_content_response(response: &HttpResponse) -> bool {
+pub(super) fn is_raw_content_response(response: &HttpResponse) -> bool {
     response.headers.contains_key("content-md5")
 }
 
@@ -277,6 +381,6 @@ fn config_from_content(response: &HttpResponse) -> Config {
             encrypted_data_key: Some(header("encrypted-data-key").unwrap_or_default().to_owned()),
             ..Attributes::default()
         },
-        is_decrypted: false,
+        ..Config::default()
     }
 }

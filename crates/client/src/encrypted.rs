@@ -9,9 +9,10 @@ use http::Method;
 use proto::nacos::config::{ConfigPublishRequest, ConfigQueryRequest, ConfigQueryResponse};
 
 use super::configs::v3_config_params;
+use super::public_tenant::tenant;
 use super::{
     Client, ClientError, Config, ConnectionModule, ResourceKey, Result, SYNC_CLIENT_VERSION, WatchConnection,
-    error_responses, first_field_as_string, grpc_connection_error,
+    WriteStatus, error_responses, first_field_as_string, grpc_connection_error,
 };
 use domain::model::Md5;
 
@@ -56,6 +57,7 @@ impl Client {
                 "Nacos returns this config only in decrypted form ({reason})"
             ))
         };
+        let key = config.rows(key).first().map_or(key, |(key, _)| *key);
         for _ in 0..CIPHERTEXT_FETCH_ATTEMPTS {
             let served = match self.fetch_served_config(key).await {
                 Ok(served) => served,
@@ -63,7 +65,8 @@ impl Client {
                 Err(error @ ClientError::Unreachable(_)) if !self.is_v1_only => return Err(error),
                 Err(error) => return Err(withheld(&error)),
             };
-            if Md5::of(served.content.as_bytes()).to_string() == config.md5 {
+            // If SDKs get the same content, it was not decrypted: the `md5` column is outdated.
+            if config.has_md5(&Md5::of(served.content.as_bytes()).to_string()) {
                 config.content = served.content;
                 config.attributes.encrypted_data_key = Some(served.key);
                 config.is_decrypted = false;
@@ -91,7 +94,7 @@ impl Client {
             });
         }
         let request = ConfigQueryRequest {
-            tenant: tenant_id(key).into(),
+            tenant: tenant(key.0).into(),
             group: key.1.into(),
             data_id: key.2.into(),
             ..ConfigQueryRequest::default()
@@ -119,7 +122,7 @@ impl Client {
             .iter()
             .map(|(name, value)| ((*name).into(), (*value).into()));
         let request = ConfigPublishRequest {
-            tenant: tenant_id(key).into(),
+            tenant: tenant(key.0).into(),
             group: key.1.into(),
             data_id: key.2.into(),
             content: content.into(),
@@ -135,7 +138,10 @@ impl Client {
             Err(ClientError::Refused(reason)) => {
                 Err(ClientError::Refused(error_responses::readable_message(&reason)))
             }
-            response => response.map(drop),
+            response => {
+                self.transport.write_status = WriteStatus::MaybeApplied;
+                response.map(drop)
+            }
         }
     }
 
@@ -159,9 +165,4 @@ impl Client {
             .map(|error| (tokio::time::Instant::now(), error.clone()));
         connection
     }
-}
-
-/// Converts a namespace ID to a Nacos 2 tenant, which is empty for the default namespace.
-fn tenant_id<'a>((namespace, ..): ResourceKey<'a>) -> &'a str {
-    if namespace == "public" { "" } else { namespace }
 }

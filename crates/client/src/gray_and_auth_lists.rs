@@ -85,10 +85,21 @@ impl Client {
         if !self.is_v1_only {
             return Ok(Vec::new());
         }
+        let found = self.get_v1_beta(key).await?;
+        match self.key_in_public_tenant(key).await? {
+            Some(key) if found.is_empty() => self.get_v1_beta(key).await,
+            _ => Ok(found),
+        }
+    }
+
+    async fn get_v1_beta(&mut self, key: ResourceKey<'_>) -> Result<Vec<RemoteGrayVersion>> {
         let params = [v1_config_params(key), vec![("beta", "true")]].concat();
         match self.request_v1(Method::GET, "/v1/cs/configs", &params).await {
+            // r-nacos ignores the parameter.
+            Ok(response) if super::configs::is_raw_content_response(&response) => Ok(Vec::new()),
             Ok(response) => {
-                let body: Value = serde_json::from_slice(&response.body).unwrap_or_default();
+                let body: Value = serde_json::from_slice(&response.body)
+                    .map_err(|_| super::invalid_response("a beta version"))?;
                 // Nacos 1 and 2 report a failure only in the body.
                 if body["code"] == 500 {
                     return Err(ClientError::Refused(first_field_as_string(&body, &["message"])));

@@ -203,6 +203,10 @@ impl HttpClient {
         &self.route
     }
 
+    pub(crate) fn set_response_timeout(&mut self, timeout: Duration) {
+        Arc::make_mut(&mut self.route).limits.response = timeout;
+    }
+
     /// Sends a request and reads the complete response. The request URI is the path and query, without [`Url::prefix`].
     ///
     /// # Errors

@@ -10,6 +10,7 @@ use super::{Client, ClientError, Namespace, Result, first_field_as_string};
 
 /// Number of configs per page. Nacos 1 and 2 send their contents too.
 const CONFIG_SEARCH_PAGE_SIZE: &str = "500";
+const SEARCH_ATTEMPTS: u32 = 4;
 /// Maximum number of namespaces that are searched for.
 const NAMESPACE_IDS_MAX: usize = 10_000;
 /// Maximum number of Nacos 3 clients whose services are queried, with one request each.
@@ -51,6 +52,17 @@ impl Client {
     /// # Errors
     /// The server does not respond.
     pub async fn find_implicit_namespaces(&mut self, created: &[Namespace]) -> Result<ImplicitNamespaces> {
+        // Some servers never allow the search, so a failure is only reported. A temporary one must not hide data.
+        let mut found = self.search_namespaces(created).await?;
+        for _ in 1..SEARCH_ATTEMPTS {
+            if found.incomplete_reason.is_some() {
+                found = self.search_namespaces(created).await?;
+            }
+        }
+        Ok(found)
+    }
+
+    async fn search_namespaces(&mut self, created: &[Namespace]) -> Result<ImplicitNamespaces> {
         let mut ids = NamespaceIdSet(created.iter().map(|one| one.id.clone()).collect());
         let searches = if self.is_rnacos().await? {
             vec![self.collect_rnacos_namespaces(&mut ids).await]

@@ -23,6 +23,7 @@ mod namespaces;
 #[cfg(not(feature = "grpc"))]
 mod no_grpc;
 mod product;
+mod public_tenant;
 mod registry_sync;
 mod releases;
 mod sdk_reads;
@@ -54,6 +55,7 @@ pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]
 use self::no_grpc as grpc;
 pub use self::product::Product;
+pub use self::public_tenant::TENANTS_DIFFER_REASON;
 pub use self::registry_sync::{ConnectedApplication, FullInstance, NamespaceServices};
 pub use self::releases::{ReleaseOptions, ReleaseResult, RevertedVersion, UndoResult, UndoTarget};
 pub use self::sdk_reads::SdkConfigRead;
@@ -62,7 +64,7 @@ pub use self::service_settings::{ClusterSettings, ServiceSettings};
 pub use self::services::{Address, Instance, Service, ServiceInstance};
 use self::transport::ApiRequest;
 pub use self::transport::{
-    Credentials, HttpResponse, ReadConsistency, StreamedResponse, Transport, parse_nacos_url,
+    Credentials, HttpResponse, ReadConsistency, StreamedResponse, Transport, WriteStatus, parse_nacos_url,
 };
 pub use self::watch_connection::{
     ChangeNotification, ConfigName, ConnectionModule, RequestSender, SYNC_CLIENT_VERSION, WatchConnection,
@@ -123,6 +125,7 @@ pub struct Client {
     supports_v3: bool,
     /// Time and cause of the last failed gRPC connection for an encrypted config.
     grpc_failure: Option<(Instant, ClientError)>,
+    public_tenant: public_tenant::LastCheck,
 }
 
 impl Client {
@@ -133,7 +136,23 @@ impl Client {
             is_v1_only: false,
             supports_v3: false,
             grpc_failure: None,
+            public_tenant: Default::default(),
         }
+    }
+
+    /// Returns what is known about the write requests since the last call.
+    pub fn take_write_status(&mut self) -> WriteStatus {
+        std::mem::take(&mut self.transport.write_status)
+    }
+
+    /// Sets the consistency level of reads.
+    pub fn set_read_consistency(&mut self, reads: ReadConsistency) {
+        self.transport.read_consistency = reads;
+    }
+
+    /// Sets how long the server may take to respond.
+    pub fn set_response_timeout(&mut self, timeout: std::time::Duration) {
+        self.transport.http.set_response_timeout(timeout);
     }
 
     /// Reuses the access token of another client that has just sent a request.
@@ -274,7 +293,9 @@ impl Client {
 
     async fn send_v1_request(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
         let response = self.transport.send_api_request(asked).await?;
-        if response.status.is_success() {
+        // A proxy can respond with status 200 and a page of its own.
+        let is_page = asked.method != Method::GET && response.body.trim_ascii_start().starts_with(b"<");
+        if response.status.is_success() && !is_page {
             return Ok(response);
         }
         Err(error_responses::explain_oversized_form(
@@ -383,6 +404,21 @@ impl Client {
         }
         Ok(found)
     }
+}
+
+/// The error for a successful response that does not have the expected form. It must not be read as "nothing found".
+fn invalid_response(what: &str) -> ClientError {
+    ClientError::Refused(format!("the server sent an invalid response instead of {what}"))
+}
+
+/// Like [`page_rows_and_total`], but rejects a response that is not a page.
+fn parse_page(page: &Value) -> Result<(Vec<Value>, u64)> {
+    let is_page = ["pageItems", "serviceList", "list", "totalCount", "count"]
+        .iter()
+        .any(|name| page.get(name).is_some());
+    is_page
+        .then(|| page_rows_and_total(page))
+        .ok_or_else(|| invalid_response("a list"))
 }
 
 fn unsupported_error() -> ClientError {

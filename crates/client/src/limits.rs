@@ -244,7 +244,7 @@ impl Client {
             state => state.map(Option::unwrap_or_default),
         };
         match state {
-            Err(error @ ClientError::Unreachable(_)) => Err(error),
+            Err(error) if error.is_transient() && !error.is_unsupported() => Err(error),
             state => Ok(state.unwrap_or_default()),
         }
     }

@@ -48,10 +48,10 @@ impl Client {
             description: first_field_as_string(row, &["namespaceDesc"]),
             configs: first_field_as_string(row, &["configCount"]),
         };
-        Ok(response
+        let rows = response
             .as_array()
-            .map(|rows| rows.iter().map(namespace).collect())
-            .unwrap_or_default())
+            .ok_or_else(|| super::invalid_response("the namespaces"))?;
+        Ok(rows.iter().map(namespace).collect())
     }
 
     /// Lists all namespaces with their descriptions. Nacos before 2.2 omits descriptions from its list, so each

@@ -1,6 +1,6 @@
 //! Distinguishes Nacos 1, later Nacos, r-nacos and rnacos. They list and edit instances differently.
 
-use super::{Client, Result};
+use super::{Client, Result, ServerInfo};
 
 /// The server product that the client is connected to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,13 +29,14 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn detect_product(&mut self) -> Result<Product> {
-        let version = self.server_version().await?;
-        Ok(match version.split('.').next() {
+    pub async fn detect_product(&mut self) -> Result<(Product, ServerInfo)> {
+        let info = self.server_info().await?;
+        let product = match info.version.split('.').next() {
             Some("0") => Product::Own,
             Some("1") => Product::Nacos1,
             Some("") if self.is_v1_only => Product::RNacos,
             _ => Product::Nacos,
-        })
+        };
+        Ok((product, info))
     }
 }

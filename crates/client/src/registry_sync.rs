@@ -8,7 +8,10 @@ use futures_util::future::try_join_all;
 use http::Method;
 use serde_json::{Value, json};
 
-use super::{Client, ClientError, Product, ResourceKey, Result, first_field_as_string, page_rows_and_total};
+use super::{
+    Client, ClientError, Product, ResourceKey, Result, first_field_as_string, invalid_response,
+    page_rows_and_total, parse_page,
+};
 
 /// Number of services per page. The response includes their instances.
 const SERVICES_PER_PAGE: usize = 200;
@@ -240,7 +243,7 @@ impl Client {
                 // Nacos 1 and 2 do not report the total.
                 Value::Array(services) if services.len() < SERVICES_PER_PAGE => (services, 0),
                 Value::Array(services) => (services, u64::MAX),
-                page => page_rows_and_total(&page),
+                page => parse_page(&page)?,
             };
             let (mut without, known) = (Vec::new(), names.len());
             for service in &services {
@@ -306,7 +309,7 @@ impl Client {
             .request_v3(Method::GET, "/v3/admin/ns/instance/list", &params)
             .await?
         {
-            return Ok(list.as_array().cloned().unwrap_or_default());
+            return list.as_array().cloned().ok_or_else(|| invalid_response("a list"));
         }
         let grouped = format!("{group}@@{name}");
         let mut found = Vec::new();
@@ -322,7 +325,7 @@ impl Client {
             let page = self
                 .request_v1_json(Method::GET, "/v1/ns/catalog/instances", &params)
                 .await?;
-            let (items, total) = page_rows_and_total(&page);
+            let (items, total) = parse_page(&page)?;
             let is_last = items.is_empty();
             found.extend(items);
             if is_last || found.len() as u64 >= total {

@@ -6,7 +6,7 @@ use http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{Client, ClientError, ResourceKey, Result, first_field_as_string, page_rows_and_total};
+use super::{Client, ClientError, ResourceKey, Result, first_field_as_string, parse_page};
 use domain::model::address;
 
 /// Maximum number of instances changed with one request.
@@ -130,7 +130,7 @@ impl Client {
                         .await?
                 }
             };
-            let (items, total) = page_rows_and_total(&response);
+            let (items, total) = parse_page(&response)?;
             found.extend(items.iter().map(|row| Service {
                 group: first_field_as_string(row, &["groupName"]),
                 name: first_field_as_string(row, &["name"]),
@@ -180,12 +180,13 @@ impl Client {
     async fn cluster_names(&mut self, key: ResourceKey<'_>) -> Result<Option<Vec<String>>> {
         match self.service_settings(key).await {
             Ok(Some(settings)) => Ok(Some(settings.cluster_names)),
-            Ok(None) | Err(ClientError::Refused(_)) if self.is_v1_only => Ok(None),
+            Ok(None) if self.is_v1_only => Ok(None),
             Ok(None) => Ok(Some(Vec::new())),
             // During startup, a server knows the persistent instances before it knows all clusters. Given an empty
             // cluster name, rnacos lists all instances or returns an error, whereas Nacos 3 would list only the cluster
             // DEFAULT.
             Err(error @ ClientError::Refused(_)) => match self.server_info().await?.major_minor_version() {
+                (0, _) if self.is_v1_only => Ok(None),
                 (0, _) => Ok(Some(vec![String::new()])),
                 _ => Err(error),
             },
@@ -215,7 +216,7 @@ impl Client {
                         .await?
                 }
             };
-            let (items, total) = page_rows_and_total(&response);
+            let (items, total) = parse_page(&response)?;
             let is_last = items.is_empty();
             found.extend(items.iter().map(parse_instance));
             if is_last || found.len() as u64 >= total {

@@ -10,7 +10,7 @@ use percent_encoding::percent_decode;
 use tokio::time::Instant;
 
 use super::{ClientError, Result, error_responses};
-use crate::http::{Body, HttpClient, Route, Tls, TlsFiles, Url};
+use crate::http::{Body, HttpClient, HttpError, Route, Tls, TlsFiles, Url};
 
 /// Age after which a rejected token is assumed to have expired. A new login costs the server 50 ms of CPU
 /// time.
@@ -58,6 +58,18 @@ impl ReadConsistency {
             ReadConsistency::Local => Some(("consistency", "local")),
         }
     }
+}
+
+/// What is known about the effect of write requests, from most to least certain.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WriteStatus {
+    /// None was sent, or the server rejected them.
+    #[default]
+    NotApplied,
+    /// The server responded with status 500.
+    ServerError,
+    /// The server accepted one, or its response was lost.
+    MaybeApplied,
 }
 
 /// A request to the Nacos HTTP API.
@@ -127,7 +139,8 @@ pub struct Transport {
     logged_in: Instant,
     /// Callback for warnings in the server's responses.
     on_warning: fn(&str),
-    read_consistency: ReadConsistency,
+    pub(super) read_consistency: ReadConsistency,
+    pub(super) write_status: WriteStatus,
 }
 
 impl Transport {
@@ -172,6 +185,7 @@ impl Transport {
             token: None,
             logged_in: Instant::now(),
             on_warning: |_| {},
+            write_status: WriteStatus::default(),
             read_consistency: ReadConsistency::Default,
         })
     }
@@ -382,7 +396,17 @@ impl Transport {
     async fn send_once(&mut self, asked: ApiRequest<'_>) -> Result<Response<Body>> {
         let request = self.build_request(asked);
         let request = request.map_err(|error| ClientError::Unreachable(error.to_string()))?;
-        Ok(self.http.stream(request).await?)
+        let response = self.http.stream(request).await;
+        if asked.method != Method::GET && !asked.path.ends_with("/login") {
+            let status = match response.as_ref().map(|it| it.status().as_u16()) {
+                Ok(300..500 | 501 | 503)
+                | Err(HttpError::Unreachable { .. } | HttpError::Forbidden { .. }) => WriteStatus::NotApplied,
+                Ok(500) => WriteStatus::ServerError,
+                _ => WriteStatus::MaybeApplied,
+            };
+            self.write_status = self.write_status.max(status);
+        }
+        Ok(response?)
     }
 
     fn add_token_headers(&self, request: request::Builder) -> request::Builder {

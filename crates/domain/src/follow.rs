@@ -3,14 +3,14 @@
 //!
 //! | Module | Responsibility |
 //! |---|---|
-//! | `three_way_merge` | three-way comparison and conflict resolution for configs and persistent instances, including read-only mode |
-//! | `last_synced` | finding the last-synced state of a remote registry; also used by import and export |
+//! | `three_way_merge` | which side of a stored item to write; also used by import and export |
+//! | `base`, `fingerprint` | the sync base, against which items are compared |
+//! | `last_synced` | recognizing a remote registry by its address or its configs |
 //! | `dubbo_mapping` | merging the lists in Dubbo's `dubbo_mapping` group |
 //! | `removals` | whether a removal is applied immediately, deferred, or requires confirmation by an operator |
-//! | `service` | comparison of one service, using the next four modules; `plan` defines its input and output |
+//! | `service` | comparison of one service, using the next three modules; `plan` defines its input and output |
 //! | `remote_mirrors` | creating and removing remote mirrors of local instances |
 //! | `local_mirrors` | creating and removing local mirrors of remote instances |
-//! | `persistent_instances` | copying and removing persistent instances |
 //! | `instance_merge` | merging the weight, `enabled` flag and metadata of an instance that exists on both sides |
 //! | `consistency` | verifying that consumers get the same instances on both sides |
 //! | `new_name_search` | finding new names in a long list with few reads |
@@ -26,13 +26,14 @@
 //! without a complete list, so an unresponsive server never causes a removal.
 
 mod address;
+mod base;
 mod consistency;
 mod dubbo_mapping;
+mod fingerprint;
 mod instance_merge;
 mod last_synced;
 mod local_mirrors;
 mod new_name_search;
-mod persistent_instances;
 mod plan;
 mod poll_interval;
 mod remote_mirrors;
@@ -46,9 +47,15 @@ pub use address::{
     AmbiguousAddress, CONFLICT_MESSAGE_PREFIX, SYNCED_CONFIG_MESSAGE_PREFIX, normalize_registry_address,
     reason_without_credentials,
 };
+pub use base::{
+    ALIASES_MAX, ANY_REVISION, ItemBase, ItemBases, KnownBases, KnownRegistry, PendingWrite, REGISTRIES_MAX,
+    Sides, SyncGuard, SyncSide, Synced,
+};
 pub use consistency::{DifferenceTracker, describe_difference};
 pub use dubbo_mapping::{DUBBO_MAPPING_GROUP as MAPPING_GROUP, merge_application_lists};
-pub use last_synced::{LastSyncedEntry, RegistryId, matching_registries};
+pub use fingerprint::{Field, Fingerprint};
+pub use instance_merge::diff_as_patches;
+pub use last_synced::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId, resembling_registries};
 pub use new_name_search::NewNameSearch;
 pub use plan::{
     InstanceOrigin, RemoteInstance, RemoteService, RemoteWrite, ServiceSyncSnapshot, SyncPlan, SyncRules,
@@ -59,11 +66,11 @@ pub use remote_mirrors::{HEARTBEAT_METADATA_KEYS, without_heartbeat_settings};
 pub use removals::{RemovalDecision, RemovalEffect, RemovalGuard};
 pub use service::ServiceSyncState;
 pub use task::{
-    SYNC_TASK_FIELD_BYTES_MAX, SyncEdit, SyncEditRejection, SyncKey, SyncPhase, SyncProgressJson, SyncRecord,
-    SyncTask,
+    SYNC_TASK_FIELD_BYTES_MAX, SyncEdit, SyncEditRejection, SyncKey, SyncKeyRange, SyncPhase,
+    SyncProgressJson, SyncRecord, SyncTask,
 };
 pub use three_way_merge::{
-    LOCAL_ONLY_REASON, LastSyncedMd5Pair, SyncSide, SyncStep, compare, compare_read_only, is_conflict,
+    Decision, Hold, IN_FLIGHT_MS, ItemWrite, LOCAL_ONLY_REASON, MergeMode, MergeRules, decide,
 };
 
 #[cfg(test)]

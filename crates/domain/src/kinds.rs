@@ -245,7 +245,12 @@ impl StoredKind {
             SigningSecret => Prefix(&[t::AUTH_SETTINGS], "secret"),
             Audit => Tables(&[t::AUDIT_RANGE, t::AUDIT]),
             Lock => Tables(&[t::LOCKS]),
-            Follow => Tables(&[t::SYNC_TASK, t::SYNC_RECORDS, t::MIRRORED_INSTANCES]),
+            Follow => Tables(&[
+                t::SYNC_TASK,
+                t::SYNC_RECORDS,
+                t::MIRRORED_INSTANCES,
+                t::SYNC_BASES,
+            ]),
         }
     }
 

@@ -83,6 +83,22 @@ pub enum Bug {
     RevokedWrites,
     /// `clock-trusted`: a node trusts its own wall clock, even if it jumps or the other members disagree.
     ClockTrusted,
+    /// `prune-unread`: `export --prune` takes an item that it failed to read for deleted.
+    PruneUnread,
+    /// `base-by-content`: a registry that resembles a known one uses the base of that one.
+    BaseByContent,
+    /// `instance-without-base`: the sync copies a persistent instance to this cluster without storing its base.
+    InstanceWithoutBase,
+    /// `config-without-base`: the sync copies a config to this cluster without storing its base.
+    ConfigWithoutBase,
+    /// `sync-without-pending`: a remote write is not recorded before it is sent.
+    SyncWithoutPending,
+    /// `finish-unchecked`: `follow finish` does not compare the registries.
+    FinishUnchecked,
+    /// `sync-unconditional`: a sync write applies even if the local item has changed.
+    SyncUnconditional,
+    /// `attributes-unsynced`: attributes are copied regardless of which side has changed them.
+    AttributesUnsynced,
 }
 
 /// All injectable bugs, each with the value of `SEEDED_BUG` that selects it.
@@ -122,6 +138,14 @@ const BUGS_BY_NAME: &[(&str, Bug)] = &[
     ("never-lagging", Bug::NeverLagging),
     ("revoked-writes", Bug::RevokedWrites),
     ("clock-trusted", Bug::ClockTrusted),
+    ("prune-unread", Bug::PruneUnread),
+    ("base-by-content", Bug::BaseByContent),
+    ("instance-without-base", Bug::InstanceWithoutBase),
+    ("config-without-base", Bug::ConfigWithoutBase),
+    ("sync-without-pending", Bug::SyncWithoutPending),
+    ("finish-unchecked", Bug::FinishUnchecked),
+    ("sync-unconditional", Bug::SyncUnconditional),
+    ("attributes-unsynced", Bug::AttributesUnsynced),
 ];
 
 /// Returns whether this bug is enabled.

@@ -53,6 +53,7 @@ use storage::{Snapshots, StorageError, Table, Tables};
 
 pub use apply::{AppliedCommand, AppliedEntries, ApplyError, first_id_for_log_index};
 pub use audit::{AUDIT_ROWS_MAX, Record};
+pub use command::sync_base::{decode_item_base, encode_item_base};
 pub use command::{
     Author, AuthorType, BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope,
     HistoryRetentionBoundary, IMPORTED_HISTORY_MAX, LOCK_EXPIRIES_MAX, NAMING_BATCH_MAX,
@@ -76,7 +77,7 @@ use history_ranges::OrphanedHistories;
 use reader::InMemoryState;
 
 /// Highest feature level supported by this version. See [`Command::RaiseFeatureLevel`].
-pub const FEATURE_LEVEL_MAX: u32 = 5;
+pub const FEATURE_LEVEL_MAX: u32 = 6;
 
 /// Feature level of a new cluster.
 pub const FEATURE_LEVEL_MIN: u32 = 1;

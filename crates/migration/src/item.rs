@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::notice::Topic;
 use client::{Attributes, ClusterSettings, ResourceKey, ServiceSettings};
 use domain::ai::copy::ExportedAiVersion;
-use domain::model::address;
+use domain::model::{ConfigKey, Md5, address};
 
 /// One unit of data to import or export, such as a config, a user or an instance.
 ///
@@ -130,6 +130,33 @@ pub struct Config {
     /// release has been stopped in the source.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_no_beta: bool,
+    /// The attributes that the source reports. Any other attribute is unknown if it is empty.
+    #[serde(default)]
+    pub reported: ReportedAttributes,
+}
+
+/// The attributes of configs that a registry reports.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub enum ReportedAttributes {
+    /// None for certain, as in r-nacos and in export files.
+    #[default]
+    Unspecified,
+    /// All except `use`, `effect` and `schema`, as in Nacos 3.
+    Common,
+    /// All attributes.
+    All,
+}
+
+impl ReportedAttributes {
+    pub(crate) fn of_server(info: &client::ServerInfo) -> ReportedAttributes {
+        match info.major_minor_version() {
+            _ if info.version.is_empty() => ReportedAttributes::Unspecified,
+            (3.., _) => ReportedAttributes::Common,
+            _ => ReportedAttributes::All,
+        }
+    }
 }
 
 /// Whether this is the change message that an import from a server or a database writes into the config
@@ -171,6 +198,27 @@ pub struct GrayVersionItem {
     /// The config with the content of the gray version.
     #[serde(flatten)]
     pub config: Config,
+}
+
+impl GrayVersionItem {
+    pub(crate) fn from_remote(
+        name: ItemName,
+        it: client::RemoteGrayVersion,
+    ) -> serde_json::Result<GrayVersionItem> {
+        let client::Config {
+            content, attributes, ..
+        } = it.config;
+        Ok(GrayVersionItem {
+            variant: it.name,
+            rule: serde_json::from_value(it.rule)?,
+            config: Config {
+                name,
+                content,
+                attributes,
+                ..Config::default()
+            },
+        })
+    }
 }
 
 /// The rule that selects the clients of a gray version, as stored in Nacos' tables.
@@ -277,6 +325,28 @@ pub struct Permission {
     pub action: String,
 }
 
+impl Permission {
+    /// Whether the resource has another meaning in Nacos, which reads it as a regular expression. A dot within a name
+    /// is assumed to mean a dot.
+    pub fn is_regular_expression(&self) -> bool {
+        let mut before_dots = self.resource.split('.').rev().skip(1);
+        self.resource
+            .contains(['(', ')', '[', ']', '{', '}', '|', '+', '?', '^', '$', '\\'])
+            || self.resource.contains(".*:")
+            || before_dots.any(|text| !text.ends_with(|last: char| last.is_alphanumeric() || last == '*'))
+    }
+
+    /// The event for a permission that was read from Nacos.
+    pub(crate) fn read_from_nacos(self) -> SourceEvent {
+        let reason = "Nacos reads this resource as a regular expression, but rnacos supports only `*`; grant each \
+            resource that it matches with `rnacos permission grant`";
+        match self.is_regular_expression() {
+            true => SkippedItem::failure_event(Item::Permission(self).label(), reason),
+            false => Item::Permission(self).into(),
+        }
+    }
+}
+
 /// Settings of a service to import or export.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
@@ -342,7 +412,24 @@ pub struct Instance {
     pub metadata: BTreeMap<String, String>,
 }
 
+impl Instance {
+    /// The weight, state and metadata.
+    pub fn settings(&self) -> domain::naming::Instance {
+        domain::naming::Instance {
+            weight: self.weight,
+            enabled: self.enabled,
+            metadata: self.metadata.clone().into_iter().collect(),
+        }
+    }
+}
+
 impl Item {
+    /// The key of a config and the MD5 of its content; `None` for other items.
+    pub fn config_md5(&self) -> Option<(ConfigKey, Md5)> {
+        let Item::Config(it) = self else { return None };
+        Some((it.name.config_key(), Md5::of(it.content.as_bytes())))
+    }
+
     /// The item's kind and name, as shown in the import report.
     pub fn label(&self) -> String {
         match self {

@@ -1,137 +1,84 @@
-//! The last-synced state: the MD5s of each item when source and target were last in sync. Import and export
-//! use it so that they do not undo changes made only in the target since then.
+//! The requests with which the command line reads and writes sync bases.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use client::{Client, ClientError};
 use serde::{Deserialize, Serialize};
+use tokio::sync::mpsc::Receiver;
 
-use crate::item::{Instance, Item, ItemName};
-use crate::report::{ItemImportResult, Outcome};
-use domain::follow::{
-    LastSyncedEntry, LastSyncedMd5Pair, RegistryId, SyncKey, instance_md5, matching_registries,
-};
-use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
+use crate::item::{Config, ItemName, SourceEvent};
+use crate::sync::item_name;
+use domain::follow::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId, SyncKey, SyncRecord};
+use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId};
 
 /// The route that reads and writes the last-synced MD5s of configs and instances.
 pub const LAST_SYNCED_API_PATH: &str = "/v3/console/rnacos/follow/base";
 
-/// The key under which the last-synced state of an item is stored, and the item's MD5; `None` for kinds of
-/// items that are not tracked.
-pub fn sync_key_and_md5(item: &Item) -> Option<(SyncKey, Md5)> {
-    match item {
-        Item::Namespace(it) if it.is_implicit => None,
-        Item::Namespace(it) => Some((
-            SyncKey::Namespace(NamespaceId::new(&it.id)),
-            LastSyncedMd5Pair::NAMESPACE_EXISTS.local,
-        )),
-        Item::Config(it) => Some((config_sync_key(&it.name), Md5::of(it.content.as_bytes()))),
-        Item::Instance(it) => Some((
-            instance_sync_key(&it.name, &it.ip, it.port, &it.cluster),
-            md5_of_instance(it),
-        )),
-        _ => None,
-    }
-}
-
-/// The MD5 of the weight, state and metadata of an instance.
-pub fn md5_of_instance(it: &Instance) -> Md5 {
-    let metadata = it
-        .metadata
-        .iter()
-        .map(|(name, value)| (name.as_str(), value.as_str()));
-    instance_md5(it.weight, it.enabled, metadata)
-}
-
-fn config_sync_key(name: &ItemName) -> SyncKey {
-    SyncKey::Config(ConfigKey::new(
-        &NamespaceId::new(&name.namespace),
-        &name.group,
-        &name.name,
-    ))
-}
-
-fn instance_sync_key(name: &ItemName, ip: &str, port: u16, cluster: &str) -> SyncKey {
-    let service = ServiceKey::new(&NamespaceId::new(&name.namespace), &name.group, &name.name);
-    SyncKey::Persistent(service, Endpoint::new(ip, port, cluster))
-}
-
-/// Returns other registry IDs under which the last-synced state of an import source may be stored, such as the ID of
-/// the source's database. `md5s` are the MD5s of all configs in the source.
-pub fn previous_source_ids(base: &[LastSyncedEntry], md5s: &BTreeMap<ItemName, String>) -> Vec<RegistryId> {
-    matching_registries(base, &[], |key| {
-        Md5::from_hex(md5s.get(&ItemName::new(key.namespace(), key.group(), key.data_id()))?)
-    })
-}
-
-/// How an item has changed in the target registry since the last sync.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Drift {
-    /// There is no change that copying the item would undo, or the item was never synced.
-    None,
-    /// The item was changed only in the target registry.
-    Changed,
-    /// The item was deleted in the target registry and is unchanged in the source.
-    Deleted,
-    /// The item was changed in both the source and the target registry.
-    Conflict,
-    /// The item was deleted in the target registry and changed in the source.
-    DeletionConflict,
-}
-
-impl Drift {
-    /// Compares the MD5s of source and target with their MD5s at the last sync (`base`), given in the same order.
-    pub fn from_md5s(source: Md5, target: Option<Md5>, base: Option<(Md5, Md5)>) -> Drift {
-        let Some((source_before, target_before)) = base else {
-            return Drift::None;
+/// Lists the MD5s of the remote configs in the namespaces that have a base, to find out which bases it resembles.
+///
+/// # Errors
+/// The registry does not respond, or fails to list a namespace.
+pub async fn remote_md5s(
+    client: &mut Client,
+    base: &[LastSyncedEntry],
+) -> client::Result<BTreeMap<ConfigKey, Option<Md5>>> {
+    let mut md5s = BTreeMap::new();
+    for id in BTreeSet::from_iter(base.iter().map(|entry| entry.key.namespace_id())) {
+        let is_plain = id
+            .as_str()
+            .chars()
+            .all(|it| it.is_ascii_alphanumeric() || "-_".contains(it));
+        let listed = match client.configs(id.as_public_str(), "", "").await {
+            // Nacos rejects every request for other namespace IDs.
+            Err(ClientError::Refused(_)) if !is_plain || id.as_str().len() > 64 => continue,
+            Err(ClientError::NotAllowed(_)) => continue,
+            listed => listed?,
         };
-        match (source == source_before, target) {
-            (_, Some(target)) if target == source || target == target_before => Drift::None,
-            (true, Some(_)) => Drift::Changed,
-            (true, None) => Drift::Deleted,
-            (false, Some(_)) => Drift::Conflict,
-            (false, None) => Drift::DeletionConflict,
+        md5s.extend(listed.iter().map(|it| {
+            (
+                ConfigKey::new(&id, &it.group, &it.data_id),
+                Md5::from_hex(it.md5()),
+            )
+        }));
+    }
+    Ok(md5s)
+}
+
+/// Collects the MD5s of the configs in a source that has no cheaper way to list them.
+pub async fn source_md5s(mut events: Receiver<SourceEvent>) -> BTreeMap<ConfigKey, Option<Md5>> {
+    let mut md5s = BTreeMap::new();
+    while let Some(event) = events.recv().await {
+        if let SourceEvent::Item(item) = event {
+            md5s.extend(item.config_md5().map(|(key, md5)| (key, Some(md5))));
         }
     }
+    md5s
+}
 
-    /// Returns the import result for an item that is skipped because it was changed or deleted only in the target.
-    /// Unless `overwrites` is set, a changed item still makes the import fail, like any other difference.
-    pub fn result_if_skipped(self, overwrites: bool) -> Option<ItemImportResult> {
-        let (reason, is_newer) = match self {
-            Drift::Changed => (
-                "the item was changed only in the target since the last sync; use --ignore-base --policy \
-                 overwrite to replace it",
-                overwrites,
-            ),
-            Drift::Deleted => (
-                "the item was deleted in the target since the last sync; use --ignore-base to recreate it",
-                true,
-            ),
-            Drift::None | Drift::Conflict | Drift::DeletionConflict => return None,
-        };
-        Some(ItemImportResult {
-            is_newer,
-            ..ItemImportResult::new(Outcome::Kept, reason)
-        })
-    }
+/// The base that the server has selected for a registry.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct SelectedBase {
+    /// A message for the operator if the base is a copy of that of another registry.
+    pub notice: Option<String>,
+    /// Whether the base stems from version 0.5, which recorded no gray versions.
+    pub is_carried_over: bool,
+    /// The log index up to which the response reflects all changes.
+    pub revision: u64,
+    /// If requested: for each item, its base and then those of resembling registries, in an internal encoding.
+    pub items: Vec<Vec<String>>,
+}
 
-    /// Adds a description of the conflict, if there is one, to an item's import result.
-    pub fn add_conflict_reason(self, done: ItemImportResult) -> ItemImportResult {
-        let conflict = match (self, done.outcome) {
-            (Drift::Conflict, Outcome::Changed) => {
-                "conflict: changed on both sides; the target's version is overwritten"
-            }
-            (Drift::Conflict, Outcome::Kept) => "conflict: changed on both sides",
-            (Drift::DeletionConflict, Outcome::Created) => {
-                "conflict: deleted in the target and changed in the source; recreated in the target"
-            }
-            _ => return done,
-        };
-        let reason = match done.why.is_empty() {
-            true => conflict.to_owned(),
-            false => format!("{conflict}; {}", done.why),
-        };
-        ItemImportResult::new(done.outcome, reason)
-    }
+/// Changes of the base of a registry.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct BaseUpdates {
+    /// At most 1,024 bases of items, in an internal encoding.
+    pub items: Vec<String>,
+    /// Remote content to add to the history before it is overwritten.
+    pub overwritten: Option<Config>,
 }
 
 /// The last-synced MD5s of one item, in requests and responses.
@@ -170,43 +117,52 @@ enum RowKey {
 }
 
 impl LastSyncedJson {
-    /// Creates a row that stores the last-synced MD5s of an item, or removes them if `agreed` is `None`.
-    pub fn new(about: &SyncKey, agreed: Option<LastSyncedMd5Pair>, registry: RegistryId) -> LastSyncedJson {
+    /// Creates a row that stores the last-synced MD5s of an item, or removes them if `agreed` is `None`. Gray versions
+    /// and services have no such rows.
+    pub fn new(
+        about: &SyncKey,
+        agreed: Option<LastSyncedMd5Pair>,
+        registry: RegistryId,
+    ) -> Option<LastSyncedJson> {
         let namespace = about.namespace_id().as_str().to_owned();
         let key = match about {
             SyncKey::Namespace(_) => RowKey::Namespace { namespace },
-            SyncKey::Config(key) => RowKey::Config(ItemName::new(&namespace, key.group(), key.data_id())),
-            SyncKey::Persistent(service, at) | SyncKey::Copy(service, at) => RowKey::Instance {
-                service: ItemName::new(&namespace, service.group(), service.name()),
+            SyncKey::Config(_) => RowKey::Config(item_name(about)),
+            SyncKey::Gray(..) | SyncKey::Service(_) => return None,
+            SyncKey::Persistent(_, at) | SyncKey::Copy(_, at) => RowKey::Instance {
+                service: item_name(about),
                 ip: at.ip.to_string(),
                 port: at.port,
                 cluster: at.cluster.to_string(),
             },
         };
-        LastSyncedJson {
+        Some(LastSyncedJson {
             key,
             md5s: agreed.map(|agreed| [agreed.remote.to_string(), agreed.local.to_string()]),
             registry: registry.to_string(),
-        }
+        })
     }
 
     /// Parses the item's key and, unless the row is a removal, its last-synced state.
     ///
     /// # Errors
     /// A field is invalid.
-    pub fn parse(&self) -> Result<(SyncKey, Option<LastSyncedEntry>), &'static str> {
+    pub fn parse(&self) -> Result<(SyncKey, RegistryId, Option<SyncRecord>), &'static str> {
         let (key, texts) = match &self.key {
             RowKey::Namespace { namespace } => {
                 (SyncKey::Namespace(NamespaceId::new(namespace)), vec![namespace])
             }
-            RowKey::Config(it) => (config_sync_key(it), vec![&it.namespace, &it.group, &it.name]),
+            RowKey::Config(it) => (
+                SyncKey::Config(it.config_key()),
+                vec![&it.namespace, &it.group, &it.name],
+            ),
             RowKey::Instance {
                 service: it,
                 ip,
                 port,
                 cluster,
             } => (
-                instance_sync_key(it, ip, *port, cluster),
+                SyncKey::Persistent(it.service_key(), Endpoint::new(ip, *port, cluster)),
                 vec![&it.namespace, &it.group, &it.name, ip, cluster],
             ),
         };
@@ -220,13 +176,17 @@ impl LastSyncedJson {
         }
         let registry = RegistryId::from_hex(&self.registry).ok_or("the registry ID is invalid")?;
         let Some([remote, local]) = &self.md5s else {
-            return Ok((key, None));
+            return Ok((key, registry, None));
         };
         let (remote, local) = Md5::from_hex(remote)
             .zip(Md5::from_hex(local))
             .ok_or("an MD5 is invalid")?;
         let md5s = LastSyncedMd5Pair { remote, local };
-        Ok((key.clone(), Some(LastSyncedEntry { key, md5s, registry })))
+        Ok((
+            key,
+            registry,
+            Some(SyncRecord::from_last_synced_entry(md5s, registry)),
+        ))
     }
 }
 
@@ -238,29 +198,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn drift_identifies_changed_side() {
-        let [old, new, other] = [1, 2, 3].map(|byte| Md5([byte; 16]));
-        for (source, target, expected) in [
-            (new, Some(old), Drift::None),
-            (new, Some(new), Drift::None),
-            (old, Some(new), Drift::Changed),
-            (old, None, Drift::Deleted),
-            (new, Some(other), Drift::Conflict),
-            (new, None, Drift::DeletionConflict),
-        ] {
-            assert_eq!(Drift::from_md5s(source, target, Some((old, old))), expected);
-            assert_eq!(Drift::from_md5s(source, target, None), Drift::None);
-        }
-    }
-
-    #[test]
     fn last_synced_rows_round_trip() {
         let (name, registry) = (ItemName::new("prod", "g", "名"), RegistryId(u64::MAX));
         let namespace = SyncKey::Namespace(NamespaceId::new("prod"));
         for key in [
             namespace,
-            config_sync_key(&name),
-            instance_sync_key(&name, "::1", 80, "c"),
+            SyncKey::Config(name.config_key()),
+            SyncKey::Persistent(name.service_key(), Endpoint::new("::1", 80, "c")),
         ] {
             let md5s = LastSyncedMd5Pair::with_same_md5(Md5::of(b"a"));
             let json =
@@ -268,7 +212,11 @@ mod tests {
             let row: LastSyncedJson = serde_json::from_str(&json).expect("it is a row");
             assert_eq!(
                 row.parse(),
-                Ok((key.clone(), Some(LastSyncedEntry { key, md5s, registry })))
+                Ok((
+                    key,
+                    registry,
+                    Some(SyncRecord::from_last_synced_entry(md5s, registry))
+                ))
             );
         }
     }

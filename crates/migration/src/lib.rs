@@ -13,6 +13,7 @@ pub mod remote_writes;
 pub mod report;
 pub mod skipped_data;
 pub mod source;
+pub mod sync;
 
 #[cfg(test)]
 use watchdog as _;

@@ -7,7 +7,7 @@ use serde_json::Value;
 use tokio::sync::mpsc::Sender;
 
 use crate::batcher::ImportFilter;
-use crate::item::{self, Item, Permission, Role, SkippedItem, SourceEvent, User};
+use crate::item::{self, Item, Permission, ReportedAttributes, Role, SkippedItem, SourceEvent, User};
 use crate::notice::Topic;
 use crate::skipped_data;
 use crate::source::{Result, SourceError};
@@ -44,6 +44,7 @@ pub async fn read_live_server(
         client,
         kind,
         is_rnacos: about.is_rnacos(),
+        reported: ReportedAttributes::of_server(&about),
         decrypts: wanted.imports_plaintext(),
         out,
     };
@@ -70,6 +71,7 @@ pub async fn read_data_missing_from_backup(client: &mut Client, out: &Sender<Sou
         client,
         kind: SourceProduct::Nacos,
         is_rnacos: true,
+        reported: ReportedAttributes::All,
         decrypts: false,
         out,
     };
@@ -91,6 +93,7 @@ struct ServerReader<'a> {
     client: &'a mut Client,
     kind: SourceProduct,
     is_rnacos: bool,
+    reported: ReportedAttributes,
     /// Whether configs that the server decrypts are emitted as plaintext.
     decrypts: bool,
     out: &'a Sender<SourceEvent>,
@@ -236,7 +239,11 @@ impl ServerReader<'_> {
                 }
             };
             for row in rows {
-                self.emit(convert_account_row(list, &row)).await?;
+                self.emit(match convert_account_row(list, &row) {
+                    SourceEvent::Item(Item::Permission(it)) if !self.is_rnacos => it.read_from_nacos(),
+                    other => other,
+                })
+                .await?;
             }
         }
         Ok(())

@@ -201,11 +201,14 @@ impl DatabaseReader<'_> {
             self.emit(Item::Role(Role { role, user })).await?;
         }
         for row in self.read_table("permissions").await?.unwrap_or_default() {
-            self.emit(Item::Permission(Permission {
-                role: string_column(&row, "role"),
-                resource: string_column(&row, "resource"),
-                action: string_column(&row, "action"),
-            }))
+            self.emit(
+                Permission {
+                    role: string_column(&row, "role"),
+                    resource: string_column(&row, "resource"),
+                    action: string_column(&row, "action"),
+                }
+                .read_from_nacos(),
+            )
             .await?;
         }
         Ok(())

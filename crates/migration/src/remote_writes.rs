@@ -1,11 +1,11 @@
-//! Writes services, instances, roles and permissions to another registry.
+//! Writes services, roles and permissions to another registry.
 
 use std::time::Duration;
 
-use client::{Client, ClientError, ClusterSettings, Result};
+use client::{Client, ClientError, ClusterSettings, Result, ServiceSettings};
 use http::Method;
 
-use crate::item::{Instance, Permission, Role, Service};
+use crate::item::{Permission, Role, Service};
 
 /// Number of attempts to update the cluster settings of a service. In Nacos 1, a new service becomes visible
 /// only shortly after the response.
@@ -13,11 +13,65 @@ const CLUSTER_UPDATE_ATTEMPTS: u32 = 20;
 /// Delay between attempts to update the cluster settings of a service.
 const CLUSTER_RETRY_DELAY: Duration = Duration::from_millis(250);
 
-/// Creates a service, or changes its settings. See [`write_cluster_settings`] for those of its clusters.
-///
-/// # Errors
-/// The server rejects the request or does not respond.
-pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -> Result<()> {
+/// Number of attempts to set the clusters of a service in Nacos 1.
+const SET_CLUSTERS_ATTEMPTS_MAX: u32 = 5;
+/// Time that Nacos 1 usually needs to apply a change to a service.
+const SERVICE_APPLY_DELAY: Duration = Duration::from_millis(500);
+
+/// Writes the settings of a service and its clusters, if it still has the `expected` ones or else the defaults.
+pub(crate) async fn replace_service(
+    client: &mut Client,
+    it: &Service,
+    expected: Option<&Service>,
+    is_nacos_1: bool,
+) -> Result<()> {
+    let there = client.service_settings(it.name.key()).await?;
+    if !has_settings(
+        &there.clone().unwrap_or_default(),
+        expected.unwrap_or(&Service::default()),
+    ) {
+        return Err(ClientError::Conflict(
+            "the service was modified concurrently".to_owned(),
+        ));
+    }
+    set_service(client, it, there.is_none()).await?;
+    let mut all = it.clone();
+    for name in there.iter().flat_map(|there| there.clusters.keys()) {
+        all.clusters.entry(name.clone()).or_default();
+    }
+    // Nacos 1 applies a service update asynchronously, which can overwrite a subsequent cluster update.
+    for _ in 0..SET_CLUSTERS_ATTEMPTS_MAX {
+        write_cluster_settings(client, &all).await?;
+        if !is_nacos_1 || all.clusters.is_empty() {
+            return Ok(());
+        }
+        tokio::time::sleep(SERVICE_APPLY_DELAY).await;
+        if client
+            .service_settings(it.name.key())
+            .await?
+            .is_some_and(|there| has_settings(&there, it))
+        {
+            return Ok(());
+        }
+    }
+    Err(ClientError::Refused(
+        "Nacos accepted the service settings but did not store them".to_owned(),
+    ))
+}
+
+/// Whether the remote service has these settings, as far as the registry returns them.
+fn has_settings(there: &ServiceSettings, it: &Service) -> bool {
+    there.protect_threshold.total_cmp(&it.protect_threshold).is_eq()
+        && there.metadata == it.metadata
+        && there.selector == it.selector
+        && there
+            .cluster_names
+            .iter()
+            .all(|name| there.clusters.get(name) == it.clusters.get(name))
+}
+
+/// Creates a service, or changes its settings without those of its clusters.
+async fn set_service(client: &mut Client, service: &Service, is_new: bool) -> Result<()> {
     let threshold = service.protect_threshold.to_string();
     let metadata = serde_json::json!(service.metadata).to_string();
     let params = [
@@ -95,53 +149,8 @@ async fn set_cluster(client: &mut Client, service: &Service, name: &str, it: &Cl
     send_write_request(client, Method::PUT, paths, &params).await
 }
 
-/// Registers a persistent instance with all its attributes.
-///
-/// # Errors
-/// The server rejects the request or does not respond.
-pub async fn register_persistent_instance(client: &mut Client, it: &Instance) -> Result<()> {
-    send_instance_request(client, Method::POST, it).await
-}
-
-/// Sets the weight, enabled state and metadata of an instance as operator overrides. In Nacos 2 and 3, these take
-/// precedence over every registration.
-///
-/// # Errors
-/// The server rejects the request or does not respond.
-pub async fn override_instance(client: &mut Client, it: &Instance) -> Result<()> {
-    send_instance_request(client, Method::PUT, it).await
-}
-
 fn bool_param(is: bool) -> &'static str {
     if is { "true" } else { "false" }
-}
-
-async fn send_instance_request(client: &mut Client, verb: Method, it: &Instance) -> Result<()> {
-    let (port, weight) = (it.port.to_string(), it.weight.to_string());
-    let metadata = serde_json::json!(it.metadata).to_string();
-    let params = [
-        ("namespaceId", it.name.public_namespace()),
-        ("groupName", &it.name.group),
-        ("serviceName", &it.name.name),
-        ("clusterName", &it.cluster),
-        ("ip", &it.ip),
-        ("port", &port),
-        ("weight", &weight),
-        ("enabled", bool_param(it.enabled)),
-        ("healthy", bool_param(it.healthy)),
-        ("metadata", &metadata),
-        ("ephemeral", "false"),
-    ];
-    send_write_request(
-        client,
-        verb,
-        ApiPaths {
-            v3: "/v3/admin/ns/instance",
-            v1: "/v1/ns/instance",
-        },
-        &params,
-    )
-    .await
 }
 
 /// Assigns a role to a user.

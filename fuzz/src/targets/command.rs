@@ -12,6 +12,9 @@ use domain::config::batch::{BatchStep, BatchStepPrecondition};
 use domain::config::{
     Authorship, ConfigId, GrayRule, Publish, PublishPrecondition, Removal, RuleKind, VersionSelector,
 };
+use domain::follow::{
+    Field, Fingerprint, ItemBase, PendingWrite, RegistryId, Sides, SyncEdit, SyncGuard, SyncKey,
+};
 use domain::lock::{Kind, LockEdit, LockKey, LockRequester};
 use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use domain::namespace::NamespaceFields;
@@ -20,7 +23,7 @@ use domain::secret::{
 };
 use domain::state::{
     BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope, HistoryRetentionBoundary,
-    NamingCommand, REMOVE_BATCH_MAX,
+    NamingCommand, REMOVE_BATCH_MAX, decode_item_base, encode_item_base,
 };
 use raft::{Boot, Incarnation, NodeId};
 
@@ -32,7 +35,7 @@ use crate::input::FuzzInput;
 const MEMORY_PER_INPUT_BYTE_MAX: usize = 384;
 
 /// Number of command types that the generator can produce.
-const COMMAND_KIND_COUNT: usize = 13 + naming::NAMING_COMMAND_KIND_COUNT;
+const COMMAND_KIND_COUNT: usize = 14 + naming::NAMING_COMMAND_KIND_COUNT;
 
 /// Checks that log commands decode without panicking and round-trip.
 pub fn check(data: &[u8]) {
@@ -41,6 +44,9 @@ pub fn check(data: &[u8]) {
     enveloped.extend_from_slice(data);
     check_raw_bytes(&enveloped);
     check_generated_command(data);
+    if let Ok((key, base)) = decode_item_base(&String::from_utf8_lossy(data)) {
+        assert_eq!(decode_item_base(&encode_item_base(&key, &base)), Ok((key, base)));
+    }
 }
 
 fn check_raw_bytes(data: &[u8]) {
@@ -197,12 +203,48 @@ fn arbitrary_command(input: &mut FuzzInput<'_>) -> Command {
         },
         10 => Command::Lock(Box::new(arbitrary_lock_operation(input))),
         kind if kind < 11 + naming::NAMING_COMMAND_KIND_COUNT => naming::arbitrary_command(kind - 11, input),
-        kind if kind == COMMAND_KIND_COUNT - 1 => arbitrary_secret_command(input),
+        kind if kind == COMMAND_KIND_COUNT - 2 => arbitrary_secret_command(input),
+        kind if kind == COMMAND_KIND_COUNT - 1 => arbitrary_sync_command(input),
         _ => Command::ConfigBatch(
             (0..input.number_below(5))
                 .map(|_| arbitrary_batch_step(input))
                 .collect(),
         ),
+    }
+}
+
+fn arbitrary_sync_command(input: &mut FuzzInput<'_>) -> Command {
+    let [local, remote] = [(); 2].map(|()| Fingerprint {
+        fields: (0..input.number_below(4))
+            .map(|_| (Field(input.read_u64() as u32), input.read_u64()))
+            .collect(),
+        ..Fingerprint::of_revision(input.read_u64())
+    });
+    let (expected, synced) = (Some(local.clone()), Some(Sides { local, remote }));
+    let base = ItemBase {
+        revision: input.read_u64(),
+        pending: (input.number_below(2) == 0).then(|| PendingWrite {
+            after: synced.clone(),
+            fields: vec![Field::CONTENT],
+            at_ms: 1,
+        }),
+        synced,
+        ..ItemBase::default()
+    };
+    let key = ConfigKey::new(&NamespaceId::new("dev"), "g", "a");
+    let put = Command::ConfigPut(Box::new(Publish::new(key.clone(), "x", Authorship::default())));
+    let (registry, key) = (RegistryId(input.read_u64()), SyncKey::Config(key));
+    match input.number_below(2) {
+        0 => Command::Follow(Box::new(SyncEdit::PutBases(registry, vec![(key, Some(base))]))),
+        _ => Command::SyncWrite(Box::new((
+            SyncGuard {
+                registry,
+                key,
+                expected,
+                base,
+            },
+            put,
+        ))),
     }
 }
 

@@ -18,6 +18,9 @@ pub struct Envelope {
     /// if the state has another revision. From level 5 on.
     #[prost(uint64, optional, tag = "5")]
     pub access_revision: ::core::option::Option<u64>,
+    /// An encoded SyncGuard, if an import or the sync makes this write. Level 6.
+    #[prost(bytes = "bytes", optional, tag = "6")]
+    pub sync_guard: ::core::option::Option<::prost::bytes::Bytes>,
     /// The command. A node stops applying entries if the kind is unknown.
     #[prost(
         oneof = "envelope::Command",
@@ -117,7 +120,7 @@ pub mod envelope {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FollowEdit {
     /// Exactly one is set. A node stops applying entries if the kind is unknown.
-    #[prost(oneof = "follow_edit::Edit", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "follow_edit::Edit", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub edit: ::core::option::Option<follow_edit::Edit>,
 }
 /// Nested message and enum types in `FollowEdit`.
@@ -146,6 +149,15 @@ pub mod follow_edit {
         /// Removes the sync task. Rejected while copies exist, and below feature level 5 while notes exist.
         #[prost(bool, tag = "7")]
         End(bool),
+        /// Updates the bases of items. Level 6.
+        #[prost(message, tag = "8")]
+        Bases(super::SyncBaseUpdates),
+        /// Adds or replaces a registry that has a base, and removes those among its aliases. Level 6.
+        #[prost(message, tag = "9")]
+        PutRegistry(super::SyncRegistry),
+        /// Removes a registry from that list. Level 6.
+        #[prost(fixed64, tag = "10")]
+        RemoveRegistry(u64),
     }
 }
 /// A sync task: the remote registry and the sync options.
@@ -196,7 +208,7 @@ pub struct FollowNote {
     #[prost(message, optional, tag = "4")]
     pub memory: ::core::option::Option<FollowMemory>,
     /// Subject of the note; exactly one.
-    #[prost(oneof = "follow_note::About", tags = "1, 2, 3, 5")]
+    #[prost(oneof = "follow_note::About", tags = "1, 2, 3, 5, 6, 7")]
     pub about: ::core::option::Option<follow_note::About>,
 }
 /// Nested message and enum types in `FollowNote`.
@@ -216,6 +228,12 @@ pub mod follow_note {
         /// ID of a namespace that has existed in both registries. Feature level 5.
         #[prost(string, tag = "5")]
         Namespace(::prost::alloc::string::String),
+        /// A gray version. Level 6.
+        #[prost(message, tag = "6")]
+        Gray(super::SyncGrayKey),
+        /// The settings of a service. Level 6.
+        #[prost(message, tag = "7")]
+        Service(super::ServiceKey),
     }
 }
 /// The sync base of an item: its MD5s when both registries last agreed.
@@ -233,6 +251,138 @@ pub struct FollowMemory {
     /// Hash of the remote address; 0 for the registry of the sync task. Other values need feature level 5.
     #[prost(fixed64, tag = "4")]
     pub registry: u64,
+}
+/// A gray version of a config.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SyncGrayKey {
+    /// The config.
+    #[prost(message, optional, tag = "1")]
+    pub config: ::core::option::Option<ConfigKey>,
+    /// Name of the gray version.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+}
+/// The digests of one version of an item; see crates/domain/src/follow/fingerprint.rs.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SyncFingerprint {
+    /// MD5 of the content, or of all fields of an instance.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub md5: ::prost::bytes::Bytes,
+    /// The known fields.
+    #[prost(uint32, repeated, tag = "2")]
+    pub fields: ::prost::alloc::vec::Vec<u32>,
+    /// The digest of each field.
+    #[prost(uint64, repeated, tag = "3")]
+    pub digests: ::prost::alloc::vec::Vec<u64>,
+}
+/// The two versions of an item.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SyncVersions {
+    /// The version in this cluster.
+    #[prost(message, optional, tag = "1")]
+    pub local: ::core::option::Option<SyncFingerprint>,
+    /// The version in the remote registry. A common state omits it if it equals the local one.
+    #[prost(message, optional, tag = "2")]
+    pub remote: ::core::option::Option<SyncFingerprint>,
+}
+/// A write to the remote registry whose outcome is not recorded yet.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SyncPending {
+    /// The common state if it takes effect; absent for a deletion.
+    #[prost(message, optional, tag = "1")]
+    pub after: ::core::option::Option<SyncVersions>,
+    /// The fields that it changes.
+    #[prost(uint32, repeated, tag = "2")]
+    pub fields: ::prost::alloc::vec::Vec<u32>,
+    /// Milliseconds since the epoch on the writer's clock.
+    #[prost(int64, tag = "3")]
+    pub at_ms: i64,
+}
+/// The base of one item for one registry.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SyncBase {
+    /// In a row, the index of the entry that wrote it. In a command, the expected one; the largest value matches any.
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    /// The last common state; absent if neither side had the item.
+    #[prost(message, optional, tag = "2")]
+    pub synced: ::core::option::Option<SyncVersions>,
+    /// Index of the entry that set `synced`. In a command, 0 means its own index.
+    #[prost(uint64, tag = "3")]
+    pub synced_at: u64,
+    /// The unconfirmed remote write.
+    #[prost(message, optional, tag = "4")]
+    pub pending: ::core::option::Option<SyncPending>,
+    /// MD5 of the version that lost a conflict.
+    #[prost(bytes = "bytes", optional, tag = "5")]
+    pub conflict: ::core::option::Option<::prost::bytes::Bytes>,
+    /// The versions between which a user must choose.
+    #[prost(message, optional, tag = "6")]
+    pub undecided: ::core::option::Option<SyncVersions>,
+    /// The base was copied from another registry, and the item has not been seen in this one.
+    #[prost(bool, tag = "7")]
+    pub copied: bool,
+    /// `synced` is the version that a user has chosen to discard.
+    #[prost(bool, tag = "8")]
+    pub chosen: bool,
+}
+/// The new base of an item.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SyncBaseUpdate {
+    /// The item, without `memory`.
+    #[prost(message, optional, tag = "1")]
+    pub key: ::core::option::Option<FollowNote>,
+    /// Absent to remove the base.
+    #[prost(message, optional, tag = "2")]
+    pub base: ::core::option::Option<SyncBase>,
+}
+/// Updates bases of one registry. Those with another revision than expected are skipped.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SyncBaseUpdates {
+    /// Hash of the registry's address; 0 for a read-only replica.
+    #[prost(fixed64, tag = "1")]
+    pub registry: u64,
+    /// At most 1,024 updates.
+    #[prost(message, repeated, tag = "2")]
+    pub updates: ::prost::alloc::vec::Vec<SyncBaseUpdate>,
+}
+/// Makes a command conditional on an item and its base, and stores the new base with it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SyncGuard {
+    /// Hash of the registry's address.
+    #[prost(fixed64, tag = "1")]
+    pub registry: u64,
+    /// The item and its new base.
+    #[prost(message, optional, tag = "2")]
+    pub update: ::core::option::Option<SyncBaseUpdate>,
+    /// The local version that the command replaces; absent if the item must not exist.
+    #[prost(message, optional, tag = "3")]
+    pub expected: ::core::option::Option<SyncFingerprint>,
+}
+/// A registry that has a base.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SyncRegistry {
+    /// Hash of its first address.
+    #[prost(fixed64, tag = "1")]
+    pub id: u64,
+    /// That address, without credentials.
+    #[prost(string, tag = "2")]
+    pub address: ::prost::alloc::string::String,
+    /// Hashes of its other addresses.
+    #[prost(fixed64, repeated, tag = "3")]
+    pub aliases: ::prost::alloc::vec::Vec<u64>,
+    /// Registries whose configs have resembled its own.
+    #[prost(fixed64, repeated, tag = "4")]
+    pub resembles: ::prost::alloc::vec::Vec<u64>,
+    /// The base stems from feature level 5.
+    #[prost(bool, tag = "5")]
+    pub carried_over: bool,
+    /// Index of the entry that last stored this record.
+    #[prost(uint64, tag = "6")]
+    pub used_at: u64,
+    /// Index of the entry that last removed the base of a deleted item.
+    #[prost(uint64, tag = "7")]
+    pub dropped_at: u64,
 }
 /// An instance of a service.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

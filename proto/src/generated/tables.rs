@@ -533,6 +533,23 @@ pub struct FollowNoteRow {
     #[prost(message, optional, tag = "1")]
     pub memory: ::core::option::Option<super::command::FollowMemory>,
 }
+/// The sync bases of one item. Level 6.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SyncBasesRow {
+    /// The registries.
+    #[prost(fixed64, repeated, tag = "1")]
+    pub registries: ::prost::alloc::vec::Vec<u64>,
+    /// The base for each of them.
+    #[prost(message, repeated, tag = "2")]
+    pub bases: ::prost::alloc::vec::Vec<super::command::SyncBase>,
+}
+/// The registries that have a sync base. Level 6.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SyncRegistriesRow {
+    /// Oldest first.
+    #[prost(message, repeated, tag = "1")]
+    pub registries: ::prost::alloc::vec::Vec<super::command::SyncRegistry>,
+}
 /// Kind of change that a history row records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

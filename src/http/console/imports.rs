@@ -10,10 +10,10 @@ use migration::live_server::SourceProduct;
 use migration::notice::Topic;
 use serde::Serialize;
 
+use super::registry_sync::parse_registry;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, route_table};
 use crate::service::imports::{ImportOptions, ImportSource, ItemImportResult};
-use domain::follow::RegistryId;
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -46,11 +46,14 @@ pub(super) struct ImportResultsJson {
 /// or `OVERWRITE`; with `dryRun=true` nothing is written; `message` is recorded in the history of the
 /// configs; `source` is the address of the registry for which the last-synced state is recorded.
 fn import(call: Call<'_>) -> Result<HandlerOutput> {
-    let options = parse_import_options(
+    let mut options = parse_import_options(
         &call,
         call.params.get("message").unwrap_or_default(),
         call.params.get("source"),
     )?;
+    let since = call.params.get("since").map(str::parse).transpose();
+    options.since =
+        since.map_err(|_| Error::Invalid("the parameter since must be a log index".to_owned()))?;
     let body = call.request.body.clone();
     let services = Arc::clone(call.services);
     call.reply_async(async move {
@@ -100,7 +103,9 @@ fn parse_import_options(call: &Call<'_>, message: &str, source: Option<&str>) ->
         message: message.to_owned(),
         registry: source
             .filter(|source| !source.is_empty())
-            .map(RegistryId::from_address),
+            .map(|source| parse_registry(call, source))
+            .transpose()?,
+        since: None,
         ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
         caller,
         dry_run_accounts: Arc::default(),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use migration::item::Item;
-use migration::last_synced::LastSyncedJson;
+use migration::last_synced::{BaseUpdates, LastSyncedJson, SelectedBase};
 
 use super::backup::ScheduledBackupsJson;
 use super::cluster::ClusterClientsJson;
@@ -34,7 +34,7 @@ use crate::service::cluster::members::MemberState;
 use crate::service::config::delivery_status::ClusterDeliveryStatus;
 use crate::service::config::preview::GrayRuleMatches;
 use crate::service::follow::finish::RemainingClient;
-use crate::service::follow::{Preview, SiteInfo, SyncStatus};
+use crate::service::follow::{Preview, SiteInfo, SyncStatus, UndecidedItem};
 use crate::service::imports::JobStatus;
 use crate::service::namespace::settings::NamespaceSettingsView;
 use crate::service::naming::service_stats::ServiceStats;
@@ -105,6 +105,7 @@ const SYNC_PARAMETERS: &[Parameter] = parameters! {
         "Starts the sync even if another cluster already syncs with the remote registry.";
     Optional "ignoreBase": bool, "Ignores the last-synced state, which is used to detect which registry changed an \
         item.";
+    Optional "sameAs": String, "Another address of the same registry, whose sync base is used.";
     Hidden "username": String, "Alias of `remoteUser`, for compatibility with version 0.3.";
     Hidden "password": String, "Alias of `remotePassword`, for compatibility with version 0.3.";
 };
@@ -112,6 +113,8 @@ const SYNC_PARAMETERS: &[Parameter] = parameters! {
 #[rustfmt::skip]
 const IMPORT_OPTIONS: &[Parameter] = parameters! {
     Optional "policy": String, "How to import items that already exist: `SKIP` (the default) or `OVERWRITE`.";
+    Optional "sameAs": String, "Another address of the same registry, whose sync base is used.";
+    Optional "resembles": String, "Comma-separated IDs of the sync bases that the registry resembles, the closest first.";
     Optional "dryRun": bool, "Reports what would be imported without writing anything.";
     Optional "ignoreBase": bool, "Ignores the last-synced state, which is used to detect which registry changed an \
         item.";
@@ -361,6 +364,7 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "message": String, "The change message recorded in the config history.";
         Optional "source": String,
             "Address of the source registry. The last-synced state of the imported items is stored for this address.";
+        Optional "since": u64, "The revision of the base before the source was read. Items synced later are kept.";
     } => v3_json::<ImportResultsJson>();
 
     /// Returns the running or latest import job, or null if there was none.
@@ -414,6 +418,40 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
 
     /// Stores or removes the MD5s that items had when they were last synced with a remote registry.
     Post "/v3/console/rnacos/follow/base" updateSyncBase (Vec<LastSyncedJson>) => v3_json::<bool>();
+
+    /// Returns the sync base that an import or export would use, or null below feature level 6.
+    Get "/v3/console/rnacos/follow/registry" selectSyncBase {
+        Required "source": String, "Address of the remote registry.";
+        Optional "sameAs": String, "Another address of the same registry, whose sync base is used.";
+        Optional "resembles": String, "Comma-separated IDs of the sync bases that the registry resembles, the closest first.";
+        Optional "items": bool, "Includes the bases of all items.";
+    } => v3_json::<Option<SelectedBase>>();
+
+    /// Creates, copies or merges the sync base for an import or export, and returns it.
+    Put "/v3/console/rnacos/follow/registry" openSyncBase {
+        Required "source": String, "Address of the remote registry.";
+        Optional "sameAs": String, "Another address of the same registry, whose sync base is used.";
+        Optional "resembles": String, "Comma-separated IDs of the sync bases that the registry resembles, the closest first.";
+        Optional "items": bool, "Includes the bases of all items.";
+    } => v3_json::<Option<SelectedBase>>();
+
+    /// Stores the bases of exported items. Returns their revision, or null if one had changed.
+    Post "/v3/console/rnacos/follow/registry" updateItemBases (BaseUpdates) {
+        Required "source": String, "Address of the remote registry.";
+    } => v3_json::<Option<u64>>();
+
+    /// Lists the items for which it is unknown which registry changed them.
+    Get "/v3/console/rnacos/follow/undecided" listUndecidedItems {
+        Optional "registry": String, "Address of the remote registry. The default is all registries.";
+    } => v3_json::<Vec<UndecidedItem>>();
+
+    /// Chooses a side for undecided items, and returns their number.
+    Put "/v3/console/rnacos/follow/undecided" resolveUndecidedItems {
+        Required "keep": String, "`ours` or `theirs`.";
+        Optional "item": String, "The item, as listed. Required without `all`.";
+        Optional "all": bool, "Resolves all undecided items.";
+        Optional "registry": String, "Address of the remote registry. The default is all registries.";
+    } => v3_json::<usize>();
 
     /// Reassigns the last-synced state of items to another remote registry address.
     Put "/v3/console/rnacos/follow/base" mergeSyncBases {

@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, route_table};
 use crate::service::follow::finish::RemainingClient;
-use crate::service::follow::{SyncOptions, SyncPhase, SyncSide, SyncTask};
+use crate::service::follow::{RegistryAddress, SyncOptions, SyncPhase, SyncSide, SyncTask};
 use domain::follow::RegistryId;
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
@@ -22,6 +22,11 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Get    "/v3/console/rnacos/follow/base"      Operator      Log V3 get_last_synced_state;
     Post   "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 store_last_synced_state;
     Put    "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 merge_last_synced_states;
+    Get    "/v3/console/rnacos/follow/registry"  Operator      Log V3 select_base;
+    Put    "/v3/console/rnacos/follow/registry"  OperatorWrite Leader V3 select_base;
+    Post   "/v3/console/rnacos/follow/registry"  OperatorWrite Log V3 update_base;
+    Get    "/v3/console/rnacos/follow/undecided" Operator      Log V3 list_undecided;
+    Put    "/v3/console/rnacos/follow/undecided" OperatorWrite Leader V3 resolve_undecided;
     Post   "/v3/console/rnacos/follow/plan"      OperatorWrite Leader V3 preview_sync;
     Get    "/v3/console/rnacos/follow/remaining" Operator      Log V3 list_unmigrated_clients;
     Get    "/v3/console/rnacos/follow/site"      Operator      Log V3 get_replication_info;
@@ -37,9 +42,10 @@ fn get_sync_status(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Returns the last-synced state of each config and instance, as a list of [`LastSyncedJson`]s.
 fn get_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
-    call.reply_blocking(|services| {
-        let base = services.migration.follow.last_synced_state()?;
-        Ok(Vec::from_iter(base.iter().map(|it| {
+    let follow = Arc::clone(&call.services.migration.follow);
+    call.reply_async(async move {
+        let base = follow.load_last_synced_state().await?;
+        Ok(Vec::from_iter(base.iter().filter_map(|it| {
             LastSyncedJson::new(&it.key, Some(it.md5s), it.registry)
         })))
     })
@@ -71,7 +77,7 @@ fn store_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
 /// Reassigns the last-synced state recorded for the comma-separated registry IDs in `aliases` to the registry
 /// at the address `source`.
 fn merge_last_synced_states(call: Call<'_>) -> Result<HandlerOutput> {
-    let registry = RegistryId::from_address(
+    let registry = RegistryAddress::new(
         call.params
             .get("source")
             .ok_or(Error::missing_parameter("source"))?,
@@ -80,14 +86,94 @@ fn merge_last_synced_states(call: Call<'_>) -> Result<HandlerOutput> {
         .params
         .get("aliases")
         .ok_or(Error::missing_parameter("aliases"))?;
-    let aliases: Option<Vec<_>> = aliases.split(',').map(RegistryId::from_hex).collect();
-    let aliases = aliases
-        .ok_or_else(|| Error::Invalid("the parameter aliases contains an invalid registry ID".to_owned()))?;
+    let aliases = parse_registry_ids("aliases", aliases.split(','))?;
     let follow = Arc::clone(&call.services.migration.follow);
     call.await_and_reply_success(
         async move { follow.merge_last_synced_states(&aliases, registry).await },
         true,
     )
+}
+
+fn parse_registry_ids<'a>(name: &str, ids: impl Iterator<Item = &'a str>) -> Result<Vec<RegistryId>> {
+    let ids: Option<Vec<_>> = ids.map(RegistryId::from_hex).collect();
+    ids.ok_or_else(|| Error::Invalid(format!("the parameter {name} contains an invalid registry ID")))
+}
+
+fn parse_address(call: &Call<'_>, name: &'static str) -> Option<RegistryId> {
+    call.params
+        .get(name)
+        .filter(|it| !it.is_empty())
+        .map(RegistryId::from_address)
+}
+
+/// Names the registry at an address, with the parameters `sameAs` and `resembles`.
+pub(super) fn parse_registry(call: &Call<'_>, address: &str) -> Result<RegistryAddress> {
+    let mut named = RegistryAddress::new(address);
+    named.same_as = parse_address(call, "sameAs");
+    named.resembles = call
+        .params
+        .get("resembles")
+        .map(|ids| parse_registry_ids("resembles", ids.split_terminator(',')))
+        .transpose()?;
+    Ok(named)
+}
+
+/// Selects the base for the registry at the address `source`. `PUT` also stores it.
+fn select_base(call: Call<'_>) -> Result<HandlerOutput> {
+    let named = parse_registry(
+        &call,
+        call.params
+            .get("source")
+            .ok_or(Error::missing_parameter("source"))?,
+    )?;
+    let (opens, with_items) = (
+        call.request.method == http::Method::PUT,
+        call.params.flag("items")?.unwrap_or(false),
+    );
+    let follow = Arc::clone(&call.services.migration.follow);
+    call.reply_async(follow.describe_base(named, opens, with_items))
+}
+
+fn update_base(call: Call<'_>) -> Result<HandlerOutput> {
+    let named = RegistryAddress::new(
+        call.params
+            .get("source")
+            .ok_or(Error::missing_parameter("source"))?,
+    );
+    let updates = serde_json::from_slice(&call.request.body)
+        .map_err(|error| Error::Invalid(format!("invalid update of a sync base: {error}")))?;
+    let parts = Arc::clone(&call.services.migration.sync_dependencies);
+    call.reply_async(async move { parts.update_base(&named, updates).await })
+}
+
+fn list_undecided(call: Call<'_>) -> Result<HandlerOutput> {
+    let (follow, registry) = (
+        Arc::clone(&call.services.migration.follow),
+        parse_address(&call, "registry"),
+    );
+    call.reply_async(async move { follow.undecided_items(registry).await })
+}
+
+/// Chooses the side `keep` for the undecided `item`, or for `all`.
+fn resolve_undecided(call: Call<'_>) -> Result<HandlerOutput> {
+    let kept = match call.params.get("keep") {
+        Some("ours") => SyncSide::Local,
+        Some("theirs") => SyncSide::Remote,
+        _ => {
+            return Err(Error::Invalid(
+                "the parameter keep must be `ours` or `theirs`".to_owned(),
+            ));
+        }
+    };
+    let item = call.params.get("item").map(str::to_owned);
+    if !call.params.flag("all")?.unwrap_or(false) && item.is_none() {
+        return Err(Error::missing_parameter("item"));
+    }
+    let (follow, registry) = (
+        Arc::clone(&call.services.migration.follow),
+        parse_address(&call, "registry"),
+    );
+    call.reply_async(async move { follow.resolve(registry, item.as_deref(), kept).await })
 }
 
 /// Previews the initial writes of [`start_sync`] with the same parameters.
@@ -150,6 +236,7 @@ fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
         ..SyncTask::default()
     };
     let options = SyncOptions {
+        same_as: parse_address(call, "sameAs"),
         take_over: call.params.flag("takeOver")?.unwrap_or(false),
         ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
     };
@@ -200,6 +287,8 @@ pub(super) struct FinishSyncResultJson {
     done: bool,
     /// Clients that still use the remote registry, which prevents ending the sync.
     remaining: Vec<RemainingClient>,
+    /// The items whose conflicts have not been dismissed.
+    conflicts: Vec<String>,
 }
 
 /// Ends the registry sync. With `force`, even if clients still use the remote registry, the two registries
@@ -210,8 +299,15 @@ fn finish_sync(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_async(async move {
         let remaining = match force {
             true => Vec::new(),
-            false => services.migration.follow.finish_blockers().await?,
+            false => {
+                services
+                    .migration
+                    .follow
+                    .finish_blockers(&services.migration.sync_dependencies)
+                    .await?
+            }
         };
+        let conflicts = services.migration.follow.conflicts().await?;
         if remaining.is_empty() {
             let phase = if force {
                 SyncPhase::Dropping
@@ -223,6 +319,7 @@ fn finish_sync(call: Call<'_>) -> Result<HandlerOutput> {
         Ok(FinishSyncResultJson {
             done: remaining.is_empty(),
             remaining,
+            conflicts,
         })
     })
 }

@@ -272,17 +272,14 @@ fn build_migration_services(
     access: &Arc<Access>,
     follower: SyncDependencies,
 ) -> MigrationServices {
+    let follower = Arc::new(follower);
     let importer = Arc::new(Importer {
         access: Arc::clone(access),
-        configs: Arc::clone(&follower.configs),
-        namespaces: follower.namespaces.clone(),
-        registry: Arc::clone(&follower.registry),
-        resources: Arc::clone(&follower.resources),
-        follow: Arc::clone(&follower.follow),
+        sync: Arc::clone(&follower),
     });
     MigrationServices {
         follow: Arc::clone(&follower.follow),
-        sync_dependencies: Arc::new(follower),
+        sync_dependencies: follower,
         imports: ImportJobs::new(shared, Arc::clone(&importer)),
         importer,
     }

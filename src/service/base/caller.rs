@@ -3,12 +3,13 @@
 mod authorization;
 
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 pub use self::authorization::{Authorization, LoginRequirement};
 use super::release_options::ReleaseOptions;
 use domain::access::{ADMINISTRATOR_ROLE, Account, Directory};
+use domain::follow::SyncGuard;
 use domain::state::{Author, AuthorType};
 use engine::clock;
 
@@ -36,6 +37,8 @@ pub struct Caller {
     /// The access control data that authorized a write request; `None` for reads and for API areas that never
     /// require a login.
     pub authorization: Option<Authorization>,
+    /// The condition and the new sync base for the next write of an import or the registry sync, which takes it.
+    pub sync_guard: Option<Arc<Mutex<Option<SyncGuard>>>>,
 }
 
 impl Caller {

@@ -1,7 +1,7 @@
 //! The replicated log, as used by the parts of [`Services`](crate::service::Services). All their writes go through
 //! `ReplicatedLog::propose`, which rejects changes to read-only namespaces that are synced from another site.
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use super::caller::{Caller, Identity};
@@ -87,18 +87,29 @@ impl ReplicatedLog {
         // progress.
         let left = self.write_timeout.saturating_sub(caller.queue_time);
         let deadline = clock::now() + left.max(self.write_timeout / 5);
+        let guard = caller
+            .sync_guard
+            .as_ref()
+            .and_then(|it| it.lock().unwrap_or_else(PoisonError::into_inner).take());
+        let guarded = guard.map(|guard| Box::new(Command::SyncWrite(Box::new((guard, command.clone())))));
         loop {
             self.readiness.check_not_lagging()?;
             let revision = self.recheck_authorization(caller, &command)?;
             match self
                 .consensus
-                .propose_with_access_revision(author.as_ref(), revision, &command, deadline)
+                .propose_with_access_revision(
+                    author.as_ref(),
+                    revision,
+                    guarded.as_deref().unwrap_or(&command),
+                    deadline,
+                )
                 .await?
             {
                 // The write was authorized against outdated permissions. This node now has the new ones, so
                 // retry.
                 Outcome::AccessOutdated if clock::now() < deadline => {}
                 Outcome::AccessOutdated => return Err(ProposeError::Overloaded.into()),
+                Outcome::CasMismatch if guarded.is_some() => return Err(Error::CasMismatch),
                 outcome => return Ok(outcome),
             }
         }

@@ -4,6 +4,7 @@
 use super::error::{Result, isolate_item_failure};
 use super::keys::config_name_parts;
 use super::worker::SyncWorker;
+use crate::service::base::caller::Caller;
 use client::{Attributes, Client};
 use domain::config::Entry;
 use domain::model::{ConfigKey, Md5};
@@ -35,7 +36,16 @@ impl SyncWorker {
             && Md5::of(there.content.as_bytes()) == here.md5
             && !is_equal(&there.attributes, &here)
         {
-            let published = self.publish_local(client, key, there.content, &there.attributes, Some(here.md5));
+            let published = async {
+                let new = self
+                    .prepare_publish(client, key, there.content, &there.attributes, Some(here.md5))
+                    .await?;
+                Ok(self
+                    .services
+                    .configs
+                    .publish(new, &Caller::registry_sync())
+                    .await?)
+            };
             if let Err(error) = isolate_item_failure(published.await)? {
                 tracing::warn!(config = super::keys::config_path(key), %error, "failed to sync config attributes");
             }

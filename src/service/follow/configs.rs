@@ -5,32 +5,26 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 
-use super::error::{Result, SyncError};
+use super::SyncKey;
+use super::error::Result;
 use super::full_listing::RelistDelays;
 use super::keys::config_name_parts;
 use super::pending_changes::{ChangedKeySet, LocalChanges};
 use super::pool::WORKERS;
 use super::progress::SyncLoopKind;
 use super::remote_configs::{CountComparison, RemoteConfigs, is_synced};
-use super::report::PendingRemovals;
+use super::selection::Listed;
 use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};
-use super::sync_state::Md5Pair;
 use super::watch::RemoteChangeWatcher;
 use super::worker::SyncWorker;
-use super::{SyncKey, SyncRecord, SyncSide};
 use client::{Client, is_cipher_data_id};
-use domain::follow::{LOCAL_ONLY_REASON, LastSyncedMd5Pair, NewNameSearch, RemovalEffect, SyncStep};
+use domain::follow::{NewNameSearch, SyncKeyRange};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 
 /// Maximum number of new remote configs that are looked up individually instead of by a full listing.
 const NEW_CONFIG_LOOKUPS_MAX: usize = 50;
-
-/// A config to copy or remove, with the MD5s of both registries.
-pub(super) type ConfigSyncStep = (ConfigKey, SyncStep, Md5Pair);
-
-/// Last-synced config MD5s to store or delete, each with the MD5 of any content that was overwritten in a
-/// conflict.
-pub(super) type ConfigSyncRecordChanges = Vec<(ConfigKey, Option<(LastSyncedMd5Pair, Option<Md5>)>)>;
+/// Number of configs whose attributes are read in each pass of the periodic sync.
+const VERIFIED_PER_PASS: usize = 200;
 
 impl SyncedKind for RemoteConfigs {
     type Key = ConfigKey;
@@ -95,9 +89,14 @@ impl SyncedKind for RemoteConfigs {
             }
         }
         let is_removing = tools.worker.lock_report().config_removals.waiting > 0;
+        let backlog = tools.worker.config_backlog.lock().await;
         Ok(PollResult {
             changed,
-            due: tools.worker.lock_sync_state().failed_configs().collect(),
+            due: backlog
+                .unfinished
+                .union(&backlog.unverified)
+                .filter_map(config_key)
+                .collect(),
             wants_list,
             is_removing,
         })
@@ -129,15 +128,37 @@ impl SyncedKind for RemoteConfigs {
                     .await?;
             }
         }
-        let (notes, work) = follower.plan_config_sync(self, scope);
-        follower.record_synced_configs(notes).await?;
-        let mut copied = Vec::new();
-        for (client, part) in tools.pool.distribute_work(&work, WORKERS) {
-            copied.push(follower.copy_configs(client, part));
+        let backlog = &mut *follower.config_backlog.lock().await;
+        let (confirmed, keys) = match scope {
+            ComparisonScope::Listed(confirmed) => (Some(confirmed), None),
+            ComparisonScope::All => (None, None),
+            ComparisonScope::Changed(keys) => (
+                None,
+                Some(
+                    keys.into_iter()
+                        .map(SyncKey::Config)
+                        .chain(backlog.removals().cloned())
+                        .collect(),
+                ),
+            ),
+        };
+        let is_complete = keys.is_none();
+        let listed = follower.list_configs(self, keys).await?;
+        if is_complete {
+            let keys: HashSet<_> = listed.iter().map(|it| &it.key).collect();
+            backlog.equal.retain(|key| keys.contains(key));
+            follower.forget_unlisted(backlog, |key| keys.contains(key));
         }
-        let now_there = try_join_all(copied).await?.into_iter().flatten();
-        self.update(&tools.watch, now_there.map(|(key, md5)| (key, md5.map(Some))));
-        follower.report_equal_config_count();
+        let synced = follower
+            .sync_listed(&mut tools.pool, backlog, listed, confirmed)
+            .await;
+        let mut report = follower.lock_report();
+        (report.configs, report.config_removals) = (backlog.equal.len() as u64, backlog.held);
+        drop(report);
+        let remote = synced?
+            .into_iter()
+            .filter_map(|(key, print)| Some((config_key(&key)?, print.map(|it| Some(it.md5)))));
+        self.update(&tools.watch, remote);
         Ok(())
     }
 }
@@ -162,7 +183,10 @@ impl RemoteConfigs {
 /// The remote MD5 of a config: `None` if it does not exist, `Some(None)` if the server returns no MD5.
 async fn remote_md5(client: &mut Client, key: &ConfigKey) -> Result<Option<Option<Md5>>> {
     let config = client.get_config(config_name_parts(key)).await?;
-    Ok(config.map(|config| Md5::from_hex(&config.md5)))
+    Ok(config.map(|config| match config.is_decrypted {
+        true => Md5::from_hex(&config.md5),
+        false => Some(Md5::of(config.content.as_bytes())),
+    }))
 }
 
 async fn remote_md5s(client: &mut Client, keys: &[ConfigKey]) -> Result<Vec<Option<Option<Md5>>>> {
@@ -173,118 +197,57 @@ async fn remote_md5s(client: &mut Client, keys: &[ConfigKey]) -> Result<Vec<Opti
     Ok(read)
 }
 
+pub(super) fn config_key(key: &SyncKey) -> Option<ConfigKey> {
+    if let SyncKey::Config(key) = key {
+        Some(key.clone())
+    } else {
+        None
+    }
+}
+
 impl SyncWorker {
-    /// Updates the progress report with the number of configs that are equal in both registries.
-    pub(super) fn report_equal_config_count(&self) {
-        let equal = self.lock_sync_state().equal_config_count();
-        self.lock_report().configs = equal;
-    }
-
-    /// Keys of all configs that either registry has, or that have a last-synced record.
-    pub(super) fn all_configs(&self, theirs: &RemoteConfigs) -> Vec<ConfigKey> {
-        let state = &self.services.configs.state;
-        let mut keys: Vec<ConfigKey> = theirs.configs().map(|(key, _)| key.clone()).collect();
-        for namespace in theirs.namespaces() {
-            state.for_each_key(&namespace, |key| {
-                if theirs.md5(key).is_none() {
-                    keys.push(key.clone());
-                }
-            });
-        }
-        let memory = self.lock_sync_state();
-        let known = memory.configs.keys();
-        let gone = known.filter(|key| theirs.md5(key).is_none() && state.get(key).is_none());
-        keys.extend(gone.cloned());
-        keys
-    }
-
-    /// Compares both registries. Returns the last-synced records to store or delete, and the configs to copy
-    /// or remove.
-    fn plan_config_sync(
+    /// The synced configs among `keys`, or else all that either side or a base has.
+    pub(super) async fn list_configs(
         &self,
         theirs: &RemoteConfigs,
-        scope: ComparisonScope<ConfigKey>,
-    ) -> (ConfigSyncRecordChanges, Vec<ConfigSyncStep>) {
-        let state = &self.services.configs.state;
-        let pair = |key: &ConfigKey| (theirs.md5(key), state.get(key).map(|entry| entry.md5));
-        let (confirmed, mut keys) = match scope {
-            ComparisonScope::Listed(confirmed) => (Some(confirmed), self.all_configs(theirs)),
-            ComparisonScope::All => (None, self.all_configs(theirs)),
-            ComparisonScope::Changed(mut changed) => {
-                changed.extend(self.lock_sync_state().pending_config_removals());
-                (None, changed.into_iter().collect())
-            }
-        };
-        keys.retain(|key| {
-            theirs.is_in_synced_namespace(key) && is_synced(key) && !self.is_excluded_for_secrets(key)
+        keys: Option<Vec<SyncKey>>,
+    ) -> Result<Vec<Listed>> {
+        let ranges = keys.as_ref().map_or(vec![SyncKeyRange::Configs], |keys| {
+            keys.iter().cloned().map(SyncKeyRange::One).collect()
         });
-        let mut memory = self.lock_sync_state();
-        let memory = &mut *memory;
-        let (mut notes, mut work) = (Vec::new(), Vec::new());
-        let (mut gone_here, mut gone_there) = (Vec::new(), Vec::new());
-        for key in keys {
-            let pair = pair(&key);
-            let known = memory.configs.get(&key).copied();
-            match self.task.next_sync_step(pair.0, pair.1, known) {
-                SyncStep::Nothing => memory.record_config_synced(&key),
-                SyncStep::MarkInSync(agreed) => {
-                    memory.record_config_synced(&key);
-                    notes.push((key, Some((agreed, None))));
-                }
-                SyncStep::DeleteRecord => notes.push((key, None)),
-                SyncStep::LocalOnly => memory.record_config_failure(
-                    key,
-                    pair,
-                    &SyncError::NeedsOperator(LOCAL_ONLY_REASON.to_owned()),
-                ),
-                SyncStep::RemoveFrom(SyncSide::Remote) => gone_here.push((key, RemovalEffect::LeavesOthers)),
-                SyncStep::RemoveFrom(SyncSide::Local) => gone_there.push((key, RemovalEffect::LeavesOthers)),
-                SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_)
-                    if memory.is_in_retry_backoff(&key, pair) => {}
-                step @ (SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_)) => work.push((key, step, pair)),
+        let mut bases = self.bases.load(ranges).await?;
+        let keys = keys.unwrap_or_else(|| {
+            let mut keys = Vec::from_iter(theirs.configs().map(|(key, _)| SyncKey::Config(key.clone())));
+            for namespace in theirs.namespaces() {
+                self.services
+                    .configs
+                    .state
+                    .for_each_key(&namespace, |key| keys.push(SyncKey::Config(key.clone())));
             }
+            keys
+        });
+        for key in keys {
+            bases.entry(key).or_default();
         }
-        let failed: Vec<ConfigKey> = memory.failed_configs().collect();
-        for gone in failed.iter().filter(|key| pair(key) == (None, None)) {
-            memory.record_config_synced(gone);
-        }
-        // Also count the configs that have just become equal in both registries, because their last-synced records are
-        // not stored yet.
-        let agreed = notes.iter().filter(|(_, note)| note.is_some()).count();
-        let kept = (memory.configs.len() + agreed).saturating_sub(gone_here.len() + gone_there.len());
-        let now_ms = self.now_ms();
-        let mut removing = PendingRemovals::default();
-        for (side, gone) in [(SyncSide::Remote, gone_here), (SyncSide::Local, gone_there)] {
-            let judged = memory
-                .config_removals
-                .side_mut(side)
-                .decide_removals(now_ms, gone, kept, confirmed);
-            removing.add(&judged);
-            let remove = judged.remove.into_iter();
-            work.extend(remove.map(|key| {
-                let pair = pair(&key);
-                (key, SyncStep::RemoveFrom(side), pair)
-            }));
-        }
-        self.lock_report().config_removals = removing;
-        (notes, work)
+        let is_included = |key: &ConfigKey| {
+            theirs.is_in_synced_namespace(key) && is_synced(key) && !self.is_excluded_for_secrets(key)
+        };
+        let listed = bases.into_iter().filter_map(|(key, bases)| {
+            let md5 = theirs.md5(&config_key(&key).filter(is_included)?);
+            Some(self.listed(key, bases, md5.map(Into::into)))
+        });
+        Ok(listed.collect())
     }
 
-    /// Records which configs are in sync, first in the Raft log and then in memory.
-    pub(super) async fn record_synced_configs(&self, notes: ConfigSyncRecordChanges) -> Result<()> {
-        let stored = notes.iter().map(|(key, note)| {
-            let note = note.map(|(agreed, lost)| SyncRecord::for_current_task(agreed, lost));
-            (SyncKey::Config(key.clone()), note)
-        });
-        self.services.follow.update_sync_records(stored.collect()).await?;
-        let mut memory = self.lock_sync_state();
-        for (key, note) in notes {
-            match note {
-                Some((agreed, _)) => memory.configs.insert(key, agreed),
-                None => memory.configs.remove(&key),
-            };
-        }
-        Ok(())
+    /// Schedules the configs after `last` for a comparison of their attributes, which lists and notifications omit.
+    pub(super) async fn verify_next_configs(&self, last: &mut Option<SyncKey>) {
+        let backlog = &mut *self.config_backlog.lock().await;
+        let mut next = Vec::from_iter(backlog.equal.iter().filter(|key| Some(*key) > last.as_ref()));
+        *last = (next.len() > VERIFIED_PER_PASS)
+            .then(|| (*next.select_nth_unstable(VERIFIED_PER_PASS - 1).1).clone());
+        backlog
+            .unverified
+            .extend(next.into_iter().take(VERIFIED_PER_PASS).cloned());
     }
 }
 

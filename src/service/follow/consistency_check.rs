@@ -272,6 +272,14 @@ impl SyncWorker {
             (SdkConfigRead::Content(md5s), Some(ours)) if !md5s.contains(&ours) => "the content differs",
             (SdkConfigRead::Content(_), None) => "only the remote registry serves this config",
             (SdkConfigRead::Missing, Some(_)) if !self.task.is_read_only => {
+                // Nacos serves the tenant `public` only over gRPC.
+                if client
+                    .get_config(config_name_parts(key))
+                    .await?
+                    .is_some_and(|it| it.public_row.is_some())
+                {
+                    return Ok(None);
+                }
                 "only this cluster serves this config"
             }
             _ => return Ok(None),

@@ -9,29 +9,27 @@ use serde::Serialize;
 use tokio::time::sleep;
 
 use super::error::Result;
-use super::instances::RemoteServices;
 use super::keys::service_path;
 use super::pool::RemoteClientPool;
-use super::preview::list_namespaces;
 use super::progress::SyncLoopKind;
-use super::remote_configs::RemoteConfigs;
 use super::services::{has_sync_marker, instance_endpoint};
-use super::sync_loop::{SyncContext, SyncedKind as _};
 use super::watch::SYNC_MARKER_SERVICE;
 use super::worker::SyncWorker;
-use super::{RegistrySync, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, sync_ownership};
+use super::{
+    RegistrySync, SyncDependencies, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, final_comparison,
+    sync_ownership,
+};
 use crate::service::base::caller::Caller;
 use client::{Client, FullInstance};
-use domain::follow::{LastSyncedMd5Pair, ServiceSyncSnapshot, SyncEditRejection, WriteTarget, instance_md5};
+use domain::follow::{LastSyncedMd5Pair, ServiceSyncSnapshot, SyncEditRejection, WriteTarget};
 use domain::model::address;
 use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::LocalInstances;
+use domain::seeded::{self, Bug};
 use engine::error::Error;
 
 /// Number of services whose subscribers are queried concurrently.
 const QUERY_CONCURRENCY: usize = 16;
-/// Delay before a write becomes visible in the list APIs of Nacos.
-const LIST_VISIBILITY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
 /// The reason why a paused sync cannot be finished. The word before the colon is part of the JSON API and
 /// must not change.
 const PAUSED_MESSAGE: &str = "copying: paused, so the two registries may differ; resume it first";
@@ -66,12 +64,15 @@ impl RegistrySync {
         Ok(remote_clients(self, &task).await?)
     }
 
-    /// Lists the blockers for finishing the registry sync: the remaining clients, and the problems that the
-    /// sync has found.
+    /// Lists the blockers for finishing the registry sync: the remaining clients, the problems that the
+    /// sync has found, and the differences that a new comparison finds.
     ///
     /// # Errors
     /// Same as [`RegistrySync::remaining_clients`].
-    pub async fn finish_blockers(&self) -> engine::error::Result<Vec<RemainingClient>> {
+    pub async fn finish_blockers(
+        &self,
+        parts: &Arc<SyncDependencies>,
+    ) -> engine::error::Result<Vec<RemainingClient>> {
         let mut found = self.remaining_clients().await?;
         let Some((task, report)) = self.task_and_report()? else {
             return Ok(found);
@@ -87,19 +88,25 @@ impl RegistrySync {
         // consistency check has detected it yet.
         let is_moving = !task.is_read_only && report.displaced_by.is_empty();
         let paused = (is_moving && task.phase == SyncPhase::Paused).then(|| PAUSED_MESSAGE.to_owned());
-        let is_new = |line: &&String| {
-            let what = line.split_inclusive(": ").next().unwrap_or_default();
-            let is_named = report.differences.iter().any(|named| named.starts_with(what));
-            is_moving && !is_named && (what.starts_with("service ") || what.starts_with("config "))
-        };
-        let failed = report.failures.iter().filter(is_new);
-        for line in report
-            .differences
+        let failed = report
+            .failures
             .iter()
+            .filter(|line| is_moving && (line.starts_with("service ") || line.starts_with("config ")));
+        let compared = match task.phase == SyncPhase::Running && !seeded::is_enabled(Bug::FinishUnchecked) {
+            true => Box::pin(final_comparison::differences(parts, &task)).await?,
+            false => Vec::new(),
+        };
+        let undecided = self.undecided_items(Some(task.base_id())).await?.into_iter();
+        let undecided =
+            Vec::from_iter(undecided.map(|it| format!("{}: {}", it.item, migration::sync::UNDECIDED)));
+        let mut named = BTreeSet::new();
+        let items = undecided
+            .iter()
+            .chain(&report.differences)
             .chain(failed)
-            .chain(&standstill)
-            .chain(&paused)
-        {
+            .chain(&compared);
+        let items = items.filter(|line| named.insert(line.split(": ").next()));
+        for line in items.chain(&standstill).chain(&paused) {
             let (what, reason) = line.split_once(": ").unwrap_or(("", line));
             found.push(RemainingClient {
                 service: what.to_owned(),
@@ -254,11 +261,8 @@ impl SyncWorker {
         let follow = &self.services.follow;
         let mut notes = follow.stored_sync_records().await?;
         notes.retain(|about, note| self.task.owns_sync_record(about, *note));
-        if follow.supports_last_synced_state()
-            && self.task.phase == SyncPhase::Ending
-            && !self.task.is_read_only
-        {
-            Box::pin(self.add_missing_sync_records(&mut notes)).await?;
+        if self.task.is_read_only && follow.has_registry_bases() {
+            follow.remove_bases(self.task.base_id(), |_| true).await?;
         }
         follow.store_sync_records(self.final_sync_records(notes)).await?;
         Ok(follow
@@ -266,63 +270,12 @@ impl SyncWorker {
             .await?)
     }
 
-    /// Adds a last-synced record for every item that is now in sync. The most recently copied items may not
-    /// have one yet.
-    async fn add_missing_sync_records(
-        self: &Arc<Self>,
-        notes: &mut BTreeMap<SyncKey, SyncRecord>,
-    ) -> Result<()> {
-        sleep(LIST_VISIBILITY_DELAY).await;
-        let mut tools = SyncContext::new(Arc::clone(self));
-        list_namespaces(&self.services, &self.task, &mut tools).await?;
-        for (key, md5) in RemoteConfigs::list(&mut tools).await?.configs() {
-            if self
-                .services
-                .configs
-                .state
-                .get(key)
-                .is_some_and(|entry| entry.md5 == md5)
-            {
-                notes.insert(
-                    SyncKey::Config(key.clone()),
-                    SyncRecord::for_current_task(LastSyncedMd5Pair::with_same_md5(md5), None),
-                );
-            }
-        }
-        let theirs = RemoteServices::list(&mut tools.for_other_resource_kind())
-            .await?
-            .services;
-        for (service, here) in self.read_local_services(theirs.keys()) {
-            let there = theirs
-                .get(&service)
-                .into_iter()
-                .flat_map(|there| &there.persistent);
-            for (at, it) in there.map(|(at, registered)| (at, &registered.instance)) {
-                if here
-                    .persistent
-                    .get(at)
-                    .is_some_and(|ours| here.with_overrides(at, &ours.instance) == *it)
-                {
-                    let agreed = LastSyncedMd5Pair::with_same_md5(instance_md5(
-                        it.weight,
-                        it.enabled,
-                        it.metadata.iter(),
-                    ));
-                    notes.insert(
-                        SyncKey::Persistent(service.clone(), at.clone()),
-                        SyncRecord::for_current_task(agreed, None),
-                    );
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the last-synced records to keep for a later export or registry sync task. Those of read-only namespaces
+    /// Returns the records that feature level 5 keeps for a later export or sync task. Those of read-only namespaces
     /// are dropped: if the remote site were restored from a backup, all its outdated data would look like new remote
     /// changes.
     fn final_sync_records(&self, notes: BTreeMap<SyncKey, SyncRecord>) -> Vec<(SyncKey, Option<SyncRecord>)> {
-        if self.task.is_read_only || !self.services.follow.supports_last_synced_state() {
+        let follow = &self.services.follow;
+        if self.task.is_read_only || !follow.supports_last_synced_state() || follow.has_registry_bases() {
             return notes.into_keys().map(|about| (about, None)).collect();
         }
         let shared = self.lock_report().kept.namespaces.clone();
@@ -374,7 +327,7 @@ impl SyncWorker {
                 rules: self.sync_rules(product),
             });
             plan.writes.retain(|write| write.target == WriteTarget::Copy);
-            plan.removed.clear();
+
             plans.push((service, plan));
         }
         self.apply_remote_changes(&mut pool, plans).await?;

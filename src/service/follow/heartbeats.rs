@@ -116,7 +116,7 @@ impl SyncWorker {
         };
         let (id, mut copy) = (
             service.namespace_id(),
-            to_full_instance(service, endpoint, &content, true),
+            to_full_instance(service, endpoint, &content),
         );
         self.add_sync_marker(&mut copy);
         // Send no heartbeat for an unhealthy mirrored instance: it would become healthy again.

@@ -16,8 +16,6 @@ pub(super) struct InstanceCounts {
     pub(super) local: u64,
     /// Number of instances that applications have registered in the remote registry.
     pub(super) remote: u64,
-    /// Number of local persistent instances.
-    pub(super) persistent: u64,
 }
 
 /// The instance counts of all services.
@@ -34,7 +32,6 @@ impl ServiceInstanceCounts {
             synced: ours.copies.len() as u64,
             local: ours.clients.len() as u64,
             remote: plan.applications as u64,
-            persistent: ours.persistent.len() as u64,
         };
         let before = match now == InstanceCounts::default() {
             true => self.services.remove(service),
@@ -45,7 +42,6 @@ impl ServiceInstanceCounts {
         total.synced = total.synced + now.synced - before.synced;
         total.local = total.local + now.local - before.local;
         total.remote = total.remote + now.remote - before.remote;
-        total.persistent = total.persistent + now.persistent - before.persistent;
     }
 
     /// The instance totals over all services.

@@ -12,7 +12,9 @@ use super::instance_counts::ServiceInstanceCounts;
 use super::pending_changes::{ChangedKeySet, LocalChanges};
 use super::pool::WORKERS;
 use super::progress::SyncLoopKind;
+use super::report::PendingRemovals;
 use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};
+use super::sync_state::SyncState;
 use super::watch::RemoteChangeWatcher;
 use super::worker::SyncWorker;
 use client::Product;
@@ -120,7 +122,7 @@ impl SyncedKind for RemoteServices {
             changed,
             due: self.unfinished.iter().cloned().collect(),
             wants_list: false,
-            is_removing: !self.removing.is_empty(),
+            is_removing: !self.removing.is_empty() || memory.persistent_removals.waiting > 0,
         })
     }
 
@@ -181,7 +183,7 @@ impl SyncedKind for RemoteServices {
                 ours
             }
         };
-        let plans = self.plan_service_sync(tools, &ours);
+        let plans = self.plan_service_sync(tools, &ours, confirmed);
         // Remote writes are read back immediately, before a remote operator can change them unnoticed.
         for (name, _) in plans.iter().filter(|(_, plan)| !plan.writes.is_empty()) {
             self.services.entry(name.clone()).or_default();
@@ -189,13 +191,14 @@ impl SyncedKind for RemoteServices {
         }
         let total = self.instance_counts.total();
         let removing = follower
-            .execute_plans(&mut tools.pool, plans, &ours, total, confirmed)
+            .execute_plans(&mut tools.pool, plans, total, confirmed)
             .await?;
+        follower.report_instance_removals(|state| state.mirror_removals = removing);
         let mut report = follower.lock_report();
         report.copies_here = total.synced;
         report.registered_here = total.local;
         report.registered_there = total.remote;
-        report.instance_removals = removing;
+
         Ok(())
     }
 }
@@ -207,13 +210,17 @@ impl RemoteServices {
         &mut self,
         tools: &SyncContext<ServiceKey>,
         ours: &BTreeMap<ServiceKey, LocalInstances>,
+        confirmed: Option<u64>,
     ) -> Vec<(ServiceKey, SyncPlan)> {
         let follower = &tools.worker;
         let rules = follower.sync_rules(tools.pool.product);
         let (now_ms, nothing, mut plans) = (follower.now_ms(), RemoteService::default(), Vec::new());
         let mut memory = follower.lock_sync_state();
+        memory.persistent.confirmed = memory.persistent.confirmed.max(confirmed);
+        follower.has_persistent_lists.notify_one();
         for (name, local) in ours {
             let remote = self.services.get(name).unwrap_or(&nothing);
+            memory.persistent.add(name, remote, local);
             let known = memory.services.entry(name.clone()).or_default();
             let plan = known.plan_sync(ServiceSyncSnapshot {
                 now_ms,
@@ -225,7 +232,7 @@ impl RemoteServices {
             if known.is_empty() && remote.is_empty() {
                 memory.services.remove(name);
             }
-            let is_removing = !(plan.stale_copies.is_empty() && plan.removed.is_empty());
+            let is_removing = !plan.stale_copies.is_empty();
             for (set, is_in) in [
                 (&mut self.unfinished, is_unfinished),
                 (&mut self.removing, is_removing),
@@ -248,11 +255,22 @@ impl RemoteServices {
 }
 
 impl SyncWorker {
-    /// The sync rules, such as the conflict winner, that apply to all services of the remote registry.
+    /// Updates the held deletions of one kind of instance, and reports the sum of both kinds.
+    pub(super) fn report_instance_removals(&self, update: impl FnOnce(&mut SyncState)) {
+        let mut state = self.lock_sync_state();
+        update(&mut state);
+        let (mirrors, persistent) = (state.mirror_removals, state.persistent_removals);
+        self.lock_report().instance_removals = PendingRemovals {
+            waiting: mirrors.waiting + persistent.waiting,
+            unconfirmed: mirrors.unconfirmed + persistent.unconfirmed,
+        };
+    }
+
+    /// The sync rules that apply to all services of the remote registry.
     pub(super) fn sync_rules(&self, product: Product) -> SyncRules {
         SyncRules {
             is_read_only: self.task.is_read_only,
-            conflict_winner: self.task.conflict_winner,
+
             keeps_edits: product.has_operator_overrides(),
             copies_health: self.services.registry.health_checks() == HealthChecks::Off,
         }

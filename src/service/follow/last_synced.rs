@@ -1,139 +1,189 @@
-//! Reads and writes the last-synced state: the data last known to be equal in this cluster and a remote
-//! registry (`domain::follow::base`).
+//! Access to the sync bases for the command line, which runs exports itself.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{RegistrySync, SyncKey, SyncRecord};
-use crate::service::base::error_mapping::table_read_error;
-use domain::follow::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId};
-use domain::state::{Feature, ReadError};
+use super::bases::Bases;
+use super::{RegistryAddress, RegistrySync, SyncDependencies, SyncKey, SyncRecord};
+use domain::follow::{ANY_REVISION, ItemBase, LastSyncedEntry, RegistryId, SyncKeyRange};
+use domain::state::{Feature, NAMING_BATCH_MAX, decode_item_base, encode_item_base};
 use engine::error::{Error, Result};
+use migration::last_synced::{BaseUpdates, SelectedBase};
 
 impl RegistrySync {
-    /// The last-synced state for all remote registries, including that of a running sync task. Blocks the
-    /// thread.
-    ///
-    /// # Errors
-    /// Reading from storage fails.
-    pub fn last_synced_state(&self) -> Result<Vec<LastSyncedEntry>> {
-        let task = self
-            .task_and_report()?
-            .map(|(task, _)| task)
-            .filter(|task| !task.is_read_only);
-        let mut base = Vec::new();
-        let read = self.state.for_each_sync_record(|key, note| {
-            let registry = match &task {
-                Some(task) if task.owns_sync_record(&key, note) => task.registry_id(),
-                _ => note.registry(),
-            };
-            let is_base = registry != RegistryId::CURRENT_SYNC_TASK && !matches!(key, SyncKey::Copy(..));
-            if let Some(md5s) = note.last_synced_md5s().filter(|_| is_base) {
-                base.push(LastSyncedEntry { key, md5s, registry });
-            }
-        });
-        read.map_err(table_read_error)?;
-        Ok(base)
-    }
-
     /// Whether the feature level of the cluster supports storing the last-synced state of remote registries.
     pub fn supports_last_synced_state(&self) -> bool {
         self.state.has_feature(Feature::SyncBase)
     }
 
-    /// The last-synced state of each of these items, for any remote registry.
-    pub(in crate::service) async fn last_synced_entries(
-        &self,
-        subjects: Vec<Option<SyncKey>>,
-    ) -> Result<Vec<Option<LastSyncedMd5Pair>>> {
-        let state = Arc::clone(&self.state);
-        let read = tokio::task::spawn_blocking(move || {
-            let base = |about: Option<SyncKey>| match about {
-                Some(about) => Ok(state.sync_record(&about)?.and_then(SyncRecord::last_synced_md5s)),
-                None => Ok(None),
-            };
-            subjects
-                .into_iter()
-                .map(base)
-                .collect::<std::result::Result<_, ReadError>>()
-        });
-        read.await
-            .map_err(|error| Error::Internal(error.to_string()))?
-            .map_err(table_read_error)
+    /// The last-synced MD5s for all remote registries, including that of a running live migration.
+    ///
+    /// # Errors
+    /// Reading from storage fails.
+    pub async fn load_last_synced_state(&self) -> Result<Vec<LastSyncedEntry>> {
+        let task = self
+            .state
+            .sync_task()
+            .filter(|task| !task.is_read_only && !self.has_registry_bases());
+        self.collect_bases(move |key, all| {
+            let entries = all.into_iter().filter_map(|(id, base)| {
+                let record = base.to_level_5(id).filter(|_| key.has_level_5_base())?;
+                let registry = task
+                    .as_ref()
+                    .filter(|task| task.owns_sync_record(&key, record))
+                    .map_or(id, |task| task.registry_id());
+                Some(LastSyncedEntry {
+                    key: key.clone(),
+                    md5s: record.last_synced_md5s()?,
+                    registry,
+                })
+            });
+            Vec::from_iter(entries.filter(|it| it.registry != RegistryId::CURRENT_SYNC_TASK))
+        })
+        .await
     }
 
-    /// Stores and removes last-synced state entries. Skips synced namespaces, whose records are written only
-    /// by the registry sync.
+    /// Stores and removes last-synced MD5s, as the commands of version 0.5 do. Skips synced namespaces, whose records
+    /// only the registry sync may overwrite unconditionally.
     ///
     /// # Errors
     /// The feature level is below 5, or the Raft write fails.
     pub async fn store_last_synced_state(
         &self,
-        mut entries: Vec<(SyncKey, Option<LastSyncedEntry>)>,
+        mut entries: Vec<(SyncKey, RegistryId, Option<SyncRecord>)>,
     ) -> Result<()> {
         self.log
             .require_feature(Feature::SyncBase, "last-synced state records")?;
-        if let Some((task, _)) = self.task_and_report()? {
-            entries.retain(|(about, _)| !task.includes_namespace(&about.namespace_id()));
+        if let Some(task) = self.state.sync_task() {
+            entries.retain(|(key, ..)| !task.includes_namespace(&key.namespace_id()));
         }
-        let note = |entry: LastSyncedEntry| SyncRecord::from_last_synced_entry(entry.md5s, entry.registry);
-        self.store_sync_records(
-            entries
-                .into_iter()
-                .map(|(about, entry)| (about, entry.map(note)))
-                .collect(),
-        )
-        .await
+        if !self.has_registry_bases() {
+            return self
+                .store_sync_records(
+                    entries
+                        .into_iter()
+                        .map(|(key, _, record)| (key, record))
+                        .collect(),
+                )
+                .await;
+        }
+        let mut by_registry = BTreeMap::<_, Vec<_>>::new();
+        for (key, id, record) in entries {
+            by_registry.entry(id).or_default().push((
+                key,
+                record.map(|it| ItemBase {
+                    revision: ANY_REVISION,
+                    ..it.into()
+                }),
+            ));
+        }
+        for (id, updates) in by_registry {
+            let opened = self
+                .open_base(
+                    &RegistryAddress {
+                        ids: vec![id],
+                        ..RegistryAddress::default()
+                    },
+                    |_| false,
+                )
+                .await?;
+            self.put_bases(opened.registry.id, updates).await?;
+        }
+        Ok(())
     }
 
-    /// Reads the last-synced state for all remote registries, without blocking the async runtime.
-    ///
-    /// # Errors
-    /// Reading from storage fails.
-    pub async fn load_last_synced_state(self: &Arc<Self>) -> Result<Vec<LastSyncedEntry>> {
-        let follow = Arc::clone(self);
-        let read = tokio::task::spawn_blocking(move || follow.last_synced_state()).await;
-        read.map_err(|error| Error::Internal(error.to_string()))?
-    }
-
-    /// Reassigns the last-synced entries of the registry IDs in `aliases` to `registry`. An import does not see items
-    /// that the source has deleted, so their entries would otherwise remain under the old ID, with no link to the
-    /// registry.
+    /// Declares the registries in `aliases` to be the same as `named`, and merges their bases.
     ///
     /// # Errors
     /// Same as [`RegistrySync::store_last_synced_state`].
     pub async fn merge_last_synced_states(
-        self: &Arc<Self>,
+        &self,
         aliases: &[RegistryId],
-        registry: RegistryId,
+        mut named: RegistryAddress,
     ) -> Result<()> {
-        let mut base = self.load_last_synced_state().await?;
-        base.retain(|entry| entry.registry != registry && aliases.contains(&entry.registry));
+        if self.has_registry_bases() {
+            named.ids.extend(aliases);
+            return self.open_base(&named, |_| false).await.map(drop);
+        }
+        let (mut base, id) = (self.load_last_synced_state().await?, named.id());
+        base.retain(|entry| entry.registry != id && aliases.contains(&entry.registry));
         if base.is_empty() {
             return Ok(());
         }
         let moved = base
             .into_iter()
-            .map(|entry| (entry.key.clone(), Some(LastSyncedEntry { registry, ..entry })));
+            .map(|it| (it.key, id, Some(SyncRecord::from_last_synced_entry(it.md5s, id))));
         self.store_last_synced_state(moved.collect()).await
     }
 
-    /// Stores last-synced records. A new record inherits any conflict noted in the record that it replaces.
-    pub(super) async fn update_sync_records(
-        &self,
-        mut notes: Vec<(SyncKey, Option<SyncRecord>)>,
-    ) -> super::error::Result<()> {
-        if notes.is_empty() {
-            return Ok(());
+    /// Selects the base for an import or export, and with `opens` also stores it; `None` below feature level 6.
+    ///
+    /// # Errors
+    /// Same as [`RegistrySync::open_base`].
+    pub async fn describe_base(
+        self: Arc<Self>,
+        named: RegistryAddress,
+        opens: bool,
+        with_items: bool,
+    ) -> Result<Option<SelectedBase>> {
+        if !self.has_registry_bases() {
+            return Ok(None);
         }
-        let state = Arc::clone(&self.state);
-        let notes = tokio::task::spawn_blocking(move || {
-            for (about, note) in &mut notes {
-                if let Some(note @ SyncRecord::InSync { .. }) = note {
-                    *note = note.preserve_conflict(state.sync_record(about)?);
-                }
-            }
-            Ok::<_, ReadError>(notes)
+        let selection = match opens {
+            true => self.open_base(&named, |_| false).await?,
+            false => self.select_base(&named).await?,
+        };
+        let (revision, bases) = (self.state.applied_index().0, Bases::new(&self, named, None));
+        let items = self.read_tables(move |_| {
+            let mut items = Vec::new();
+            bases.for_each(with_items.then_some(SyncKeyRange::All).as_slice(), |key, it| {
+                items.push(
+                    [&it.own]
+                        .into_iter()
+                        .chain(&it.resembling)
+                        .map(|base| encode_item_base(&key, base))
+                        .collect(),
+                );
+            })?;
+            Ok(items)
         });
-        Ok(self.store_sync_records(notes.await??).await?)
+        Ok(Some(SelectedBase {
+            notice: selection.notice(),
+            is_carried_over: selection.registry.is_carried_over,
+            revision,
+            items: items.await?,
+        }))
+    }
+}
+
+impl SyncDependencies {
+    /// Stores the bases of an export. Returns their new revision, unless one had changed.
+    ///
+    /// # Errors
+    /// The updates are invalid, the base has not been opened, or the Raft write fails.
+    pub async fn update_base(&self, named: &RegistryAddress, updates: BaseUpdates) -> Result<Option<u64>> {
+        if let Some(config) = updates.overwritten {
+            self.save_overwritten(config, &named.address).await?;
+        }
+        if updates.items.is_empty() {
+            return Ok(None);
+        }
+        self.follow
+            .log
+            .require_feature(Feature::RegistryBases, "sync bases by registry")?;
+        let selection = self.follow.select_base(named).await?;
+        if !selection.is_known() || updates.items.len() > NAMING_BATCH_MAX {
+            return Err(Error::Invalid(format!(
+                "open the sync base first, and send at most {NAMING_BATCH_MAX} items"
+            )));
+        }
+        let items = updates
+            .items
+            .iter()
+            .map(|text| decode_item_base(text).map(|(key, base)| (key, Some(base))));
+        let items = items
+            .collect::<std::result::Result<_, _>>()
+            .map_err(|error| Error::Invalid(error.to_string()))?;
+        self.follow.put_bases(selection.registry.id, items).await
     }
 }

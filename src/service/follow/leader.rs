@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::bases::Bases;
 use super::instances::RemoteServices;
 use super::remote_configs::RemoteConfigs;
 use super::report::SyncReport;
@@ -56,7 +57,15 @@ pub async fn run(parts: Arc<SyncDependencies>) {
             continue;
         };
         let is_confirmed = *confirmed.get_or_insert(task.confirmed) != task.confirmed;
-        let Some(follower) = SyncWorker::open(&parts, task, report, is_confirmed).await else {
+        let Some(follower) = SyncWorker::open(
+            &parts,
+            Bases::of_task(&parts.follow, &task),
+            task,
+            report,
+            is_confirmed,
+        )
+        .await
+        else {
             continue;
         };
         // `rnacos follow resume --remove` confirms pending deletions before it resumes the registry sync, so
@@ -72,7 +81,7 @@ pub async fn run(parts: Arc<SyncDependencies>) {
                 tracing::warn!("stopped sync with the remote registry on this node; another node of the cluster will continue it");
                 leads_since = None;
             }
-            () = follower.wait_for_task_change() => {}
+            _no_more_writes = follower.wait_for_task_change() => {}
             () = work => {}
         }
     }
@@ -108,14 +117,15 @@ async fn wait_for_quorum_loss(parts: &SyncDependencies) {
 }
 
 impl SyncWorker {
-    /// Completes when the registry sync task has changed.
-    async fn wait_for_task_change(&self) {
+    /// Completes when the registry sync task has changed, and the writes in progress are recorded.
+    async fn wait_for_task_change(&self) -> tokio::sync::RwLockWriteGuard<'_, ()> {
         while read_sync_task(&self.services)
             .await
             .is_none_or(|(task, _)| task == self.task)
         {
             sleep(CHECK_INTERVAL).await;
         }
+        self.item_writes.write().await
     }
 
     async fn run_sync_loops(self: Arc<Self>) {
@@ -133,6 +143,8 @@ impl SyncWorker {
                     Arc::clone(&self),
                     self.confirmed.instances,
                 ));
+                let persistent = Arc::clone(&self);
+                tasks.spawn(async move { persistent.run_persistent_sync().await });
                 let (checking, seldom) = (Arc::clone(&self), Arc::clone(&self));
                 tasks.spawn(async move { checking.run_consistency_checks().await });
                 tasks.spawn(async move { seldom.run_periodic_sync().await });

@@ -4,21 +4,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::error::{Result, SyncError, isolate_item_failure};
+use super::item_sync::Permit;
+use super::pool::RemoteClientPool;
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
-use crate::service::base::caller::Caller;
 use client::{Client, ClientError};
+use domain::follow::{ItemBase, LastSyncedMd5Pair, Sides, SyncKey, SyncKeyRange, SyncRecord};
 use domain::model::NamespaceId;
-use engine::error::Error;
 
 impl SyncWorker {
     /// Syncs the namespaces and returns the sorted IDs of those whose contents are synced. A deleted or empty namespace
     /// stays in the list, because deleting a namespace does not delete its contents.
-    pub(super) async fn sync_namespaces(&self, client: &mut Client) -> Result<Vec<NamespaceId>> {
+    pub(super) async fn sync_namespaces(&self, pool: &mut RemoteClientPool) -> Result<Vec<NamespaceId>> {
         // Several loops call this function. The lock prevents one loop from recreating a namespace that
         // another loop has just seen deleted.
         let _alone = self.comparing_namespaces.lock().await;
-        let listed = client.namespaces().await?.into_iter();
+        let listed = pool.primary_client()?.namespaces().await?.into_iter();
         let mut theirs: BTreeMap<_, _> = listed.map(|one| (NamespaceId::new(&one.id), one)).collect();
         let is_wanted = |id: &NamespaceId| self.task.includes_namespace(id) && !id.is_default();
         theirs.retain(|id, _| is_wanted(id));
@@ -26,35 +27,11 @@ impl SyncWorker {
         let mut ours: BTreeMap<_, _> = ours.map(|one| (one.id.clone(), one)).collect();
         ours.retain(|id, _| is_wanted(id));
         let created: BTreeSet<NamespaceId> = theirs.keys().chain(ours.keys()).cloned().collect();
-        let before = self.lock_report().kept.namespaces.clone();
-        let (mut on_both, mut failures) = (BTreeSet::new(), Vec::new());
-        for id in &created {
-            let was_on_both = before.contains(id.as_str()) && !self.task.is_read_only;
-            let deleted = |reason: &str| Err(SyncError::NeedsOperator(reason.to_owned()));
-            let done = match (theirs.get(id), ours.get(id)) {
-                (Some(_), None) if was_on_both => {
-                    deleted("the namespace was deleted locally, but kept in the remote registry")
-                }
-                (None, Some(_)) if was_on_both => {
-                    deleted("the namespace was deleted in the remote registry, but kept locally")
-                }
-                (Some(there), None) => self.create_local_namespace(client, id, there).await,
-                (None, Some(here)) if !self.task.is_read_only => {
-                    let made = client.create_namespace(id.as_str(), &here.name, &here.description);
-                    made.await.map_err(SyncError::from)
-                }
-                _ => Ok(()),
-            };
-            if was_on_both || done.is_ok() {
-                on_both.insert(id.as_str().to_owned());
-            }
-            failures.extend(
-                isolate_item_failure(done)?
-                    .err()
-                    .map(|error| format!("namespace {id}: {error}")),
-            );
-        }
-        self.lock_report().kept.namespaces = on_both;
+        let exists = |id: &NamespaceId| Sides {
+            local: ours.contains_key(id),
+            remote: theirs.contains_key(id),
+        };
+        let mut failures = self.create_new_namespaces(pool, &created, exists).await?;
         if self.task.is_read_only {
             let named = self.task.namespaces.iter();
             let missing = named.filter(|id| is_wanted(id) && !theirs.contains_key(id));
@@ -68,7 +45,8 @@ impl SyncWorker {
                 .into_iter()
                 .chain(self.task.namespaces.iter().cloned()),
         );
-        self.add_namespaces(client, listed, others, &mut failures).await?;
+        self.add_namespaces(pool.primary_client()?, listed, others, &mut failures)
+            .await?;
         let mut memory = self.lock_sync_state();
         memory.set_failures(FailureCategory::Namespaces, failures);
         Ok(memory.namespaces.iter().cloned().collect())
@@ -99,24 +77,62 @@ impl SyncWorker {
         Ok(())
     }
 
-    async fn create_local_namespace(
-        &self,
-        client: &mut Client,
-        id: &NamespaceId,
-        listed: &client::Namespace,
-    ) -> Result<()> {
-        // The namespace list of Nacos 1 has no descriptions.
-        let described = client.namespaces_with_descriptions().await?;
-        let there = described.iter().find(|one| one.id == listed.id).unwrap_or(listed);
-        let (namespaces, caller) = (&self.services.namespaces, Caller::registry_sync());
-        match namespaces
-            .create(id.as_str(), &there.name, &there.description, &caller)
-            .await
-        {
-            // An operator may have created the namespace concurrently.
-            Ok(()) | Err(Error::NamespaceTaken { .. }) => Ok(()),
-            Err(error) => Err(error.into()),
+    /// The bases of the synced namespaces. Below feature level 6, the report also lists the shared namespaces.
+    pub(super) async fn namespace_bases(&self) -> Result<BTreeMap<NamespaceId, ItemBase>> {
+        let stored = self.bases.load(vec![SyncKeyRange::Namespaces]).await?.into_iter();
+        let mut bases: BTreeMap<_, _> = stored.map(|(key, it)| (key.namespace_id(), it.own)).collect();
+        for id in &self.lock_report().kept.namespaces {
+            bases.entry(NamespaceId::new(id)).or_insert_with(|| {
+                SyncRecord::for_current_task(LastSyncedMd5Pair::NAMESPACE_EXISTS, None).into()
+            });
         }
+        bases.retain(|id, _| self.task.includes_namespace(id));
+        Ok(bases)
+    }
+
+    /// Creates each new namespace on the other side. Returns a message for each one that stays missing.
+    async fn create_new_namespaces(
+        &self,
+        pool: &mut RemoteClientPool,
+        created: &BTreeSet<NamespaceId>,
+        exists: impl Fn(&NamespaceId) -> Sides<bool>,
+    ) -> Result<Vec<String>> {
+        let (mut bases, mut shared, mut failures) =
+            (self.namespace_bases().await?, BTreeSet::new(), Vec::new());
+        for id in created {
+            bases.entry(id.clone()).or_default();
+        }
+        let has_bases = self.services.follow.has_registry_bases();
+        for (id, base) in bases {
+            let (Sides { local, remote }, was_shared) =
+                (exists(&id), base.synced.is_some() && base.pending.is_none());
+            let deleted = |reason: &str| Err(SyncError::NeedsOperator(reason.to_owned()));
+            let done = match (local, remote) {
+                (false, false) if base.is_tombstone() => continue,
+                (true, true) if was_shared && (base.revision > 0 || !has_bases) => Ok(()),
+                (true, false) if self.task.is_read_only => Ok(()),
+                (true, false) if was_shared => {
+                    deleted("the namespace was deleted in the remote registry, but kept locally")
+                }
+                (false, true) if was_shared && !self.task.is_read_only => {
+                    deleted("the namespace was deleted locally, but kept in the remote registry")
+                }
+                _ => self
+                    .sync_item(pool, &SyncKey::Namespace(id.clone()), Permit::CreateNew)
+                    .await
+                    .map(drop),
+            };
+            if base.revision == 0 && (local || remote) && (was_shared || (done.is_ok() && !has_bases)) {
+                shared.insert(id.as_str().to_owned());
+            }
+            failures.extend(
+                isolate_item_failure(done)?
+                    .err()
+                    .map(|error| format!("namespace {id}: {error}")),
+            );
+        }
+        self.lock_report().kept.namespaces = shared;
+        Ok(failures)
     }
 
     /// The namespaces with local configs or services, including implicit namespaces, which applications use without

@@ -1,13 +1,12 @@
 //! The slow sync loop, for data that has no notifications and takes many requests to read: implicit namespaces, gray
-//! versions, attributes of read-only copies, prompts and skills.
+//! versions, attributes of configs, prompts and skills.
 
-use std::collections::HashSet;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
+use super::SyncKey;
 use super::error::{Result, isolate_item_failure};
-use super::gray_versions::LocalGrayVersion;
 use super::pool::RemoteClientPool;
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
@@ -24,10 +23,10 @@ const PASS_DELAY_FACTOR: u32 = 9;
 impl SyncWorker {
     /// Periodically syncs the data that has no change notifications, until the future is dropped.
     pub(super) async fn run_periodic_sync(&self) {
-        let (mut pool, mut equal_variants) = (RemoteClientPool::default(), HashSet::new());
+        let (mut pool, mut last_verified) = (RemoteClientPool::default(), None);
         loop {
             let started = clock::now();
-            let pause = match self.run_periodic_sync_pass(&mut pool, &mut equal_variants).await {
+            let pause = match self.run_periodic_sync_pass(&mut pool, &mut last_verified).await {
                 Ok(()) => (started.elapsed() * PASS_DELAY_FACTOR)
                     .clamp(PASS_DELAY_MIN, PASS_DELAY_MAX)
                     .max(started.elapsed()),
@@ -46,20 +45,22 @@ impl SyncWorker {
     async fn run_periodic_sync_pass(
         &self,
         pool: &mut RemoteClientPool,
-        equal_variants: &mut HashSet<LocalGrayVersion>,
+        last_verified: &mut Option<SyncKey>,
     ) -> Result<()> {
-        pool.connect(&self.task).await?;
-        let (product, client) = (pool.product, pool.primary_client()?);
-        self.verify_sync_ownership(client).await?;
-        self.sync_namespaces(client).await?;
-        self.find_implicit_namespaces(client).await?;
-        if let Err(error) = isolate_item_failure(self.compare_gray_versions(client, equal_variants).await)? {
+        self.verify_sync_ownership(pool.connect(&self.task).await?)
+            .await?;
+        self.sync_namespaces(pool).await?;
+        self.find_implicit_namespaces(pool.primary_client()?).await?;
+        if let Err(error) = isolate_item_failure(self.compare_gray_versions(pool).await)? {
             let failure = format!("failed to compare gray versions: {error}");
             self.lock_sync_state()
                 .set_failures(FailureCategory::GrayVersions, vec![failure]);
         }
+        let (product, client) = (pool.product, pool.primary_client()?);
         if self.task.is_read_only {
             self.copy_attributes(client).await?;
+        } else if self.services.follow.has_registry_bases() {
+            self.verify_next_configs(last_verified).await;
         }
         self.compare_all_resources(client, product).await
     }

@@ -1,6 +1,6 @@
 //! Executes the sync plans for services: first the local changes, then the remote ones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use futures_util::future::try_join_all;
 
@@ -11,7 +11,7 @@ use super::progress::SyncLoopKind;
 use super::report::PendingRemovals;
 use super::services::{SYNC_MARKER_METADATA_KEY, mark_mirror_as_removed, to_full_instance};
 use super::worker::SyncWorker;
-use super::{SyncEdit, SyncKey, SyncRecord, SyncSide};
+use super::{SyncEdit, SyncKey, SyncRecord};
 use crate::service::base::caller::Caller;
 use client::{Client, Product};
 use domain::follow::{
@@ -24,29 +24,29 @@ use domain::state::NAMING_BATCH_MAX;
 /// An instance synced from the remote registry that must be registered, updated or removed locally.
 type SyncedInstanceChange = (ServiceKey, Endpoint, Option<Registered>);
 /// The last-synced record of an instance, to store or remove.
-type InstanceSyncRecordChange = (ServiceKey, WriteTarget, Endpoint, Option<SyncRecord>);
+type InstanceSyncRecordChange = (ServiceKey, Endpoint, Option<SyncRecord>);
 
 impl SyncWorker {
-    /// Executes the sync plans of services and returns the pending removals. `compared` has the local instances from
-    /// which each plan was computed; `total` is the instance count over all services.
+    /// Executes the sync plans of services and returns the pending removals.
+    /// `total` is the instance count over all services.
     pub(super) async fn execute_plans(
         &self,
         pool: &mut RemoteClientPool,
         mut plans: Vec<(ServiceKey, SyncPlan)>,
-        compared: &BTreeMap<ServiceKey, LocalInstances>,
+
         total: InstanceCounts,
         confirmed: Option<u64>,
     ) -> Result<PendingRemovals> {
         let mut notes = Vec::new();
         for (service, plan) in &mut plans {
             let noted = plan.records.drain(..);
-            notes.extend(noted.map(|(target, at, note)| (service.clone(), target, at, note)));
+            notes.extend(noted.map(|(at, note)| (service.clone(), at, note)));
         }
         self.store_instance_sync_records(notes).await?;
         let removing = self.drop_unconfirmed_removals(&mut plans, total, confirmed);
         let mut copies = Vec::new();
         for (service, plan) in &mut plans {
-            match self.apply_local_changes(service, plan, &compared[service]).await {
+            match self.apply_local_changes(service, plan).await {
                 Ok(()) => copies.extend(
                     plan.copies
                         .drain(..)
@@ -73,17 +73,13 @@ impl SyncWorker {
         total: InstanceCounts,
         confirmed: Option<u64>,
     ) -> PendingRemovals {
-        let (mut gone, mut removed) = (Vec::new(), BTreeMap::<SyncSide, Vec<_>>::new());
+        let mut gone = Vec::new();
         for (service, plan) in &mut *plans {
             gone.extend(
                 plan.stale_copies
                     .drain(..)
                     .map(|(at, effect)| ((service.clone(), at), effect)),
             );
-            for (side, at, effect) in &plan.removed {
-                let place = (service.clone(), at.clone());
-                removed.entry(*side).or_default().push((place, *effect));
-            }
         }
         let (now_ms, mut memory, mut removing) =
             (self.now_ms(), self.lock_sync_state(), PendingRemovals::default());
@@ -92,78 +88,31 @@ impl SyncWorker {
             .copy_removals
             .decide_removals(now_ms, gone, kept, confirmed);
         removing.add(&judged);
-        let kept =
-            (total.persistent as usize).saturating_sub(removed.get(&SyncSide::Local).map_or(0, Vec::len));
-        let mut allowed = BTreeSet::new();
-        for side in [SyncSide::Remote, SyncSide::Local] {
-            let missing = removed.remove(&side).unwrap_or_default();
-            let judged = memory
-                .persistent_removals
-                .side_mut(side)
-                .decide_removals(now_ms, missing, kept, confirmed);
-            removing.add(&judged);
-            allowed.extend(judged.remove);
-        }
         let mut copies = BTreeMap::<ServiceKey, Vec<_>>::new();
         for (service, at) in judged.remove {
             copies.entry(service).or_default().push((at, None));
         }
         for (service, plan) in plans {
             plan.copies.extend(copies.remove(service).unwrap_or_default());
-            plan.removed
-                .retain(|(_, at, _)| allowed.contains(&(service.clone(), at.clone())));
         }
         removing
     }
 
-    /// Applies the local changes of a service sync plan that was computed from `compared`. A persistent
-    /// instance that was edited or deleted since then is left to the next comparison, because the plan would
-    /// undo that change.
-    async fn apply_local_changes(
-        &self,
-        service: &ServiceKey,
-        plan: &SyncPlan,
-        compared: &LocalInstances,
-    ) -> Result<()> {
+    async fn apply_local_changes(&self, service: &ServiceKey, plan: &SyncPlan) -> Result<()> {
         let (registry, caller) = (&self.services.registry, Caller::registry_sync());
-        let is_outdated = |at: &Endpoint| {
-            let current = registry
-                .discovery
-                .with_registry(|registry, _| registry.effective_persistent_instance(service, at));
-            current != compared.effective_persistent_instance(at)
-        };
-        let (mut health, mut outdated) = (Vec::new(), BTreeSet::new());
-        for (at, stored) in &plan.stored {
-            if compared.effective_persistent_instance(at).as_ref() == Some(&stored.instance) {
-                health.push((service.clone(), at.clone(), stored.healthy));
-            } else if is_outdated(at) {
-                outdated.insert(at);
-            } else {
-                let instance = (*stored.instance).clone();
-                let done = registry.register_persistent(
-                    service.clone(),
-                    at.clone(),
-                    instance,
-                    stored.healthy,
-                    &caller,
-                );
-                done.await?;
-                self.record_progress(SyncLoopKind::Instances);
-            }
-        }
-        if !health.is_empty() {
+        if !plan.health.is_empty() {
+            let health = Vec::from_iter(
+                plan.health
+                    .iter()
+                    .map(|(at, healthy)| (service.clone(), at.clone(), *healthy)),
+            );
             registry.store_health(&health, &caller).await?;
             self.record_progress(SyncLoopKind::Instances);
         }
-        for (at, patch) in plan.patches.iter().filter(|(at, _)| !outdated.contains(at)) {
-            let done = registry.patch_instance(service.clone(), at.clone(), patch.clone(), &caller);
-            done.await?;
-        }
-        for (side, at, _) in &plan.removed {
-            if *side == SyncSide::Local && !is_outdated(at) {
-                let done = registry.deregister_persistent(service.clone(), at.clone(), &caller);
-                done.await?;
-            }
+        for (at, patch) in &plan.patches {
+            registry
+                .patch_instance(service.clone(), at.clone(), patch.clone(), &caller)
+                .await?;
         }
         Ok(())
     }
@@ -175,9 +124,7 @@ impl SyncWorker {
         pool: &mut RemoteClientPool,
         mut plans: Vec<(ServiceKey, SyncPlan)>,
     ) -> Result<()> {
-        plans.retain(|(_, plan)| {
-            !(plan.writes.is_empty() && plan.finished_copies.is_empty() && plan.removed.is_empty())
-        });
+        plans.retain(|(_, plan)| !(plan.writes.is_empty() && plan.finished_copies.is_empty()));
         if plans.iter().any(|(_, plan)| !plan.finished_copies.is_empty()) {
             // Wait for heartbeats in flight, which would register the removed instance again.
             drop(self.heartbeat_lock.write().await);
@@ -201,27 +148,14 @@ impl SyncWorker {
             let (mut failure, mut staying) = (None, Vec::new());
             for write in &plan.writes {
                 let result = self.send_remote_write(client, product, service, write).await;
-                // A write that timed out may still take effect.
-                let now_ms = self.now_ms();
-                if write.target == WriteTarget::Persistent
-                    && let Some(state) = self.lock_sync_state().services.get_mut(service)
-                {
-                    state.record_write_sent(now_ms, &write.endpoint);
-                }
                 if let Err(error) = isolate_item_failure(result)? {
                     staying
                         .extend((write.operation == WriteOperation::Deregister).then_some(&write.endpoint));
                     failure = Some(format!("{}: {error}", write.endpoint));
                 }
             }
-            for (side, at, _) in &plan.removed {
-                if *side == SyncSide::Remote {
-                    failure = isolate_item_failure(self.deregister_remote(client, service, at).await)?
-                        .map_or_else(|error| Some(format!("{at}: {error}")), |()| failure);
-                }
-            }
             let gone = plan.finished_copies.iter().filter(|at| !staying.contains(at));
-            ended.extend(gone.map(|at| (service.clone(), WriteTarget::Copy, at.clone(), None)));
+            ended.extend(gone.map(|at| (service.clone(), at.clone(), None)));
             if failure.is_some() {
                 self.lock_sync_state().set_service_failure(service, failure);
             }
@@ -238,10 +172,10 @@ impl SyncWorker {
         write: &RemoteWrite,
     ) -> Result<()> {
         let id = service.namespace_id();
-        let (namespace, is_ephemeral) = (id.as_public_str(), write.target != WriteTarget::Persistent);
+        let namespace = id.as_public_str();
         let is_marked = write.target == WriteTarget::Copy
             && !(write.operation == WriteOperation::Edit && product.has_operator_overrides());
-        let mut one = to_full_instance(service, &write.endpoint, &write.registered, is_ephemeral);
+        let mut one = to_full_instance(service, &write.endpoint, &write.registered);
         if is_marked {
             self.add_sync_marker(&mut one);
         }
@@ -268,42 +202,20 @@ impl SyncWorker {
         Ok(())
     }
 
-    async fn deregister_remote(
-        &self,
-        client: &mut Client,
-        service: &ServiceKey,
-        at: &Endpoint,
-    ) -> Result<()> {
-        let any = Registered {
-            instance: std::sync::Arc::default(),
-            healthy: true,
-        };
-        let (id, one) = (service.namespace_id(), to_full_instance(service, at, &any, false));
-        client.deregister_instance(id.as_public_str(), &one).await?;
-        let now_ms = self.now_ms();
-        let mut memory = self.lock_sync_state();
-        let known = memory.services.entry(service.clone()).or_default();
-        known.record_deregistration(now_ms, at);
-        Ok(())
-    }
-
     /// Stores the last-synced records of instances in the Raft log, then in memory.
     async fn store_instance_sync_records(&self, notes: Vec<InstanceSyncRecordChange>) -> Result<()> {
         let stored = notes
             .iter()
             .cloned()
-            .map(|(service, target, at, note)| match target {
-                WriteTarget::Persistent => (SyncKey::Persistent(service, at), note),
-                WriteTarget::Copy | WriteTarget::Application => (SyncKey::Copy(service, at), note),
-            });
-        self.services.follow.update_sync_records(stored.collect()).await?;
+            .map(|(service, at, note)| (SyncKey::Copy(service, at), note));
+        self.services.follow.store_sync_records(stored.collect()).await?;
         let mut memory = self.lock_sync_state();
-        for (service, target, at, note) in notes {
+        for (service, at, note) in notes {
             memory
                 .services
                 .entry(service)
                 .or_default()
-                .set_sync_record(target, &at, note);
+                .set_sync_record(&at, note);
         }
         Ok(())
     }

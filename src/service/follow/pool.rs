@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use super::error::{Result, SyncError};
 use client::http::{Limits, Route};
-use client::{Client, ClientError, Credentials, Product, Transport};
+use client::{Client, ClientError, Credentials, Product, ServerInfo, Transport};
 use domain::follow::SyncTask;
+use migration::sync::RemoteRegistry;
 
 /// Limits for each request to the remote registry. A heartbeat that exceeded the timeout would arrive too late anyway.
 const REQUEST_LIMITS: Limits = Limits {
@@ -44,6 +45,7 @@ pub(super) struct RemoteClientPool {
     node: usize,
     /// The kind of remote server, such as Nacos or r-nacos. Valid only while connected.
     pub(super) product: Product,
+    info: ServerInfo,
 }
 
 impl RemoteClientPool {
@@ -63,7 +65,9 @@ impl RemoteClientPool {
             };
             attempts -= 1;
             match asked {
-                Ok(product) => (self.product, self.clients) = (product, vec![client]),
+                Ok((product, info)) => {
+                    (self.product, self.info, self.clients) = (product, info, vec![client])
+                }
                 Err(error) => {
                     self.previous_client
                         .take_if(|_| matches!(error, ClientError::NotAllowed(_)));
@@ -88,6 +92,11 @@ impl RemoteClientPool {
             SyncError::NeedsOperator(_) => (self.clients, self.previous_client) = (Vec::new(), None),
             SyncError::Unreachable(_) | SyncError::Transient(_) => {}
         }
+    }
+
+    /// Starts a pass over items whose bases have been read.
+    pub(super) fn remote_registry(&self) -> RemoteRegistry {
+        RemoteRegistry::new(self.product, &self.info)
     }
 
     /// The client for requests that are not spread across the pool.

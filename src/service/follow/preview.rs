@@ -5,19 +5,20 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
+use super::bases::Bases;
 use super::error::Result;
 use super::instances::RemoteServices;
-use super::keys::{config_path, service_path};
-use super::pool::RemoteClientPool;
-use super::remote_configs::{RemoteConfigs, is_synced};
+use super::persistent::PersistentLists;
+use super::remote_configs::RemoteConfigs;
+use super::selection::Listed;
 use super::sync_loop::{SyncContext, SyncedKind};
 use super::worker::{SyncDependencies, SyncWorker};
-use super::{SyncReport, SyncSide, SyncTask};
+use super::{RegistryAddress, SyncOptions, SyncReport, SyncSide, SyncTask};
 use domain::follow::{
-    MAPPING_GROUP, RegistryId, RemoteService, ServiceSyncSnapshot, SyncPlan, SyncStep, WriteOperation,
-    WriteTarget, is_conflict, matching_registries,
+    ItemBase, ItemWrite, RegistryId, RemoteService, ServiceSyncSnapshot, WriteOperation,
+    resembling_registries,
 };
-use domain::model::{Endpoint, NamespaceId, ServiceKey, UnknownNamespace};
+use domain::model::{NamespaceId, ServiceKey, UnknownNamespace};
 use engine::error::Error;
 
 /// The writes that starting a registry sync task would make.
@@ -38,7 +39,7 @@ pub struct Preview {
     pub here: Vec<PlannedWrite>,
     /// Number of local ephemeral instances that will be synced to the remote registry.
     pub copies_there: usize,
-    /// Warnings for requested namespaces that do not exist in the remote registry.
+    /// Warnings about missing namespaces, a copied base and undecided items.
     pub warnings: Vec<String>,
 }
 
@@ -67,57 +68,17 @@ impl Preview {
             is_conflict,
         });
     }
-
-    fn add_instances(
-        &mut self,
-        service: &ServiceKey,
-        plan: &SyncPlan,
-        there: &RemoteService,
-        here: &BTreeSet<&Endpoint>,
-    ) {
-        let mut add = |side, at: &Endpoint, action| {
-            self.add(
-                side,
-                format!("instance {at} of {}", service_path(service)),
-                action,
-                plan.conflicts.contains(at),
-            );
-        };
-        let registered = |target| {
-            plan.writes
-                .iter()
-                .filter(move |it| it.operation == WriteOperation::Register && it.target == target)
-        };
-        for write in registered(WriteTarget::Persistent) {
-            add(
-                SyncSide::Remote,
-                &write.endpoint,
-                write_action_name(there.persistent.contains_key(&write.endpoint)),
-            );
-        }
-        for (at, _) in &plan.stored {
-            add(SyncSide::Local, at, write_action_name(here.contains(at)));
-        }
-        for (side, at, _) in &plan.removed {
-            add(*side, at, "delete");
-        }
-        self.copies_there += registered(WriteTarget::Copy).count();
-    }
 }
 
-fn write_action_name(exists: bool) -> &'static str {
-    if exists { "update" } else { "create" }
-}
-
-/// Compares both registries and returns the writes that the sync would make. Also selects the stored last-synced states
-/// that the task starts from, unless `ignores_base` is set.
+/// Compares both registries and returns the writes that the sync would make. Also returns the registry, with the bases that
+/// it resembles, and its configs.
 pub(super) async fn preview(
     parts: &Arc<SyncDependencies>,
     task: &mut SyncTask,
-    ignores_base: bool,
-) -> Result<Preview> {
-    let mut tools = SyncContext::new(open_worker(parts, task).await?);
-    let listed = list_namespaces(parts, task, &mut tools).await?;
+    options: SyncOptions,
+) -> Result<(Preview, RegistryAddress, RemoteConfigs)> {
+    let mut tools = SyncContext::new(open_worker(parts, task, None).await?);
+    let listed = list_namespaces(parts, task, &mut tools, &mut Vec::new()).await?;
     let names: Vec<_> = listed
         .iter()
         .map(|it| (it.id.as_str(), it.name.as_str()))
@@ -131,40 +92,138 @@ pub(super) async fn preview(
         .collect();
     let created_there = listed.iter().map(|it| NamespaceId::new(&it.id)).collect();
     let theirs = RemoteConfigs::list(&mut tools).await?;
-    if !ignores_base && !task.is_read_only {
-        let mut base = parts.follow.load_last_synced_state().await?;
-        base.retain(|entry| task.includes_namespace(&entry.key.namespace_id()));
-        let addresses: Vec<_> = task.urls().map(RegistryId::from_address).collect();
-        task.bases
-            .extend(matching_registries(&base, &addresses, |key| theirs.md5(key)));
-        task.bases.sort_unstable();
-        task.bases.dedup();
-        // At older feature levels, the last-synced state is kept only while a registry sync task is running.
-        task.bases.retain(|_| parts.follow.supports_last_synced_state());
-        tools.worker = open_worker(parts, task).await?;
-    }
-    let mut tools = tools.for_other_resource_kind();
-    let services = RemoteServices::list(&mut tools).await?;
-    let follower = &tools.worker;
     let mut preview = Preview {
-        has_base: follower.lock_sync_state().has_last_synced_state(),
         warnings,
         ..Preview::default()
     };
-    follower.preview_namespaces(&created_there, &mut preview);
-    follower.preview_configs(&theirs, &mut preview);
-    follower.preview_instances(&services, &tools.pool, &mut preview);
+    let named = select_bases(parts, task, options, &theirs).await?;
+    if !task.is_read_only {
+        let used = if options.ignores_base && parts.follow.state.sync_task().is_none() {
+            RegistryAddress::default()
+        } else {
+            named.clone()
+        };
+        if parts.follow.has_registry_bases() {
+            preview
+                .warnings
+                .extend(parts.follow.select_base(&used).await?.notice());
+        }
+        tools.worker = open_worker(parts, task, Some(used)).await?;
+        tools
+            .worker
+            .lock_sync_state()
+            .namespaces
+            .extend(tools.namespaces.iter().cloned());
+    }
+    let worker = Arc::clone(&tools.worker);
+    let (namespaces, configs) = (
+        worker.namespace_bases().await?,
+        worker.list_configs(&theirs, None).await?,
+    );
+    let (instances, copies_there) = list_all_instances(&mut tools.for_other_resource_kind()).await?;
+    worker.preview_namespaces(&created_there, &namespaces, &mut preview);
+    preview.has_base = namespaces.values().any(|it| it.synced.is_some());
+    for it in configs.iter().chain(&instances) {
+        preview.has_base |= it.bases.own.synced.is_some();
+        worker.preview_item(it, &mut preview);
+    }
     preview.there.sort_unstable();
     preview.here.sort_unstable();
-    Ok(preview)
+    Ok((
+        Preview {
+            copies_there,
+            ..preview
+        },
+        named,
+        theirs,
+    ))
 }
 
-async fn open_worker(parts: &Arc<SyncDependencies>, task: &SyncTask) -> Result<Arc<SyncWorker>> {
+/// Names the registry of a task. At feature level 5, the task also takes over the bases that the registry resembles.
+async fn select_bases(
+    parts: &SyncDependencies,
+    task: &mut SyncTask,
+    options: SyncOptions,
+    theirs: &RemoteConfigs,
+) -> Result<RegistryAddress> {
+    let mut named = RegistryAddress::new(task.urls().next().unwrap_or_default());
+    // The marker config has shown that all these addresses lead to the same registry.
+    named.ids.extend(
+        task.urls()
+            .map(RegistryId::from_address)
+            .chain(parts.follow.state.sync_task().map(|it| it.base_id())),
+    );
+    named.same_as = options.same_as;
+    if options.ignores_base || task.is_read_only || !parts.follow.supports_last_synced_state() {
+        return Ok(named);
+    }
+    let mut base = parts.follow.load_last_synced_state().await?;
+    base.retain(|entry| task.includes_namespace(&entry.key.namespace_id()));
+    let resembles = named
+        .resembles
+        .insert(resembling_registries(&base, |key| theirs.md5(key)));
+    if !parts.follow.has_registry_bases() {
+        let ids = named.ids.iter().chain(&named.same_as).chain(&*resembles);
+        task.bases
+            .extend(ids.filter(|id| base.iter().any(|entry| entry.registry == **id)));
+        task.bases.sort_unstable();
+        task.bases.dedup();
+    }
+    Ok(named)
+}
+
+/// Lists the persistent instances of both sides. Also returns the number of ephemeral ones to mirror remotely.
+pub(super) async fn list_all_instances(
+    context: &mut SyncContext<ServiceKey>,
+) -> Result<(Vec<Listed>, usize)> {
+    let (theirs, worker) = (RemoteServices::list(context).await?, &context.worker);
+    let mut ours = worker.list_local_services();
+    ours.retain(|name, _| worker.task.includes_namespace(&name.namespace_id()));
+    for name in theirs.services.keys() {
+        ours.entry(name.clone()).or_default();
+    }
+    let (rules, now_ms, nothing) = (
+        worker.sync_rules(context.pool.product),
+        worker.now_ms(),
+        RemoteService::default(),
+    );
+    let (mut lists, mut mirrors) = (PersistentLists::default(), 0);
+    lists.confirmed = Some(0);
+    for (name, local) in &ours {
+        let remote = theirs.services.get(name).unwrap_or(&nothing);
+        let mut known = worker.lock_sync_state().services.remove(name).unwrap_or_default();
+        let writes = known
+            .plan_sync(ServiceSyncSnapshot {
+                now_ms,
+                remote,
+                local,
+                rules,
+            })
+            .writes;
+        mirrors += writes
+            .iter()
+            .filter(|it| it.operation == WriteOperation::Register)
+            .count();
+        lists.add(name, remote, local);
+    }
+    Ok((worker.list_persistent(&lists, &BTreeSet::new()).await?, mirrors))
+}
+
+/// Creates a worker for a single comparison, with the base of the task or that for `named`.
+pub(super) async fn open_worker(
+    parts: &Arc<SyncDependencies>,
+    task: &SyncTask,
+    named: Option<RegistryAddress>,
+) -> Result<Arc<SyncWorker>> {
+    let bases = named.map_or_else(
+        || Bases::of_task(&parts.follow, task),
+        |it| Bases::new(&parts.follow, it, Some(task.clone())),
+    );
     let report = parts
         .follow
         .task_and_report()?
         .map_or_else(SyncReport::default, |(_, report)| report);
-    let follower = SyncWorker::open(parts, task.clone(), report, false).await;
+    let follower = SyncWorker::open(parts, bases, task.clone(), report, false).await;
     Ok(follower.ok_or_else(|| {
         Error::Internal("failed to read the last-synced state of the remote registry".to_owned())
     })?)
@@ -175,6 +234,7 @@ pub(super) async fn list_namespaces<K>(
     parts: &SyncDependencies,
     task: &SyncTask,
     tools: &mut SyncContext<K>,
+    failures: &mut Vec<String>,
 ) -> Result<Vec<client::Namespace>> {
     let client = tools.pool.connect(task).await?;
     let created = client.namespaces().await?;
@@ -190,14 +250,19 @@ pub(super) async fn list_namespaces<K>(
         .chain([NamespaceId::default()])
         .collect();
     follower
-        .add_namespaces(client, listed, others.collect(), &mut Vec::new())
+        .add_namespaces(client, listed, others.collect(), failures)
         .await?;
     tools.namespaces = follower.lock_sync_state().namespaces.iter().cloned().collect();
     Ok(created)
 }
 
 impl SyncWorker {
-    fn preview_namespaces(&self, theirs: &BTreeSet<NamespaceId>, preview: &mut Preview) {
+    fn preview_namespaces(
+        &self,
+        theirs: &BTreeSet<NamespaceId>,
+        bases: &BTreeMap<NamespaceId, ItemBase>,
+        preview: &mut Preview,
+    ) {
         let ours: BTreeSet<_> = self
             .services
             .namespaces
@@ -205,7 +270,7 @@ impl SyncWorker {
             .into_iter()
             .map(|one| one.id.clone())
             .collect();
-        let shared = self.lock_report().kept.namespaces.clone();
+
         for id in theirs.symmetric_difference(&ours) {
             let side = if theirs.contains(id) {
                 SyncSide::Local
@@ -214,7 +279,7 @@ impl SyncWorker {
             };
             let is_created = match self.task.is_read_only {
                 true => side == SyncSide::Local,
-                false => !shared.contains(id.as_str()),
+                false => bases.get(id).is_none_or(ItemBase::is_tombstone),
             };
             if is_created && self.task.includes_namespace(id) && !id.is_default() {
                 preview.add(side, format!("namespace {id}"), "create", false);
@@ -222,63 +287,23 @@ impl SyncWorker {
         }
     }
 
-    fn preview_configs(&self, theirs: &RemoteConfigs, preview: &mut Preview) {
-        for key in self.all_configs(theirs) {
-            if !theirs.is_in_synced_namespace(&key) || !is_synced(&key) || self.is_excluded_for_secrets(&key)
-            {
-                continue;
-            }
-            let there = theirs.md5(&key);
-            let here = self.services.configs.state.get(&key).map(|entry| entry.md5);
-            let base = self.lock_sync_state().configs.get(&key).copied();
-            let step = self.task.next_sync_step(there, here, base);
-            let is_merged =
-                key.group() == MAPPING_GROUP && !self.task.is_read_only && there.and(here).is_some();
-            let mut add = |side, action| {
-                let is_conflict = !is_merged && is_conflict(step, there, here, base);
-                preview.add(side, format!("config {}", config_path(&key)), action, is_conflict);
+    fn preview_item(&self, it: &Listed, preview: &mut Preview) {
+        let (decision, item) = (self.predict(it), it.key.to_string());
+        let is_merged =
+            self.is_dubbo_mapping(&it.key) && it.prints.local.is_some() && it.prints.remote.is_some();
+        if decision.base.undecided.is_some() && !is_merged {
+            preview
+                .warnings
+                .push(format!("{item}: {}", migration::sync::UNDECIDED));
+        }
+        for side in [SyncSide::Remote, SyncSide::Local] {
+            let action = match decision.writes[side] {
+                Some(ItemWrite::Create) => "create",
+                Some(ItemWrite::Delete) => "delete",
+                None if !is_merged || decision.is_in_sync() => continue,
+                _ => "update",
             };
-            match step {
-                SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_) if is_merged => {
-                    add(SyncSide::Remote, "update");
-                    add(SyncSide::Local, "update");
-                }
-                SyncStep::CopyTo(SyncSide::Remote) | SyncStep::ResolveConflict(SyncSide::Local) => {
-                    add(SyncSide::Remote, write_action_name(there.is_some()))
-                }
-                SyncStep::CopyTo(SyncSide::Local) | SyncStep::ResolveConflict(SyncSide::Remote) => {
-                    add(SyncSide::Local, write_action_name(here.is_some()))
-                }
-                SyncStep::RemoveFrom(side) => add(side, "delete"),
-                SyncStep::Nothing
-                | SyncStep::MarkInSync(_)
-                | SyncStep::DeleteRecord
-                | SyncStep::LocalOnly => {}
-            }
-        }
-    }
-
-    fn preview_instances(&self, theirs: &RemoteServices, pool: &RemoteClientPool, preview: &mut Preview) {
-        let mut ours: BTreeMap<_, _> = self.list_local_services();
-        ours.retain(|name, _| self.task.includes_namespace(&name.namespace_id()));
-        for name in theirs.services.keys() {
-            ours.entry(name.clone()).or_default();
-        }
-        let (rules, now_ms, nothing) = (
-            self.sync_rules(pool.product),
-            self.now_ms(),
-            RemoteService::default(),
-        );
-        for (name, local) in &ours {
-            let remote = theirs.services.get(name).unwrap_or(&nothing);
-            let mut known = self.lock_sync_state().services.remove(name).unwrap_or_default();
-            let plan = known.plan_sync(ServiceSyncSnapshot {
-                now_ms,
-                remote,
-                local,
-                rules,
-            });
-            preview.add_instances(name, &plan, remote, &local.persistent.keys().collect());
+            preview.add(side, item.clone(), action, decision.conflicts[side] && !is_merged);
         }
     }
 }

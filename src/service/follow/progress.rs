@@ -25,6 +25,7 @@ const URGENT_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum SyncLoopKind {
     Instances,
+    Persistent,
     Configs,
     Heartbeats,
     Finish,

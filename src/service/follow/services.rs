@@ -211,7 +211,6 @@ pub(super) fn to_full_instance(
     service: &ServiceKey,
     endpoint: &Endpoint,
     registered: &Registered,
-    ephemeral: bool,
 ) -> FullInstance {
     let instance = &registered.instance;
     let metadata = instance.metadata.iter();
@@ -224,7 +223,7 @@ pub(super) fn to_full_instance(
         weight: instance.weight,
         healthy: registered.healthy,
         enabled: instance.enabled,
-        ephemeral: Some(ephemeral),
+        ephemeral: Some(true),
         is_copy: false,
         metadata: metadata
             .map(|(name, value)| (name.to_owned(), value.to_owned()))

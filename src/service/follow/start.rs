@@ -9,7 +9,7 @@ use super::{
 };
 use crate::service::base::caller::Caller;
 use client::Client;
-use domain::follow::{SyncEditRejection, normalize_registry_address};
+use domain::follow::{RegistryId, SyncEditRejection, SyncKey, normalize_registry_address};
 use domain::state::Feature;
 use engine::error::{Error, Result};
 
@@ -20,6 +20,8 @@ pub struct SyncOptions {
     pub take_over: bool,
     /// Whether to ignore the last-synced state recorded by earlier imports, exports and registry sync tasks.
     pub ignores_base: bool,
+    /// Another address under which the registry has a base.
+    pub same_as: Option<RegistryId>,
 }
 
 impl SyncDependencies {
@@ -29,7 +31,7 @@ impl SyncDependencies {
     /// Same as [`SyncDependencies::start_sync`].
     pub async fn preview(self: Arc<Self>, mut task: SyncTask, options: SyncOptions) -> Result<Preview> {
         self.follow.validate_task(&mut task, options, true).await?;
-        Ok(Box::pin(preview(&self, &mut task, options.ignores_base)).await?)
+        Ok(Box::pin(preview(&self, &mut task, options)).await?.0)
     }
 
     /// Starts syncing with a remote registry, or changes the options of the running sync.
@@ -45,7 +47,7 @@ impl SyncDependencies {
     ) -> Result<()> {
         self.follow.validate_task(&mut task, options, true).await?;
         if !task.is_read_only {
-            let planned = Box::pin(preview(&self, &mut task, options.ignores_base)).await?;
+            let (planned, named, configs) = Box::pin(preview(&self, &mut task, options)).await?;
             let (url, writes) = (task.redacted_url(), planned.there.len());
             tracing::info!(
                 url,
@@ -54,6 +56,21 @@ impl SyncDependencies {
                 "computed the changes that the initial sync will write to the remote registry"
             );
             self.follow.validate_task(&mut task, options, false).await?;
+            if self.follow.has_registry_bases() {
+                let is_listed =
+                    |key: &SyncKey| matches!(key, SyncKey::Config(key) if configs.md5(key).is_some());
+                let id = self.follow.open_base(&named, is_listed).await?.registry.id;
+                if self.follow.state.sync_task().is_none() {
+                    self.follow
+                        .remove_bases(id, |key| {
+                            options.ignores_base && task.includes_namespace(&key.namespace_id())
+                        })
+                        .await?;
+                    // Earlier commands have reported their conflicts.
+                    self.follow.dismiss_conflicts_of(&task).await?;
+                    task.bases = Vec::from_iter(planned.has_base.then_some(id));
+                }
+            }
         }
         self.follow.apply_sync_edit(SyncEdit::Begin(task), caller).await
     }

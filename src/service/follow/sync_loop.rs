@@ -145,7 +145,7 @@ async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirme
     let worker = Arc::clone(&tools.worker);
     let client = tools.pool.connect(&worker.task).await?;
     worker.verify_sync_ownership(client).await?;
-    tools.namespaces = worker.sync_namespaces(client).await?;
+    tools.namespaces = worker.sync_namespaces(&mut tools.pool).await?;
     let (started, began_ms) = (clock::now(), clock::wall_ms());
     let mut subject = S::list(tools).await?;
     let took = started.elapsed();
@@ -222,7 +222,7 @@ async fn sync_incrementally<S: SyncedKind>(
         if clock::now() >= next_poll {
             let client = tools.pool.primary_client()?;
             follower.verify_sync_ownership(client).await?;
-            if follower.sync_namespaces(client).await? != tools.namespaces {
+            if follower.sync_namespaces(&mut tools.pool).await? != tools.namespaces {
                 return Ok(());
             }
             let polled = subject.poll(tools).await?;

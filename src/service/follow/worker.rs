@@ -2,17 +2,19 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::RwLock;
+use tokio::sync::{Notify, RwLock};
 
 use super::RegistrySync;
+use super::bases::Bases;
 use super::progress::SyncProgress;
 use super::report::SyncReport;
+use super::selection::Backlog;
 use super::sync_state::SyncState;
 use crate::service::ai::resources::AiResources;
 use crate::service::config::Configs;
 use crate::service::namespace::Namespaces;
 use crate::service::naming::ServiceRegistry;
-use domain::follow::{SyncPhase, SyncTask};
+use domain::follow::{SyncKey, SyncPhase, SyncTask};
 use engine::clock;
 
 /// The service-layer components through which the registry sync reads and writes local data.
@@ -34,6 +36,12 @@ pub struct SyncDependencies {
 pub(super) struct SyncWorker {
     pub(super) services: Arc<SyncDependencies>,
     pub(super) task: SyncTask,
+    pub(super) bases: Arc<Bases>,
+    pub(super) config_backlog: tokio::sync::Mutex<Backlog>,
+    /// Wakes the loop that syncs persistent instances.
+    pub(super) has_persistent_lists: Notify,
+    /// Read-locked while an item is written, so that a pause leaves no write pending.
+    pub(super) item_writes: RwLock<()>,
     /// The pending deletions that an operator has just confirmed.
     pub(super) confirmed: ConfirmedRemovals,
     /// Read-locked during each heartbeat. Code that removes mirrored instances takes the write lock to wait
@@ -62,16 +70,21 @@ impl SyncWorker {
     /// at the moment.
     pub(super) async fn open(
         parts: &Arc<SyncDependencies>,
+        bases: Arc<Bases>,
         task: SyncTask,
         before: SyncReport,
         is_confirmed: bool,
     ) -> Option<Arc<SyncWorker>> {
-        let (state, wanted) = (Arc::clone(&parts.follow.state), task.clone());
+        let state = Arc::clone(&parts.follow.state);
         let memory = parts.follow.state_failures.run_blocking(move || {
             let mut memory = SyncState::default();
             let read = state.for_each_sync_record(|about, note| {
-                if wanted.owns_sync_record(&about, note) {
-                    memory.restore_record(about, note);
+                if let SyncKey::Copy(service, at) = about {
+                    memory
+                        .services
+                        .entry(service)
+                        .or_default()
+                        .set_sync_record(&at, Some(note));
                 }
             });
             read.map(|()| memory)
@@ -89,10 +102,6 @@ impl SyncWorker {
             since_ms: clock::wall_ms(),
             ..before
         };
-        report
-            .kept
-            .namespaces
-            .extend(memory.base_namespaces.iter().map(|id| id.as_str().to_owned()));
         if task.phase == SyncPhase::Running {
             report.displaced_by.clear();
         } else {
@@ -104,6 +113,10 @@ impl SyncWorker {
             confirmed,
             sync_state: Mutex::new(memory),
             report: Mutex::new(report),
+            bases,
+            config_backlog: tokio::sync::Mutex::default(),
+            has_persistent_lists: Notify::new(),
+            item_writes: RwLock::default(),
             heartbeat_lock: RwLock::default(),
             comparing_namespaces: tokio::sync::Mutex::default(),
             reporting: tokio::sync::Mutex::default(),

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use client::Attributes;
-use migration::item::{Config, ConfigHistoryEntry, GrayVersionItem, Operation, is_import_message};
+use migration::item::{
+    Config, ConfigHistoryEntry, GrayVersionItem, ItemName, Operation, ReportedAttributes, is_import_message,
+};
 
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::service::base::error_mapping::table_read_error;
@@ -36,79 +38,34 @@ fn describe_differences(
     Some(format!("the local copy differs: {}", differences.join(", ")))
 }
 
-fn config_name(config: &Config) -> RawConfigName<'_> {
+pub(super) fn raw_name(it: &ItemName) -> RawConfigName<'_> {
     RawConfigName {
-        namespace: Some(&config.name.namespace),
-        group: Some(&config.name.group),
-        data_id: Some(&config.name.name),
+        namespace: Some(&it.namespace),
+        group: Some(&it.group),
+        data_id: Some(&it.name),
     }
 }
 
 impl Configs {
     /// MD5 of the config's content; `None` if there is no such config.
-    pub(super) fn content_md5_hex(&self, it: &migration::item::ItemName) -> Option<String> {
-        let name = RawConfigName {
-            namespace: Some(&it.namespace),
-            group: Some(&it.group),
-            data_id: Some(&it.name),
-        };
-        let entry = self.state.get(&name.key().ok()?)?;
+    pub(super) fn content_md5_hex(&self, it: &ItemName) -> Option<String> {
+        let entry = self.state.get(&raw_name(it).key().ok()?)?;
         Some(entry.md5.to_string())
     }
 
     /// The keys of all configs in these namespaces. Blocks the thread.
-    pub(super) fn list_config_names(&self, namespaces: &BTreeSet<String>) -> Vec<migration::item::ItemName> {
+    pub(super) fn list_config_names(&self, namespaces: &BTreeSet<String>) -> Vec<ItemName> {
         let mut names = Vec::new();
         for id in namespaces {
             self.state.for_each_key(&NamespaceId::new(id), |key| {
-                names.push(migration::item::ItemName::new(id, key.group(), key.data_id()));
+                names.push(ItemName::new(id, key.group(), key.data_id()));
             });
         }
         names
     }
 
-    /// Imports a config. A beta version from an earlier import counts as a difference if the source has stopped it.
-    pub(super) async fn import_config(
-        &self,
-        it: Config,
-        options: &ImportOptions,
-    ) -> Result<ItemImportResult> {
-        let (key, has_no_beta) = (config_name(&it).key()?, it.has_no_beta);
-        let done = self.import_stable_version(it, options).await?;
-        let stopped = if has_no_beta {
-            self.imported_beta(&key).await?
-        } else {
-            None
-        };
-        let Some(beta) = stopped else { return Ok(done) };
-        let (outcome, reason) = if options.overwrites {
-            options
-                .write_unless_dry_run(Outcome::Changed, self.remove(key, beta, &options.caller))
-                .await?;
-            (
-                Outcome::Changed,
-                "the beta release is stopped to match the source registry",
-            )
-        } else {
-            (
-                Outcome::Kept,
-                "the beta release was stopped in the source registry but is still active locally",
-            )
-        };
-        let notes = [done.why.as_str(), reason]
-            .into_iter()
-            .filter(|note| !note.is_empty());
-        Ok(ItemImportResult::new(
-            outcome,
-            notes.collect::<Vec<_>>().join("; "),
-        ))
-    }
-
-    /// The beta version of a config, if it was last published by an import.
-    async fn imported_beta(&self, key: &ConfigKey) -> Result<Option<config::VersionSelector>> {
-        if self.beta_version(key).is_none() {
-            return Ok(None);
-        }
+    /// Whether the beta version of a config was last published by an import.
+    pub(super) async fn is_imported_beta(&self, key: &ConfigKey) -> Result<bool> {
         let (state, key) = (Arc::clone(&self.state), key.clone());
         let page = PageRequest {
             number: 1,
@@ -120,23 +77,23 @@ impl Configs {
             .map_err(table_read_error)?;
         let is_beta = |variant: &config::VersionSelector| matches!(variant, config::VersionSelector::Gray { name, .. } if &**name == "beta");
         let newest = changes.items.into_iter().find(|change| is_beta(&change.version));
-        Ok(newest
-            .filter(|change| is_import_message(&change.message))
-            .map(|change| change.version))
+        Ok(newest.is_some_and(|change| is_import_message(&change.message)))
     }
 
-    async fn import_stable_version(
+    pub(super) async fn import_config(
         &self,
         mut it: Config,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
-        let key = config_name(&it).key()?;
+        let key = raw_name(&it.name).key()?;
         let here = self.state.get(&key);
         let known = here.as_ref().map(|entry| Attributes::from(&*entry.attributes));
         // A source that does not provide descriptions must not delete the local ones.
         let wanted = match &known {
-            Some(known) => std::mem::take(&mut it.attributes).with_fallback(known),
-            None => std::mem::take(&mut it.attributes),
+            Some(known) if it.reported != ReportedAttributes::All => {
+                std::mem::take(&mut it.attributes).with_fallback(known)
+            }
+            _ => std::mem::take(&mut it.attributes),
         };
         let wanted = wanted.to_stored_attributes(&it.name.name);
         let here = here.map(|entry| entry.md5).zip(known);
@@ -165,7 +122,7 @@ impl Configs {
         let new = PublishRequest {
             cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
             message: Some(&options.message),
-            ..PublishRequest::with_attributes(config_name(&it), it.content.as_str().into(), &wanted)
+            ..PublishRequest::with_attributes(raw_name(&it.name), it.content.as_str().into(), &wanted)
         };
         let publication = self.prepare_publish(new, &options.caller)?;
         let earlier = history
@@ -182,7 +139,7 @@ impl Configs {
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
         let config = &it.config;
-        let key = config_name(config).key()?;
+        let key = raw_name(&config.name).key()?;
         let here = self.state.gray_version(&key, &it.variant);
         let is_other_rule = here.as_ref().is_some_and(|gray| {
             let rule = &gray.rule;
@@ -215,7 +172,7 @@ impl Configs {
                 expression: &it.rule.expression,
                 priority: it.rule.priority,
             }),
-            ..PublishRequest::with_attributes(config_name(config), config.content.as_str().into(), &wanted)
+            ..PublishRequest::with_attributes(raw_name(&config.name), config.content.as_str().into(), &wanted)
         };
         let publication = self.prepare_publish(new, &options.caller)?.mark_as_imported();
         let warning = self.publish(publication, &options.caller).await?;

@@ -20,11 +20,13 @@ use super::{ImportOptions, Importer, ItemImportResult};
 use crate::service::base::dependencies::SharedDependencies;
 use crate::service::base::node::ThisNode;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
+use domain::follow::resembling_registries;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::shutdown::Shutdown;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
-use migration::item::{Item, SourceEvent};
+use migration::item::{Item, SkippedItem, SourceEvent};
+use migration::last_synced::source_md5s;
 use migration::report::Report;
 use migration::source::SourceError;
 
@@ -269,9 +271,7 @@ impl ImportJob {
     ) -> std::result::Result<(), String> {
         let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
         let is_running = source.is_running_server();
-        let base = importer
-            .follow
-            .load_last_synced_state()
+        let options = &Box::pin(self.open_base(importer, node, &source, wanted, options.clone()))
             .await
             .map_err(|error| error.to_string())?;
         let reading = Box::pin(source.read(wanted, node, sender));
@@ -288,23 +288,57 @@ impl ImportJob {
         if !self.dry_run {
             self.compare_config_contents(importer).await?;
         }
-        if let Some(registry) = options
-            .registry
-            .filter(|_| !self.dry_run && read.is_ok() && taken.is_ok())
-        {
-            let aliases =
-                migration::last_synced::previous_source_ids(&base, &self.progress().batcher.report.md5s);
-            importer
-                .follow
-                .merge_last_synced_states(&aliases, registry)
-                .await
-                .map_err(|error| error.to_string())?;
-        }
         taken?;
         match read {
             Ok(()) | Err(SourceError::Stopped) => Ok(()),
             Err(error) => Err(error.to_string()),
         }
+    }
+
+    /// Selects the sync base of the source. If other registries have one, the source is read once more to compare it.
+    async fn open_base(
+        &self,
+        importer: &Importer,
+        node: &ThisNode,
+        source: &ImportSource,
+        wanted: &ImportFilter,
+        mut options: ImportOptions,
+    ) -> Result<ImportOptions> {
+        let (follow, Some(named)) = (&importer.sync.follow, &mut options.registry) else {
+            return Ok(options);
+        };
+        let (mut base, mut resembles) = (follow.load_last_synced_state().await?, Vec::new());
+        base.retain(|it| {
+            it.registry != named.id() && wanted.includes_namespace(it.key.namespace_id().as_str())
+        });
+        if !base.is_empty() {
+            let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
+            let (read, md5s) = tokio::join!(
+                Box::pin(source.clone().read(wanted, node, sender)),
+                source_md5s(receiver)
+            );
+            read.map_err(|error| Error::Invalid(error.to_string()))?;
+            resembles = resembling_registries(&base, |key| *md5s.get(key)?);
+        }
+        named.resembles = Some(resembles.clone());
+        match Arc::clone(follow)
+            .describe_base(named.clone(), !self.dry_run, false)
+            .await?
+        {
+            Some(selected) => {
+                options.since = Some(selected.revision);
+                if let Some(notice) = selected.notice {
+                    self.progress().batcher.report.add_skipped(SkippedItem {
+                        what: "sync base".to_owned(),
+                        why: notice,
+                        is_failure: false,
+                    });
+                }
+            }
+            None if self.dry_run => {}
+            None => follow.merge_last_synced_states(&resembles, named.clone()).await?,
+        }
+        Ok(options)
     }
 
     /// Reports the configs that exist only on this server, in the namespaces in which the source has configs.
@@ -321,7 +355,7 @@ impl ImportJob {
                 .collect();
             ids.into_iter().cloned().collect()
         };
-        let here = tokio::task::spawn_blocking(move || importer.configs.list_config_names(&ids));
+        let here = tokio::task::spawn_blocking(move || importer.sync.configs.list_config_names(&ids));
         let here = here.await.map_err(|error| error.to_string())?;
         self.progress().batcher.report.add_target_only_configs(here);
         Ok(())
@@ -332,7 +366,7 @@ impl ImportJob {
         let importer = Arc::clone(importer);
         let mut report = self.progress().batcher.report.clone_for_comparison();
         let compared = tokio::task::spawn_blocking(move || {
-            report.compare_with_target(|name| importer.configs.content_md5_hex(name));
+            report.compare_with_target(|name| importer.sync.configs.content_md5_hex(name));
             report.differing.unwrap_or_default()
         });
         let mut differing = compared.await.map_err(|error| error.to_string())?;

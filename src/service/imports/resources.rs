@@ -11,7 +11,10 @@ impl Importer {
         it: ExportedAiVersion,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
-        let differences = self.resources.differing_fields(&it, Some(Md5::of(&it.content)))?;
+        let differences = self
+            .sync
+            .resources
+            .differing_fields(&it, Some(Md5::of(&it.content)))?;
         let differences = differences.map(|all| match all.is_empty() {
             true => String::new(),
             false => format!("the local copy differs: {}", all.join(", ")),
@@ -21,6 +24,7 @@ impl Importer {
             ImportStep::Write(outcome) => outcome,
         };
         match self
+            .sync
             .resources
             .import_version(it, options.overwrites, &options.caller)
             .await

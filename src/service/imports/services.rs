@@ -3,18 +3,19 @@
 use std::collections::BTreeMap;
 
 use client::{ClusterSettings, ServiceSettings};
-use migration::item::{Instance, ItemName, Service};
+use migration::item::{Instance, Item, ItemName, Service};
+use migration::sync::Snapshot;
 
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::service::naming::lists::{ServiceDescription, default_cluster_metadata};
 use crate::service::naming::{
     NewInstance, ServiceName, ServiceRegistry, admin, check_cluster, check_metadata,
 };
-use domain::model::ServiceKey;
+use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{ClusterMetadata, Metadata, ServiceMetadata};
 use engine::error::Result;
 
-fn parse_service_key(name: &ItemName) -> Result<ServiceKey> {
+pub(super) fn parse_service_key(name: &ItemName) -> Result<ServiceKey> {
     ServiceName {
         namespace: Some(&name.namespace),
         group: Some(&name.group),
@@ -47,6 +48,31 @@ struct ComparedServiceSettings {
 }
 
 impl ComparedServiceSettings {
+    fn into_service(self, like: &Service) -> Service {
+        let pairs = |all: &Metadata| {
+            all.iter()
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .collect()
+        };
+        let cluster = |it: ClusterMetadata| ClusterSettings {
+            checker: it.checker.to_string(),
+            check_port: it.check_port,
+            use_instance_port: it.use_instance_port,
+            metadata: pairs(&it.metadata),
+        };
+        Service {
+            protect_threshold: self.protect_threshold,
+            metadata: pairs(&self.metadata),
+            selector: self.selector,
+            clusters: self
+                .clusters
+                .into_iter()
+                .map(|(name, it)| (name, cluster(it)))
+                .collect(),
+            ..like.clone()
+        }
+    }
+
     fn from_description(here: ServiceDescription) -> ComparedServiceSettings {
         let clusters = here
             .clusters
@@ -129,6 +155,21 @@ impl ServiceRegistry {
         Ok(done)
     }
 
+    /// Reduces a service to the settings that this server supports. Returns the local ones, unless they are the
+    /// defaults, and a warning for each unsupported part.
+    pub(super) fn comparable_service(&self, it: &mut Service) -> Result<(Option<Snapshot>, Vec<String>)> {
+        let (supported, notes) = self.supported_settings(it.clone())?;
+        let local = self
+            .describe(&it.name.service_key())
+            .map(ComparedServiceSettings::from_description);
+        let local = local.filter(|local| *local != ComparedServiceSettings::default() || *local == supported);
+        *it = supported.into_service(it);
+        Ok((
+            local.map(|local| Item::Service(local.into_service(it)).into()),
+            notes,
+        ))
+    }
+
     /// The service settings that this server supports, and a warning for each unsupported part.
     fn supported_settings(&self, it: Service) -> Result<(ComparedServiceSettings, Vec<String>)> {
         let mut notes = Vec::new();
@@ -163,12 +204,7 @@ impl ServiceRegistry {
         Ok(normalize_cluster_metadata(&set))
     }
 
-    pub(super) async fn import_instance(
-        &self,
-        it: Instance,
-        options: &ImportOptions,
-    ) -> Result<ItemImportResult> {
-        let service = parse_service_key(&it.name)?;
+    pub(super) fn validate_instance(&self, it: Instance) -> Result<(Endpoint, domain::naming::Instance)> {
         let new = NewInstance {
             ip: it.ip.into(),
             port: it.port,
@@ -177,7 +213,16 @@ impl ServiceRegistry {
             enabled: Some(it.enabled),
             metadata: to_metadata(it.metadata),
         };
-        let (endpoint, instance) = new.validate(self.metadata_length_max())?;
+        new.validate(self.metadata_length_max())
+    }
+
+    pub(super) async fn import_instance(
+        &self,
+        it: Instance,
+        options: &ImportOptions,
+    ) -> Result<ItemImportResult> {
+        let (service, healthy) = (parse_service_key(&it.name)?, it.healthy);
+        let (endpoint, instance) = self.validate_instance(it)?;
         let here = self.instance(&service, &endpoint).ok();
         let differences = here.map(|here| match *here.instance == instance {
             true => String::new(),
@@ -186,8 +231,7 @@ impl ServiceRegistry {
         match options.decide_step(differences) {
             ImportStep::Skip(done) => Ok(done),
             ImportStep::Write(outcome) => {
-                let write =
-                    self.register_persistent(service, endpoint, instance, it.healthy, &options.caller);
+                let write = self.register_persistent(service, endpoint, instance, healthy, &options.caller);
                 options.write_unless_dry_run(outcome, write).await
             }
         }

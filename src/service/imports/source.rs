@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::io::{BufReader, Read, Seek as _};
+use std::sync::Arc;
 
 use tokio::sync::mpsc::Sender;
 
@@ -21,15 +22,17 @@ use migration::source::{Result, SourceError, read_blocking};
 const BACKUP_SIZE_LIMITS: [usize; 4] = [1 << 30, 1 << 28, 1 << 26, 1 << 24];
 
 /// A source registry, or a file exported from one.
+#[derive(Clone)]
 pub struct ImportSource(ImportSourceKind);
 
+#[derive(Clone)]
 enum ImportSourceKind {
     /// A running registry server, read through its API.
     LiveServer(Box<Route>, Credentials, SourceProduct),
     /// A running r-nacos that returns an export file for this backup token.
     Backup(Box<Route>, String),
     /// An r-nacos export file.
-    File(Box<dyn Read + Send>),
+    File(Arc<dyn Fn() -> Box<dyn Read + Send> + Send + Sync>),
 }
 
 impl fmt::Display for ImportSource {
@@ -72,8 +75,8 @@ impl ImportSource {
     }
 
     /// Creates a source that reads an r-nacos export file.
-    pub fn from_file(file: impl Read + Send + 'static) -> ImportSource {
-        ImportSource(ImportSourceKind::File(Box::new(file)))
+    pub fn from_file(file: impl Read + Clone + Send + Sync + 'static) -> ImportSource {
+        ImportSource(ImportSourceKind::File(Arc::new(move || Box::new(file.clone()))))
     }
 
     /// Whether the source is a running server, which lists all its configs.
@@ -122,7 +125,7 @@ impl ImportSource {
                 .await
             }
             ImportSourceKind::File(file) => {
-                read_blocking(out, move |each| read_export_file(BufReader::new(file), each)).await
+                read_blocking(out, move |each| read_export_file(BufReader::new(file()), each)).await
             }
         }
     }

@@ -385,6 +385,16 @@ async fn check_sync_routes(api: &mut ValidatingClient, remote: &TestServer) {
     api.call_with_body("updateSyncBase", "", json!([entry])).await;
     api.call("getSyncBase", "").await;
     api.call(
+        "selectSyncBase",
+        "source=old&resembles=0000000000000001&items=true",
+    )
+    .await;
+    api.call("openSyncBase", "source=old").await;
+    api.call_with_body("updateItemBases", "source=old", json!({}))
+        .await;
+    api.call("listUndecidedItems", "").await;
+    api.call("resolveUndecidedItems", "keep=ours&all=true").await;
+    api.call(
         "mergeSyncBases",
         "source=http://127.0.0.1:1&aliases=0000000000000001",
     )

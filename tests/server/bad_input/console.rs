@@ -185,6 +185,34 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         "/v3/console/rnacos/follow/plan",
         vec![missing_param_case("url")],
     );
+    let (registry, undecided) = (
+        "/v3/console/rnacos/follow/registry",
+        "/v3/console/rnacos/follow/undecided",
+    );
+    for method in ["GET", "PUT"] {
+        row(
+            method,
+            registry,
+            vec![
+                case("source=a&resembles=x", 400, "invalid registry ID"),
+                case("source=a&sameAs=b", 400, "has no sync base"),
+            ],
+        );
+    }
+    row(
+        "POST",
+        registry,
+        vec![case("source=a", 400, "invalid update of a sync base")],
+    );
+    row("GET", undecided, vec![]);
+    row(
+        "PUT",
+        undecided,
+        vec![
+            case("keep=both&all=true", 400, "`ours` or `theirs`"),
+            case("keep=ours", 400, "item"),
+        ],
+    );
     let base = "/v3/console/rnacos/follow/base";
     row("GET", base, vec![]);
     row(

@@ -33,6 +33,9 @@ pub(crate) enum FollowCommand {
         /// one side as new.
         #[arg(long)]
         ignore_base: bool,
+        /// Address under which the same registry was imported, synced or exported to before, such as its database.
+        #[arg(long, value_name = "ADDRESS")]
+        same_as: Option<String>,
         #[command(flatten)]
         server: ConnectionArgs,
     },
@@ -70,6 +73,11 @@ pub(crate) enum FollowCommand {
         #[command(flatten)]
         server: ConnectionArgs,
     },
+    /// List the undecided items of a sync, import or export, or choose a side for them.
+    ///
+    /// An item is undecided if it cannot be known which registry changed it. Neither side is overwritten until you
+    /// choose one. A running sync then copies that side; otherwise, repeat the import or export.
+    Resolve(ResolveArgs),
     /// Stop the sync and remove the synced copies of ephemeral instances.
     ///
     /// If clients still use the remote registry, or the two sides differ, the command reports this and changes nothing.
@@ -80,6 +88,24 @@ pub(crate) enum FollowCommand {
         #[command(flatten)]
         server: ConnectionArgs,
     },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+pub(crate) struct ResolveArgs {
+    /// Items as they are listed, such as prod/DEFAULT_GROUP/app.yaml.
+    #[arg(value_name = "ITEM", group = "selection", requires = "keep")]
+    pub(crate) items: Vec<String>,
+    /// Choose the side for all undecided items.
+    #[arg(long, group = "selection", requires = "keep")]
+    pub(crate) all: bool,
+    /// Registry whose version is kept.
+    #[arg(long, value_enum, requires = "selection")]
+    pub(crate) keep: Option<ConflictWinner>,
+    /// Include only the items of the registry at this address [default: all].
+    #[arg(long, value_name = "ADDRESS")]
+    pub(crate) registry: Option<String>,
+    #[command(flatten)]
+    pub(crate) server: ConnectionArgs,
 }
 
 /// The remote registry to sync with.

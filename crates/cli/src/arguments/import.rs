@@ -192,6 +192,9 @@ pub(crate) struct MigrationOptions {
     /// Also revert changes and deletions that occurred only in the target since the last import, `follow` or export.
     #[arg(long)]
     pub(crate) ignore_base: bool,
+    /// Address under which the same registry was imported, synced or exported to before, such as its database.
+    #[arg(long, value_name = "ADDRESS")]
+    pub(crate) same_as: Option<String>,
     /// Exclude users, roles and permissions.
     #[arg(long)]
     pub(crate) without_users: bool,

@@ -76,6 +76,10 @@ impl Accounts {
         if it.action.chars().all(|action| self.grants_permission(it, action)) {
             return Ok(Outcome::Equal.into());
         }
+        if it.is_regular_expression() && !self.server_info.is_rnacos() {
+            let reason = "Nacos would read this resource as a regular expression, and grant other access than rnacos does";
+            return Ok(ItemImportResult::new(Outcome::Refused, reason));
+        }
         let has_role = self.added_roles.contains(&it.role)
             || self.roles.iter().any(|row| row["role"] == it.role.as_str());
         if !self.users.is_empty() && !has_role {

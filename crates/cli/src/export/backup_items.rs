@@ -112,6 +112,7 @@ fn to_past_change(row: &ConfigHistoryRow) -> Result<ConfigHistoryEntry> {
 fn to_config_item(detail: &EntryWithAuthor, history: Vec<ConfigHistoryEntry>) -> Config {
     let entry = &detail.entry;
     Config {
+        reported: migration::item::ReportedAttributes::All,
         name: to_config_name(&entry.key),
         content: String::from_utf8_lossy(&entry.content).into_owned(),
         attributes: Attributes::from(&*entry.attributes),

@@ -3,53 +3,47 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Address, Client, ClientError, Version};
-use domain::follow::SyncKey;
-use domain::model::Md5;
+use client::{Client, ClientError, Product, ServerInfo, Version};
+use domain::follow::{ItemWrite, SyncKey};
+use domain::seeded::{self, Bug};
 use migration::batcher::ImportFilter;
-use migration::item::{Item, ItemName, SkippedItem, SourceEvent};
-use migration::last_synced::{md5_of_instance, sync_key_and_md5};
+use migration::item::{Item, SkippedItem, SourceEvent};
 use migration::live_server::{self, SourceProduct};
-use migration::report::{ItemImportResult, Outcome, Report};
+use migration::report::{ItemImportResult, Report};
+use migration::sync::{RemoteRegistry, item_name, sync_key};
 use tokio::sync::mpsc;
 
 use super::READ_AHEAD_ITEMS;
 use super::accounts::normalize_default_namespace;
-use super::target::remote_config_md5;
-use crate::last_synced::LastSyncedState;
+use super::synced::{Clients, SyncedExport};
+use super::target::add_result;
+use crate::Failure;
 
-/// The configs, instances and other items that exist in the exporting cluster.
+const ONLY_IN_TARGET: &str = "exists only in the target";
+
+/// The configs, instances and other items that were read from the exporting cluster.
 #[derive(Default)]
 pub(super) struct LocalItems {
     names: BTreeSet<String>,
-    /// Key and MD5 of each local item, by label, for recording the last-synced state.
-    subjects: BTreeMap<String, (SyncKey, Md5)>,
+    keys: BTreeSet<SyncKey>,
+    /// Whether any read has failed.
+    pub(super) is_incomplete: bool,
 }
 
 /// The two servers and the options for a scan for remote-only items.
 pub(super) struct RemoteOnlyScan<'a> {
-    pub(super) source_client: &'a mut Client,
-    pub(super) target_client: &'a mut Client,
-    pub(super) base: &'a mut LastSyncedState,
+    /// With `prunes`, the reads from the source must be linearizable.
+    pub(super) clients: Clients,
+    pub(super) pass: &'a SyncedExport<'a>,
     pub(super) kind: SourceProduct,
     /// Whether configs, betas and persistent instances that were deleted locally are also deleted remotely.
     pub(super) prunes: bool,
-    pub(super) dry_run: bool,
 }
 
 impl LocalItems {
     pub(super) fn add(&mut self, item: &Item) {
         self.names.extend(canonical_item_names(item));
-        // For a config that uses secrets, the target has the content with their values, so its MD5 must not be stored
-        // in the last-synced state.
-        if !matches!(item, Item::Config(config) if !config.attributes.secret_versions.is_empty()) {
-            self.subjects
-                .extend(sync_key_and_md5(item).map(|subject| (item.label(), subject)));
-        }
-    }
-
-    pub(super) fn sync_key_and_md5(&self, label: &str) -> Option<&(SyncKey, Md5)> {
-        self.subjects.get(label)
+        self.keys.extend(sync_key(item));
     }
 
     fn contains(&self, item: &Item) -> bool {
@@ -81,146 +75,144 @@ impl RemoteOnlyScan<'_> {
         ours: &LocalItems,
         wanted: &ImportFilter,
         report: &mut Report,
-    ) -> Result<(), ClientError> {
+    ) -> Result<(), Failure> {
         let (sender, mut receiver) = mpsc::channel(READ_AHEAD_ITEMS);
         // Only names are needed, so ciphertexts are not requested.
         let (mut reader, kind, wanted) = (
-            self.target_client.clone(),
+            self.clients.target.clone(),
             self.kind,
             wanted.clone().with_decryption(true),
         );
         let reading = async move { live_server::read_live_server(&mut reader, kind, &wanted, &sender).await };
         // Deletions are deferred to the end, because they would shift the pages of the lists.
         let collecting = async {
-            let mut surplus = Vec::new();
+            let (mut surplus, mut unread) = (Vec::new(), Vec::new());
             while let Some(found) = receiver.recv().await {
-                if let SourceEvent::Item(mut item) = found
-                    && !ours.contains(&item)
-                {
-                    if let Item::Config(it) = &mut item {
-                        it.content = String::new();
+                match found {
+                    SourceEvent::Item(item) if !ours.contains(&item) => {
+                        surplus.push((sync_key(&item), item.label()))
                     }
-                    surplus.push(item);
+                    SourceEvent::Skipped(it) if it.is_failure && !ours.names.contains(&it.what) => {
+                        unread.push(it)
+                    }
+                    _ => {}
                 }
             }
-            surplus
+            (surplus, unread)
         };
-        let (read, surplus) = tokio::join!(Box::pin(reading), collecting);
-        if read.is_ok() {
-            let theirs = surplus.iter().filter_map(|item| Some(sync_key_and_md5(item)?.0));
-            let existing: BTreeSet<_> = theirs
-                .chain(ours.subjects.values().map(|(about, _)| about.clone()))
-                .collect();
-            self.base.retain(|about| existing.contains(about));
-        }
-        if let Err(error) = read {
+        let (read, (surplus, unread)) = tokio::join!(Box::pin(reading), collecting);
+        let is_unsafe =
+            (ours.is_incomplete || self.pass.base.is_unavailable()) && !seeded::is_enabled(Bug::PruneUnread);
+        let not_pruned = "nothing is deleted in the target, because this cluster could not be read completely or has no quorum";
+        for why in read
+            .err()
+            .map(|error| error.to_string())
+            .into_iter()
+            .chain((is_unsafe && self.prunes).then(|| not_pruned.to_owned()))
+        {
+            let what = "scan for items that exist only in the target registry".to_owned();
             report.add_skipped(SkippedItem {
-                what: "scan for items that exist only in the target registry".to_owned(),
-                why: error.to_string(),
+                what,
+                why,
                 is_failure: self.prunes,
             });
         }
-        for item in surplus {
-            self.report_or_prune_item(&item, report).await?;
+        for it in unread {
+            report.add_target_only_item(it.what, &it.why);
+        }
+        // A list can miss an item, so those with a base are read individually.
+        let known = self
+            .pass
+            .base
+            .items
+            .iter()
+            .filter(|(key, it)| !it.own.is_tombstone() && !ours.keys.contains(key));
+        let mut labels = BTreeMap::from_iter(known.map(|(key, _)| (key.clone(), None)));
+        for (key, label) in surplus {
+            match key.filter(|key| is_pruned_kind(key) && !is_unsafe) {
+                Some(key) => drop(labels.insert(key, Some(label))),
+                None => report.add_target_only_item(
+                    label,
+                    if is_unsafe {
+                        "was not found in the source"
+                    } else {
+                        ONLY_IN_TARGET
+                    },
+                ),
+            }
+        }
+        for (key, label) in labels
+            .into_iter()
+            .filter(|(key, _)| is_pruned_kind(key) && !is_unsafe)
+        {
+            let label = label.unwrap_or_else(|| key.to_string());
+            match Box::pin(self.prune(&key)).await {
+                Ok(Finding::Nothing) => {}
+                Ok(Finding::Kept(reason)) => report.add_target_only_item(label, reason),
+                Ok(Finding::Result(done)) => report.add(label, done),
+                // This cluster rejects some names that Nacos allows.
+                Err(ClientError::Refused(reason))
+                    if !self.prunes || !self.pass.base.items.contains_key(&key) =>
+                {
+                    report.add_target_only_item(label, &reason);
+                }
+                Err(error) => add_result(report, label, Err(error))?,
+            }
         }
         Ok(())
     }
 
-    async fn report_or_prune_item(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
-        let reason = match self.deletion_status(item).await? {
-            DeletionStatus::None => "exists only in the target",
-            DeletionStatus::Conflict => {
-                "conflict: deleted in the source and changed in the target; kept in the target"
-            }
-            DeletionStatus::DeletedLocally if !self.prunes => {
-                "deleted in the source; use --prune to delete it in the target"
-            }
-            DeletionStatus::DeletedLocally => return self.delete(item, report).await,
+    /// Deletes an item from the target if only this cluster has deleted it, and still does not have it.
+    async fn prune(&mut self, key: &SyncKey) -> client::Result<Finding> {
+        let (Clients { source, target }, pass) = (&mut self.clients, self.pass);
+        let mut item = pass.compare(target, key, None).await?;
+        let is_gray = matches!(key, SyncKey::Gray(..));
+        let uses_history = match key {
+            SyncKey::Config(_) => !pass.base.has_any || pass.ignores_base,
+            _ => is_gray && !pass.base.knows_gray_versions && item.stored.revision == 0,
         };
-        report.add_target_only_item(item.label(), reason);
-        Ok(())
-    }
-
-    /// Determines from the last-synced state whether this cluster has deleted an item. Falls back to the config history
-    /// for beta versions, which have no last-synced state, and for all configs if no such state was recorded.
-    async fn deletion_status(&mut self, item: &Item) -> Result<DeletionStatus, ClientError> {
-        let base = sync_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
-        let is_unchanged = match (item, base) {
-            (Item::Config(it), Some((_, agreed))) => {
-                match self.target_client.get_config(it.name.key()).await? {
-                    Some(there) => remote_config_md5(&there, [agreed]) == agreed,
-                    None => true,
-                }
+        if uses_history
+            && newest_change(source, item_name(key).key(), is_gray)
+                .await?
+                .is_some_and(|it| it.operation == "D")
+        {
+            item = pass.decide(key, item.items, true);
+        }
+        let this_cluster = RemoteRegistry::new(Product::Own, &ServerInfo::default());
+        if !seeded::is_enabled(Bug::PruneUnread) && this_cluster.read(source, key).await.known()?.is_some() {
+            return Ok(Finding::Nothing);
+        }
+        let is_deleted = item.decision.writes.remote == Some(ItemWrite::Delete);
+        if item.decision.hold.is_some() || (is_deleted && self.prunes) {
+            let note = "deleted from the target registry to match the source";
+            return pass
+                .apply(&mut self.clients, &item, note, false)
+                .await
+                .map(Finding::Result);
+        }
+        pass.record_comparison(&item);
+        Ok(match item.items.remote {
+            None => Finding::Nothing,
+            _ if is_deleted => Finding::Kept("deleted in the source; use --prune to delete it in the target"),
+            _ if item.decision.conflicts.local => {
+                Finding::Kept("conflict: deleted in the source and changed in the target; kept in the target")
             }
-            (Item::Instance(it), Some((_, agreed))) => md5_of_instance(it) == agreed,
-            (Item::Config(it), None) if !self.base.exists() => {
-                return self.deletion_from_history(&it.name, false).await;
-            }
-            (Item::Variant(it), _) if it.variant == "beta" => {
-                return self.deletion_from_history(&it.config.name, true).await;
-            }
-            _ => return Ok(DeletionStatus::None),
-        };
-        Ok(if is_unchanged {
-            DeletionStatus::DeletedLocally
-        } else {
-            DeletionStatus::Conflict
+            _ => Finding::Kept(ONLY_IN_TARGET),
         })
-    }
-
-    async fn deletion_from_history(
-        &mut self,
-        name: &ItemName,
-        is_variant: bool,
-    ) -> Result<DeletionStatus, ClientError> {
-        let newest = newest_change(self.source_client, name.key(), is_variant).await?;
-        let is_deleted = newest.is_some_and(|change| change.operation == "D");
-        Ok(if is_deleted {
-            DeletionStatus::DeletedLocally
-        } else {
-            DeletionStatus::None
-        })
-    }
-
-    async fn delete(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
-        let deleted = match item {
-            _ if self.dry_run => Ok(()),
-            Item::Config(it) => self.target_client.delete_config(it.name.key()).await,
-            Item::Variant(it) => self.target_client.stop_beta(it.config.name.key()).await,
-            Item::Instance(it) => {
-                let (ip, port) = (it.ip.as_str(), it.port.to_string());
-                self.target_client
-                    .deregister_persistent(it.name.key(), Address { ip, port: &port })
-                    .await
-            }
-            _ => return Ok(()),
-        };
-        let done = match deleted {
-            Ok(()) => {
-                if let Some((about, _)) = sync_key_and_md5(item).filter(|_| !self.dry_run) {
-                    self.base.update(about, None);
-                }
-                ItemImportResult::new(
-                    Outcome::Changed,
-                    "deleted from the target registry to match the source",
-                )
-            }
-            Err(error @ ClientError::Unreachable(_)) => return Err(error),
-            Err(error) => ItemImportResult::new(Outcome::Refused, error.to_string()),
-        };
-        report.add(item.label(), done);
-        Ok(())
     }
 }
 
-/// Why an item of the target registry does not exist in this cluster.
-enum DeletionStatus {
-    /// As far as is known, the item never existed locally.
-    None,
-    /// The item was deleted locally.
-    DeletedLocally,
-    /// The item was deleted locally and changed remotely.
-    Conflict,
+fn is_pruned_kind(key: &SyncKey) -> bool {
+    matches!(key, SyncKey::Config(_) | SyncKey::Persistent(..))
+        || matches!(key, SyncKey::Gray(_, name) if **name == *"beta")
+}
+
+/// What is reported for an item that was not exported.
+enum Finding {
+    /// Neither side has it, or it was created during the export.
+    Nothing,
+    Kept(&'static str),
+    Result(ItemImportResult),
 }
 
 /// Returns the newest change of a config, or of its gray versions, in the local history.

@@ -29,6 +29,17 @@ pub(crate) fn output(report: &Report, json: bool, is_dry_run: bool) -> Output {
     Output::text(report_text(report, is_dry_run))
 }
 
+/// Prints the conflicts of a command that fails before it has a report. Its next run would find these items equal.
+pub(crate) fn print_conflicts(report: &Report) {
+    for (item, it) in report
+        .items()
+        .iter()
+        .filter(|(_, it)| it.why.starts_with("conflict"))
+    {
+        engine::terminal::print_error(sanitize_line(&format!("{item}: {}", it.why)));
+    }
+}
+
 /// Formats the items, one per line, and their counts.
 fn report_text(report: &Report, is_dry_run: bool) -> String {
     let mut text = String::new();

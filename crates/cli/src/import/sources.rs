@@ -1,5 +1,6 @@
 //! Import sources.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
@@ -9,10 +10,12 @@ use crate::Failure;
 use crate::arguments::import::RemoteRegistryArgs;
 use client::http::{Route, Tls, Url};
 use client::{Client, ClientError, Credentials, TlsFiles, Transport};
-use domain::model::without_credentials;
+use domain::follow::LastSyncedEntry;
+use domain::model::{ConfigKey, Md5, without_credentials};
 use migration::archive::read_archive;
 use migration::batcher::ImportFilter;
 use migration::item::SourceEvent;
+use migration::last_synced::{remote_md5s, source_md5s};
 use migration::live_server::{self, SourceProduct};
 use migration::r_nacos::{fetch_backup, read_data_dir, read_export_file, read_file};
 use migration::source::{SourceError, read_blocking};
@@ -130,6 +133,29 @@ impl ImportOrigin {
         Ok(())
     }
 
+    /// The MD5s of the source's configs, for a comparison with `bases`.
+    pub(super) async fn config_md5s(
+        &self,
+        wanted: &ImportFilter,
+        bases: &[LastSyncedEntry],
+    ) -> Result<BTreeMap<ConfigKey, Option<Md5>>, Failure> {
+        if bases.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        if let ImportOrigin::LiveServer(route, login, _) = self {
+            let mut client = Client::new(Transport::with_route((**route).clone(), login.clone())?);
+            // A rejected login must not look like a registry without configs.
+            let listed = async {
+                client.namespaces().await?;
+                remote_md5s(&mut client, bases).await
+            };
+            return listed.await.map_err(|error| self.failure(error.into()));
+        }
+        let (sender, receiver) = tokio::sync::mpsc::channel(super::READ_AHEAD_ITEMS);
+        let (read, md5s) = tokio::join!(Box::pin(self.read(wanted, sender)), source_md5s(receiver));
+        read.map(|()| md5s)
+    }
+
     /// Sends all items to `out`, or stops early if the receiver is dropped.
     pub(super) async fn read(&self, wanted: &ImportFilter, out: Sender<SourceEvent>) -> Result<(), Failure> {
         let read = match self {
@@ -169,16 +195,21 @@ impl ImportOrigin {
         match read {
             // If the importing task has closed the channel, that task reports the cause.
             Ok(()) | Err(SourceError::Stopped) => Ok(()),
-            Err(error @ SourceError::Client(ClientError::NotAllowed(_))) => Err(Failure::Failed(format!(
-                "{self}: {error}; specify a user of the remote server with --remote-user and RNACOS_REMOTE_PASSWORD"
-            ))),
-            Err(error) => {
-                let (place, reason) = (self.to_string(), error.to_string());
-                // File errors already start with the file name.
-                let reason = reason.strip_prefix(&format!("{place}: ")).unwrap_or(&reason);
-                Err(Failure::Failed(format!("{place}: {reason}")))
-            }
+            Err(error) => Err(self.failure(error)),
         }
+    }
+
+    fn failure(&self, error: SourceError) -> Failure {
+        let (place, reason) = (self.to_string(), error.to_string());
+        // File errors already start with the file name.
+        let reason = reason.strip_prefix(&format!("{place}: ")).unwrap_or(&reason);
+        let hint = match error {
+            SourceError::Client(ClientError::NotAllowed(_)) => {
+                "; specify a user of the remote server with --remote-user and RNACOS_REMOTE_PASSWORD"
+            }
+            _ => "",
+        };
+        Failure::Failed(format!("{place}: {reason}{hint}"))
     }
 }
 

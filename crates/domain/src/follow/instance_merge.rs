@@ -107,21 +107,6 @@ impl InstanceMergeState {
         }
     }
 
-    /// Whether both registries have set one field to different values, so that [`InstanceMergeState::merge`]
-    /// discards one of them.
-    pub(super) fn is_conflict(&self, here: &Instance, there: &Instance) -> bool {
-        let Some(base) = &self.base else { return false };
-        let names = here.metadata.iter().chain(there.metadata.iter());
-        let mut fields = names
-            .map(|(name, _)| Field::Metadata(name))
-            .chain([Field::Weight, Field::Enabled]);
-        fields.any(|field| {
-            let is_sent = |side| self.sent.iter().any(|sent| field.has_equal_value(sent, side));
-            let is_changed = |side| !field.has_equal_value(side, base) && !is_sent(side);
-            !field.has_equal_value(here, there) && is_changed(here) && is_changed(there)
-        })
-    }
-
     /// Merges the current local and remote values, and returns the instance that both registries must have.
     pub(super) fn merge(&mut self, here: &Arc<Instance>, there: &Arc<Instance>) -> Arc<Instance> {
         let base = self.base.take().unwrap_or_else(|| Arc::clone(there));
@@ -201,11 +186,6 @@ impl InstanceMergeState {
         Some(attempt)
     }
 
-    /// Restarts the timeout for a write to appear in the remote instance list. Called when the write is sent.
-    pub(super) fn record_write_sent(&mut self, now_ms: u64) {
-        self.sent_ms = now_ms;
-    }
-
     /// Returns the writes that the remote instance list has not confirmed yet.
     pub(super) fn unconfirmed_writes(&self) -> &[Arc<Instance>] {
         &self.sent
@@ -218,7 +198,7 @@ impl InstanceMergeState {
 }
 
 /// Returns the instance override patches that turn `before` into `after`.
-pub(super) fn diff_as_patches(before: &Instance, after: &Instance) -> Vec<OverridePatch> {
+pub fn diff_as_patches(before: &Instance, after: &Instance) -> Vec<OverridePatch> {
     let given = after.metadata.iter();
     let given: Metadata = given
         .filter(|(name, value)| before.metadata.get(name) != Some(value))

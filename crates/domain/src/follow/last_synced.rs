@@ -1,10 +1,8 @@
-//! The last-synced state: the MD5s of a config, persistent instance or namespace when it was last in sync between this
-//! cluster and a remote registry. Import, live sync (`rnacos follow`) and export share the same sync state records, so
-//! each of them can detect which side has changed since any of them last ran.
+//! Recognizes a remote registry, by its address or by the MD5s that its configs had when they were last synced.
 
 use std::collections::BTreeMap;
 
-use super::{LastSyncedMd5Pair, SyncKey};
+use super::{Sides, SyncKey};
 use crate::model::{ConfigKey, Md5, without_credentials};
 
 /// Identifies the registry of a sync state record by a hash of its address. The hash is persisted, so it must
@@ -58,6 +56,9 @@ pub struct LastSyncedEntry {
     pub registry: RegistryId,
 }
 
+/// The MD5s of an item when both sides were last in sync. This is all that feature level 5 stores of a base.
+pub type LastSyncedMd5Pair = Sides<Md5>;
+
 impl LastSyncedMd5Pair {
     /// The last-synced state of a namespace, which records only that it existed in both registries.
     pub const NAMESPACE_EXISTS: LastSyncedMd5Pair = LastSyncedMd5Pair::with_same_md5(Md5([0; 16]));
@@ -71,15 +72,13 @@ impl LastSyncedMd5Pair {
     }
 }
 
-/// Selects the stored registry IDs that refer to the registry at `addresses`. `md5_there` returns the MD5s of
-/// that registry's configs.
+/// Returns the registries of whose configs most are unchanged in a remote registry, the closest first. `md5_there`
+/// returns the MD5s of that registry's configs.
 ///
-/// Nacos has no cluster ID, and one registry can be reached through its nodes, a load balancer or its database. So
-/// another ID also matches if most of its configs are unchanged in the remote registry. An unrelated or empty registry
-/// fails that test, so its missing configs are not mistaken for deletions.
-pub fn matching_registries(
+/// Nacos has no cluster ID, and one registry can be reached through its nodes, a load balancer or its database. A copy
+/// passes this test too, so it never proves that two registries are the same.
+pub fn resembling_registries(
     base: &[LastSyncedEntry],
-    addresses: &[RegistryId],
     md5_there: impl Fn(&ConfigKey) -> Option<Md5>,
 ) -> Vec<RegistryId> {
     let mut majorities = BTreeMap::<RegistryId, i64>::new();
@@ -93,8 +92,9 @@ pub fn matching_registries(
             };
         }
     }
-    majorities.retain(|id, majority| addresses.contains(id) || *majority > 0);
-    majorities.into_keys().collect()
+    let mut closest = Vec::from_iter(majorities.into_iter().filter(|(_, majority)| *majority > 0));
+    closest.sort_by_key(|(_, majority)| -majority);
+    closest.into_iter().map(|(id, _)| id).collect()
 }
 
 #[cfg(test)]
@@ -113,24 +113,19 @@ mod tests {
     }
 
     #[test]
-    fn registry_is_recognized_by_address_or_unchanged_configs() {
-        let (database, node) = (
-            RegistryId::from_address("db:3306/nacos"),
-            RegistryId::from_address("node"),
-        );
+    fn registry_is_recognized_by_unchanged_configs() {
+        let database = RegistryId::from_address("db:3306/nacos");
         let md5 = Md5::of(b"content");
         let base = ["a", "b", "c"].map(|data_id| LastSyncedEntry {
             key: SyncKey::Config(ConfigKey::new(&NamespaceId::default(), "g", data_id)),
             md5s: LastSyncedMd5Pair::with_same_md5(md5),
             registry: database,
         });
-        let matching = |address, present: &[&str]| {
-            matching_registries(&base, &[address], |key| {
-                present.contains(&key.data_id()).then_some(md5)
-            })
+        let matching = |present: &[&str]| {
+            resembling_registries(&base, |key| present.contains(&key.data_id()).then_some(md5))
         };
-        assert_eq!(matching(node, &["a", "b"]), [database]);
-        assert_eq!(matching(node, &["a"]), []);
-        assert_eq!(matching(database, &[]), [database]);
+        assert_eq!(matching(&["a", "b"]), [database]);
+        assert_eq!(matching(&["a"]), []);
+        assert_eq!(matching(&[]), []);
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::instance_merge::diff_as_patches;
-use super::{LastSyncedMd5Pair, Registered, RemovalEffect, SyncRecord, SyncSide};
+use super::{LastSyncedMd5Pair, Registered, RemovalEffect, SyncRecord};
 use crate::model::{Endpoint, Md5};
 use crate::naming::{Instance, LocalInstances, OverridePatch};
 
@@ -56,8 +56,6 @@ impl RemoteService {
 pub struct SyncRules {
     /// Whether writes to the remote registry are disabled.
     pub is_read_only: bool,
-    /// The registry that wins if a persistent instance initially exists in both registries.
-    pub conflict_winner: SyncSide,
     /// Whether the remote registry stores operator edits separately from registrations, as Nacos 2 and 3 do.
     pub keeps_edits: bool,
     /// Whether persistent instances take their health from the remote registry instead of local health checks.
@@ -84,8 +82,6 @@ pub enum WriteTarget {
     Copy,
     /// An instance that its application registered remotely.
     Application,
-    /// A persistent instance.
-    Persistent,
 }
 
 /// The operation of a remote write.
@@ -120,23 +116,19 @@ pub struct RemoteWrite {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SyncPlan {
     /// Sync state records to store in or delete from the replicated state.
-    pub records: Vec<(WriteTarget, Endpoint, Option<SyncRecord>)>,
-    /// Persistent instances to register locally.
-    pub stored: Vec<(Endpoint, Registered)>,
+    pub records: Vec<(Endpoint, Option<SyncRecord>)>,
+    /// Changed health statuses of persistent instances, to store locally.
+    pub health: Vec<(Endpoint, bool)>,
     /// Instance overrides to apply in this cluster.
     pub patches: Vec<(Endpoint, OverridePatch)>,
     /// Local mirrors of remote instances to register, or to remove immediately.
     pub copies: Vec<(Endpoint, Option<Registered>)>,
     /// Local mirrors of remote instances to remove, subject to the mass-removal safeguards.
     pub stale_copies: Vec<(Endpoint, RemovalEffect)>,
-    /// Persistent instances to remove from the given registry, subject to the mass-removal safeguards.
-    pub removed: Vec<(SyncSide, Endpoint, RemovalEffect)>,
     /// Write requests to the remote registry.
     pub writes: Vec<RemoteWrite>,
     /// Mirrored instances in the remote registry that are no longer tracked once the writes are done.
     pub finished_copies: Vec<Endpoint>,
-    /// Persistent instances that both registries have changed.
-    pub conflicts: Vec<Endpoint>,
     /// The reason why the service cannot be synced, if any.
     pub skip_reason: Option<&'static str>,
     /// Number of instances that applications registered remotely.

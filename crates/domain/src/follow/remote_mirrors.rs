@@ -265,11 +265,8 @@ impl MirroredInstance {
         if self.record.is_none()
             || (there.as_ref() == Some(&here) && self.record != Some(last_synced_record(&here)))
         {
-            plan.records.push((
-                WriteTarget::Copy,
-                endpoint.clone(),
-                Some(last_synced_record(&here)),
-            ));
+            plan.records
+                .push((endpoint.clone(), Some(last_synced_record(&here))));
         }
         // The mirrored instance can have heartbeat settings if an operator edit preserved them, or if rnacos
         // 0.3 registered it.

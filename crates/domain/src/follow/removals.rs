@@ -39,6 +39,8 @@ pub enum RemovalEffect {
     /// The remote registry removed the instance without a restart, so its own clients no longer receive the instance
     /// either.
     Observed,
+    /// Only a copied base says that the remote registry ever had the item.
+    Unverified,
 }
 
 /// Guards one registry against mass removal of configs or instances by tracking pending and recent removals.
@@ -109,18 +111,24 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         let certain: Vec<K> = certain.map(|(thing, _)| thing).collect();
         let is_lost = |effect: RemovalEffect| effect != RemovalEffect::Replaced;
         let lost_now = missing.iter().filter(|(_, effect)| is_lost(*effect)).count();
-        let is_confirmed = confirmed.is_some_and(|confirmed| lost_now as u64 <= confirmed);
         let lost = lost_now + self.recent.iter().map(|removed| removed.lost).sum::<usize>();
         let together = missing.len() + self.recent.iter().map(|removed| removed.count).sum::<usize>();
         let is_most = lost > 1 && lost * 2 > kept + lost;
         let is_much = together > 1 && together * 10 > kept + together;
+        let needs_operator = |effect| (is_most && is_lost(effect)) || effect == RemovalEffect::Unverified;
+        let held = missing
+            .iter()
+            .filter(|(_, effect)| needs_operator(*effect))
+            .count();
+        let covers = |count: usize| confirmed.is_some_and(|confirmed| count as u64 <= confirmed);
         let before = std::mem::take(&mut self.waiting);
         let (mut remove, mut lost, mut needs_confirmation) = (Vec::new(), 0, 0);
         for (thing, effect) in missing {
             let since_ms = before.get(&thing).copied().unwrap_or(now_ms);
             let is_listed_again = confirmed.is_some() && now_ms - since_ms >= REMOVAL_DELAY_MS;
             let is_sure = is_listed_again || !(is_much || effect == RemovalEffect::EmptiesService);
-            let needs_operator = is_most && is_lost(effect);
+            let needs_operator = needs_operator(effect);
+            let is_confirmed = covers(if needs_operator { held } else { lost_now });
             if (is_confirmed && is_lost(effect)) || (is_sure && !needs_operator) {
                 lost += usize::from(is_lost(effect));
                 remove.push(thing);

@@ -1,12 +1,11 @@
 //! The sync state of one service, and the comparison of its local and remote sides.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::local_mirrors::LocalInstanceMirrors;
-use super::persistent_instances::PersistentSyncStates;
-use super::plan::{ServiceSyncSnapshot, SyncPlan, WriteTarget};
+use super::plan::{ServiceSyncSnapshot, SyncPlan};
 use super::remote_mirrors::RemoteInstanceMirrors;
-use super::{Registered, RemovalEffect, SyncRecord, SyncSide};
+use super::{Registered, RemovalEffect, SyncRecord};
 use crate::model::Endpoint;
 
 /// Reason reported for a service that is not synced because its instance types differ.
@@ -18,7 +17,8 @@ const MIXED_INSTANCE_TYPES_REASON: &str =
 pub struct ServiceSyncState {
     remote: RemoteInstanceMirrors,
     local: LocalInstanceMirrors,
-    persistent: PersistentSyncStates,
+    /// The last remote health status of each persistent instance that both sides agreed on.
+    health: BTreeMap<Endpoint, bool>,
     /// ID of the remote registry session in which the service was last read.
     session_id: Option<u64>,
     /// Instances that were missing remotely when the current remote session began. They may have been lost in
@@ -46,27 +46,34 @@ impl ServiceSyncState {
             self.remote.plan_sync(sides, &sorted, &mut plan);
         }
         self.local.plan_sync(sides, &sorted, &self.remote, &mut plan);
-        if there.ephemeral.is_empty() && here.clients.is_empty() {
-            self.persistent.plan_sync(sides, &mut plan);
+        if sides.rules.copies_health {
+            self.plan_health(sides, &mut plan);
         }
         self.mark_observed_removals(there.session_id, &mut plan);
-        self.is_removing = !(plan.stale_copies.is_empty() && plan.removed.is_empty());
+        self.is_removing = !plan.stale_copies.is_empty();
         plan
+    }
+
+    /// Copies changes of the remote health status. A status that an operator has set locally stays until then.
+    fn plan_health(&mut self, sides: ServiceSyncSnapshot<'_>, plan: &mut SyncPlan) {
+        let before = std::mem::take(&mut self.health);
+        for (at, there) in &sides.remote.persistent {
+            let Some(here) = sides.local.persistent.get(at) else {
+                continue;
+            };
+            let is_changed = before.get(at) != Some(&there.healthy) || sides.rules.is_read_only;
+            match is_changed && here.healthy != there.healthy {
+                true => plan.health.push((at.clone(), there.healthy)),
+                false => drop(self.health.insert(at.clone(), there.healthy)),
+            }
+        }
     }
 
     /// Marks the removals that the remote registry performed within one uninterrupted session.
     fn mark_observed_removals(&mut self, contact: Option<u64>, plan: &mut SyncPlan) {
         let is_unbroken = contact.is_some() && std::mem::replace(&mut self.session_id, contact) == contact;
-        let copies = plan
-            .stale_copies
-            .iter_mut()
-            .map(|(endpoint, effect)| (endpoint, effect));
-        let persistent = plan
-            .removed
-            .iter_mut()
-            .filter(|(side, ..)| *side == SyncSide::Local);
         let before = std::mem::take(&mut self.missing_at_session_start);
-        for (endpoint, effect) in copies.chain(persistent.map(|(_, endpoint, effect)| (endpoint, effect))) {
+        for (endpoint, effect) in &mut plan.stale_copies {
             match is_unbroken && !before.contains(endpoint) {
                 true => *effect = RemovalEffect::Observed,
                 false => drop(self.missing_at_session_start.insert(endpoint.clone())),
@@ -76,23 +83,8 @@ impl ServiceSyncState {
 
     /// Loads the sync state record of an instance from the replicated state. Called on startup, and after a
     /// record from a plan is stored.
-    pub fn set_sync_record(&mut self, target: WriteTarget, endpoint: &Endpoint, note: Option<SyncRecord>) {
-        match target {
-            WriteTarget::Persistent => self.persistent.set_sync_record(endpoint, note),
-            WriteTarget::Copy | WriteTarget::Application => self.remote.set_sync_record(endpoint, note),
-        }
-    }
-
-    /// Records when the planned remote write of a persistent instance was actually sent, which can be long after
-    /// planning in a slow sync cycle. If the write's tracking expired before the remote registry listed the instance,
-    /// the instance would count as new and undo a local deletion.
-    pub fn record_write_sent(&mut self, now_ms: u64, endpoint: &Endpoint) {
-        self.persistent.record_write_sent(now_ms, endpoint);
-    }
-
-    /// Records that a persistent instance was deregistered remotely. It stays listed for a short time.
-    pub fn record_deregistration(&mut self, now_ms: u64, endpoint: &Endpoint) {
-        self.persistent.record_deregistration(now_ms, endpoint);
+    pub fn set_sync_record(&mut self, endpoint: &Endpoint, note: Option<SyncRecord>) {
+        self.remote.set_sync_record(endpoint, note);
     }
 
     /// Returns the instances that were copied to the remote registry and need heartbeats.
@@ -108,21 +100,16 @@ impl ServiceSyncState {
 
     /// Whether the service must be compared again, even if nothing changes.
     pub fn has_pending_work(&self) -> bool {
-        self.is_removing
-            || self.remote.has_pending_work()
-            || self.local.has_pending_work()
-            || self.persistent.has_pending_work()
+        self.is_removing || self.remote.has_pending_work() || self.local.has_pending_work()
     }
 
     /// Whether the remote service must also be read again, because a write is about to become visible.
     pub fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
-        self.remote.has_recent_unconfirmed_write(now_ms)
-            || self.local.has_recent_unconfirmed_write(now_ms)
-            || self.persistent.has_recent_unconfirmed_write(now_ms)
+        self.remote.has_recent_unconfirmed_write(now_ms) || self.local.has_recent_unconfirmed_write(now_ms)
     }
 
     /// Whether this state can be dropped without loss, provided that the service has no instances.
     pub fn is_empty(&self) -> bool {
-        !self.has_pending_work() && self.remote.is_empty() && self.persistent.is_empty()
+        !self.has_pending_work() && self.remote.is_empty() && self.health.is_empty()
     }
 }

@@ -1,6 +1,6 @@
 //! The replicated state of a sync with a remote registry, which lets any node resume the sync.
 
-use super::{LastSyncedMd5Pair, Registered, RegistryId, SyncSide, SyncStep, compare, compare_read_only};
+use super::{ItemBase, KnownRegistry, LastSyncedMd5Pair, Registered, RegistryId, SyncSide};
 use crate::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey, without_credentials};
 
 /// Maximum length in bytes of each option of a registry sync task, and of its progress report.
@@ -83,16 +83,12 @@ impl SyncTask {
         self.is_read_only && self.includes_namespace(namespace)
     }
 
-    /// Returns the sync action for a config or a persistent instance; see [`compare`] and [`compare_read_only`].
-    pub fn next_sync_step(
-        &self,
-        theirs: Option<Md5>,
-        ours: Option<Md5>,
-        agreed: Option<LastSyncedMd5Pair>,
-    ) -> SyncStep {
-        match self.is_read_only {
-            true => compare_read_only(theirs, ours, agreed),
-            false => compare(theirs, ours, agreed, self.conflict_winner),
+    /// The address ID under which the bases are stored from feature level 6. Those of a replica end with the task.
+    pub fn base_id(&self) -> RegistryId {
+        if self.is_read_only {
+            RegistryId::CURRENT_SYNC_TASK
+        } else {
+            self.registry_id()
         }
     }
 
@@ -161,14 +157,74 @@ pub enum SyncKey {
     Copy(ServiceKey, Endpoint),
     /// The ID of a synced namespace. Requires feature level 5.
     Namespace(NamespaceId),
+    /// A gray version, by config and name. Requires feature level 6.
+    Gray(ConfigKey, Box<str>),
+    /// The settings of a service. Requires feature level 6.
+    Service(ServiceKey),
+}
+
+/// The items whose bases are read.
+#[derive(Clone, Debug)]
+pub enum SyncKeyRange {
+    /// All items.
+    All,
+    /// All configs.
+    Configs,
+    /// All namespaces.
+    Namespaces,
+    /// The persistent instances of one service, or of all.
+    Instances(Option<ServiceKey>),
+    /// A single item.
+    One(SyncKey),
+}
+
+impl SyncKeyRange {
+    /// Whether an item is in the range.
+    pub fn contains(&self, key: &SyncKey) -> bool {
+        match (self, key) {
+            (SyncKeyRange::All, _)
+            | (SyncKeyRange::Configs, SyncKey::Config(_))
+            | (SyncKeyRange::Namespaces, SyncKey::Namespace(_)) => true,
+            (SyncKeyRange::Instances(of), SyncKey::Persistent(service, _)) => {
+                of.as_ref().is_none_or(|it| it == service)
+            }
+            (SyncKeyRange::One(one), key) => one == key,
+            _ => false,
+        }
+    }
+}
+
+impl std::fmt::Display for SyncKey {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let id = self.namespace_id();
+        match self {
+            SyncKey::Config(key) => write!(f, "config {id}/{}/{}", key.group(), key.data_id()),
+            SyncKey::Gray(key, name) => write!(f, "variant {name} of {id}/{}/{}", key.group(), key.data_id()),
+            SyncKey::Persistent(it, at) | SyncKey::Copy(it, at) => {
+                write!(f, "instance {at} of {id}/{}/{}", it.group(), it.name())
+            }
+            SyncKey::Service(it) => write!(f, "service {id}/{}/{}", it.group(), it.name()),
+            SyncKey::Namespace(_) => write!(f, "namespace {id}"),
+        }
+    }
 }
 
 impl SyncKey {
+    /// Whether feature level 5 has a base for this kind of item.
+    pub fn has_level_5_base(&self) -> bool {
+        matches!(
+            self,
+            SyncKey::Config(_) | SyncKey::Persistent(..) | SyncKey::Namespace(_)
+        )
+    }
+
     /// Returns the namespace of the synced object.
     pub fn namespace_id(&self) -> NamespaceId {
         match self {
-            SyncKey::Config(key) => key.namespace_id(),
-            SyncKey::Persistent(service, _) | SyncKey::Copy(service, _) => service.namespace_id(),
+            SyncKey::Config(key) | SyncKey::Gray(key, _) => key.namespace_id(),
+            SyncKey::Persistent(service, _) | SyncKey::Copy(service, _) | SyncKey::Service(service) => {
+                service.namespace_id()
+            }
             SyncKey::Namespace(id) => id.clone(),
         }
     }
@@ -226,23 +282,6 @@ impl SyncRecord {
             SyncRecord::RemoteCopy => RegistryId::CURRENT_SYNC_TASK,
         }
     }
-
-    /// Returns the sync state record that replaces `before`. A conflict stays recorded across later changes until an
-    /// operator has reviewed it.
-    #[must_use]
-    pub fn preserve_conflict(self, before: Option<SyncRecord>) -> SyncRecord {
-        match (self, before) {
-            (
-                SyncRecord::InSync {
-                    md5s,
-                    loser_md5: None,
-                    ..
-                },
-                Some(SyncRecord::InSync { loser_md5, .. }),
-            ) => SyncRecord::for_current_task(md5s, loser_md5),
-            (note, _) => note,
-        }
-    }
 }
 
 /// A change to the registry sync task or its per-object sync state.
@@ -264,9 +303,23 @@ pub enum SyncEdit {
     /// Deletes the registry sync task. All mirrored instances must have been removed and, below feature level
     /// 5, all sync state records.
     End,
+    /// Replaces or removes the bases of items. The batch size limit of naming commands applies.
+    PutBases(RegistryId, Vec<(SyncKey, Option<ItemBase>)>),
+    /// Adds or replaces a registry that has a base.
+    PutRegistry(KnownRegistry),
+    /// Removes a registry from that list.
+    RemoveRegistry(RegistryId),
 }
 
 impl SyncEdit {
+    /// Whether the change concerns bases by registry, which rnacos 0.5 does not support.
+    pub fn requires_feature_level_6(&self) -> bool {
+        matches!(
+            self,
+            SyncEdit::PutBases(..) | SyncEdit::PutRegistry(_) | SyncEdit::RemoveRegistry(_)
+        )
+    }
+
     /// Whether the change requires feature level 4, which rnacos 0.3 does not support.
     pub fn requires_feature_level_4(&self) -> bool {
         matches!(self, SyncEdit::Begin(task) if task.requires_feature_level_4())

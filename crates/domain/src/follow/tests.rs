@@ -10,26 +10,14 @@ use crate::naming::{Instance, LocalInstances};
 
 #[test]
 fn conflict_record_survives_config_change() {
-    let md5 = |byte| Md5([byte; 16]);
-    let note = |both, loser_md5| SyncRecord::InSync {
-        registry: super::RegistryId::CURRENT_SYNC_TASK,
-        md5s: LastSyncedMd5Pair {
-            remote: md5(both),
-            local: md5(both),
-        },
-        loser_md5,
+    let synced = |byte| Some(Sides::both(Fingerprint::from(Md5([byte; 16]))));
+    let base = ItemBase {
+        synced: synced(1),
+        conflict: Some(Md5([7; 16])),
+        ..ItemBase::default()
     };
-    let loser_md5 = Some(note(1, Some(md5(7))));
-    assert_eq!(note(2, None).preserve_conflict(loser_md5), note(2, Some(md5(7))));
-    assert_eq!(
-        note(2, Some(md5(8))).preserve_conflict(loser_md5),
-        note(2, Some(md5(8)))
-    );
-    assert_eq!(
-        note(2, None).preserve_conflict(Some(note(1, None))),
-        note(2, None)
-    );
-    assert_eq!(note(2, None).preserve_conflict(None), note(2, None));
+    assert_eq!(base.with_synced(synced(2)).conflict, base.conflict);
+    assert_eq!(base.with_synced(None).conflict, None);
 }
 
 #[test]
@@ -146,51 +134,6 @@ fn synced_instance_replaces_stale_one_and_omits_heartbeat_settings() {
 }
 
 #[test]
-fn persistent_instance_disabled_before_first_sync_stays_disabled() {
-    let (mut there, mut here) = (RemoteService::default(), LocalInstances::default());
-    there
-        .persistent
-        .insert(endpoint(), registered_instance(true, &[]));
-    here.persistent.insert(endpoint(), registered_instance(true, &[]));
-    here.overrides.entry(endpoint()).or_default().enabled = Some(false);
-    let plan = compute_plan(&mut ServiceSyncState::default(), &there, &here);
-    let writes = plan
-        .writes
-        .iter()
-        .map(|it| (it.operation, it.registered.instance.enabled));
-    assert_eq!(
-        Vec::from_iter(writes),
-        [(WriteOperation::Register, false), (WriteOperation::Edit, false)]
-    );
-    assert_eq!(plan.patches, []);
-}
-
-#[test]
-fn write_sent_late_does_not_undo_local_deletion() {
-    let (mut remote, mut here) = (RemoteService::default(), LocalInstances::default());
-    let mut state = ServiceSyncState::default();
-    here.persistent.insert(endpoint(), registered_instance(true, &[]));
-    assert_eq!(compute_plan(&mut state, &remote, &here).writes.len(), 1);
-    here.persistent.clear();
-    state.record_write_sent(60_000, &endpoint());
-    let mut compare = |now_ms, remote: &RemoteService| {
-        state.plan_sync(ServiceSyncSnapshot {
-            now_ms,
-            remote,
-            local: &here,
-            rules: SyncRules::default(),
-        })
-    };
-    // The first list after the write does not contain the instance yet.
-    assert_eq!(compare(60_010, &remote).stored.len(), 0);
-    remote
-        .persistent
-        .insert(endpoint(), registered_instance(true, &[]));
-    let plan = compare(61_000, &remote);
-    assert_eq!((plan.stored.len(), plan.removed.len()), (0, 1));
-}
-
-#[test]
 fn remote_health_change_of_persistent_instance_is_copied() {
     let (mut there, mut here, mut memory) = (
         RemoteService::default(),
@@ -202,8 +145,8 @@ fn remote_health_change_of_persistent_instance_is_copied() {
             .persistent
             .insert(endpoint(), registered_instance(theirs, &[]));
         here.persistent.insert(endpoint(), registered_instance(ours, &[]));
-        let stored = compute_plan(&mut memory, &there, &here).stored;
-        stored.first().map(|(_, stored)| stored.healthy)
+        let stored = compute_plan(&mut memory, &there, &here).health;
+        stored.first().map(|(_, healthy)| *healthy)
     };
     assert_eq!(stored(false, true), Some(false));
     assert_eq!(stored(false, false), None);

@@ -1,262 +1,304 @@
-//! Three-way comparison: detects which side has changed since both were last in sync.
+//! Decides which side of an item to write. Import, export and the sync all use [`decide`].
 //!
-//! Timestamps are never compared, because the clocks of two registries differ and an imported config carries
-//! the time of its import. Instead, the MD5s of both registries are recorded whenever the sides are in sync.
+//! Timestamps are never compared, because the clocks of two registries differ. Each field is compared with its base.
 
-use crate::model::Md5;
+use super::fingerprint::{EMPTY, NO_CONTENT, UNCERTAIN, digest};
+use super::{Field, Fingerprint, ItemBase, KnownBases, Sides, SyncSide, Synced};
+use crate::seeded::{self, Bug};
 
-/// Reason reported for a config or instance that exists only locally; see [`SyncStep::LocalOnly`].
+/// Reason reported for an item of a read-only namespace that exists only locally.
 pub const LOCAL_ONLY_REASON: &str = "this config or instance exists only in the local cluster; it is kept, but cannot \
     be changed while the namespace is a read-only copy";
 
-/// One of the two registries.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum SyncSide {
-    /// The remote registry.
-    #[default]
-    Remote,
-    /// This cluster.
-    Local,
+/// How long an unconfirmed remote write may still become visible, in milliseconds: the request timeout of the sync,
+/// plus the delay of instance lists.
+pub const IN_FLIGHT_MS: u64 = 12_000;
+
+/// How an item is merged.
+#[derive(Clone, Copy, Debug)]
+pub struct MergeRules {
+    /// The side that wins if both have changed a field.
+    pub winner: SyncSide,
+    /// The kind of command.
+    pub mode: MergeMode,
+    /// Whether undecided items can be stored and resolved, which requires feature level 6.
+    pub can_defer: bool,
+    /// The current Unix time in milliseconds.
+    pub now_ms: i64,
 }
 
-/// The last-synced state: the MD5s of both registries when they were last in sync. The two can differ,
-/// because a server may hash the content in another encoding.
+/// The kind of command that merges an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LastSyncedMd5Pair {
-    /// The MD5 listed by the remote registry.
-    pub remote: Md5,
-    /// The MD5 listed by this cluster.
-    pub local: Md5,
+pub enum MergeMode {
+    /// An import or export, whose source is the winner.
+    OneWay,
+    /// A live migration.
+    TwoWay,
+    /// A read-only replica, which reverts local changes.
+    Replica,
 }
 
-/// The sync action for a config or a persistent instance.
+/// A write to one side.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ItemWrite {
+    /// Copy the item.
+    Create,
+    /// Copy these fields.
+    Update(Vec<Field>),
+    /// Delete the item.
+    Delete,
+}
+
+/// Why a difference is not resolved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SyncStep {
-    /// Do nothing: neither registry has changed since the last sync.
-    Nothing,
-    /// Record that both registries are in sync.
-    MarkInSync(LastSyncedMd5Pair),
-    /// Delete the sync state record: the config or instance no longer exists in either registry.
-    DeleteRecord,
-    /// Copy the config or instance to the given registry.
-    CopyTo(SyncSide),
-    /// Remove the config or instance from the given registry, subject to the mass-removal safeguards.
-    RemoveFrom(SyncSide),
-    /// The config or instance exists only locally and was never copied from the remote registry. It is kept and
-    /// reported to operators.
+pub enum Hold {
+    /// A remote write may still be in flight.
+    InFlight,
+    /// It cannot be known which side has changed the item.
+    Undecided,
+    /// It cannot be known which side has changed some attributes. The other fields are synced.
+    UndecidedFields,
+    /// A replica has an item that it did not copy.
     LocalOnly,
-    /// Both registries have changed the config or instance. The given registry's content overwrites the other's. The
-    /// overwritten content is kept in this cluster's history.
-    ResolveConflict(SyncSide),
 }
 
-/// Three-way comparison of one config or instance in both registries. An MD5 of `None` means that it does not exist on
-/// that side. The side `decides` wins if both have changed.
-pub fn compare(
-    remote: Option<Md5>,
-    local: Option<Md5>,
-    agreed: Option<LastSyncedMd5Pair>,
-    decides: SyncSide,
-) -> SyncStep {
-    let has_changed_there = remote != agreed.map(|agreed| agreed.remote);
-    let has_changed_here = local != agreed.map(|agreed| agreed.local);
-    match (remote, local) {
-        _ if !has_changed_there && !has_changed_here => SyncStep::Nothing,
-        (None, None) => SyncStep::DeleteRecord,
-        (Some(remote), Some(local)) if remote == local => {
-            SyncStep::MarkInSync(LastSyncedMd5Pair { remote, local })
+/// What a comparison of one item requires.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Decision {
+    /// The write that each side needs.
+    pub writes: Sides<Option<ItemWrite>>,
+    /// Whether the write to a side discards a change made there.
+    pub conflicts: Sides<bool>,
+    /// Set if a difference remains after the writes.
+    pub hold: Option<Hold>,
+    /// The base, updated with what both sides have in common before the writes.
+    pub base: ItemBase,
+}
+
+type Versions<'a> = Sides<Option<&'a Fingerprint>>;
+
+/// Compares the two versions of an item with its bases. `None` must mean a confirmed absence.
+pub fn decide(now: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> Decision {
+    let base = match &bases.own.pending {
+        Some(pending) if pending.is_visible(now.remote) => &bases.own.with_synced(pending.after.clone()),
+        _ => &bases.own,
+    };
+    let held = |hold| Decision {
+        hold: Some(hold),
+        base: base.clone(),
+        ..Decision::default()
+    };
+    let mut decision = merge(now, base, rules);
+    if let Some(pending) = &base.pending {
+        let is_in_flight = rules.now_ms.abs_diff(pending.at_ms) < IN_FLIGHT_MS;
+        if is_in_flight && (rules.can_defer || decision.writes.remote.is_none()) {
+            return held(Hold::InFlight);
         }
-        (Some(_), Some(_)) => match (has_changed_there, has_changed_here) {
-            (true, true) => SyncStep::ResolveConflict(decides),
-            (true, false) => SyncStep::CopyTo(SyncSide::Local),
-            _ => SyncStep::CopyTo(SyncSide::Remote),
+        // The write was lost, or took effect and was then replaced. Act only if that makes no difference.
+        let if_applied = merge(now, &base.with_synced(pending.after.clone()), rules);
+        let is_two_way = decision.writes.local.is_some() && decision.writes.remote.is_some();
+        if rules.can_defer && (if_applied.writes != decision.writes || is_two_way) {
+            decision = held(Hold::Undecided);
+        } else if decision.writes != Sides::default() {
+            decision.conflicts.local |= if_applied.conflicts.local;
+            decision.conflicts.remote |= if_applied.conflicts.remote;
+            decision.base.pending.clone_from(&base.pending);
+        }
+    }
+    if bases
+        .resembling
+        .iter()
+        .any(|other| explains_remote_change(other, base, now))
+    {
+        decision = held(Hold::Undecided);
+    }
+    let is_undecided = matches!(decision.hold, Some(Hold::Undecided | Hold::UndecidedFields));
+    decision.base.undecided = is_undecided.then(|| now.map(|print| print.cloned()));
+    decision
+}
+
+/// Whether an apparent remote change may have been synced already, through another address of the same registry.
+fn explains_remote_change(other: &ItemBase, own: &ItemBase, now: Versions<'_>) -> bool {
+    let pending = other.pending.as_ref().map(|it| (&it.after, other.revision));
+    let entries = pending.into_iter().chain([(&other.synced, other.synced_at)]);
+    let is_just_synced = own.synced_at == 0 && own.revision > 0;
+    entries
+        .filter(|(_, at)| *at > own.synced_at && !is_just_synced)
+        .any(|(synced, _)| match (synced, now.remote) {
+            (None, None) => own.synced.is_some() && now.local.is_some(),
+            (Some(synced), Some(remote)) => {
+                let changed = remote.differences(own.synced.as_ref().map_or(&blank(remote), |it| &it.remote));
+                let differs = |field: &Field| {
+                    now.local
+                        .is_none_or(|local| local.get(*field) != remote.get(*field))
+                };
+                changed
+                    .into_iter()
+                    .filter(differs)
+                    .any(|field| synced.remote.get(field) == remote.get(field))
+            }
+            _ => false,
+        })
+}
+
+/// The base of an item that both sides have created: every field was empty.
+fn blank(like: &Fingerprint) -> Fingerprint {
+    Fingerprint {
+        md5: NO_CONTENT,
+        fields: like.fields.keys().map(|field| (*field, EMPTY)).collect(),
+    }
+}
+
+fn merge(now: Versions<'_>, base: &ItemBase, rules: MergeRules) -> Decision {
+    match (now.local, now.remote) {
+        (None, None) => Decision {
+            base: base.with_synced(None),
+            ..Decision::default()
         },
-        // If one side changed an entry that the other removed, the change wins, because the entry can easily
-        // be removed again.
-        (Some(_), None) if has_changed_there => SyncStep::CopyTo(SyncSide::Local),
-        (Some(_), None) => SyncStep::RemoveFrom(SyncSide::Remote),
-        (None, Some(_)) if has_changed_here => SyncStep::CopyTo(SyncSide::Remote),
-        (None, Some(_)) => SyncStep::RemoveFrom(SyncSide::Local),
+        (Some(local), Some(remote)) => merge_fields(Sides { local, remote }, base, rules),
+        (Some(local), None) => merge_existence(SyncSide::Local, local, base, rules),
+        (None, Some(remote)) => merge_existence(SyncSide::Remote, remote, base, rules),
     }
 }
 
-/// Whether a step discards a change: both registries changed the content, or one changed an entry that the
-/// other removed.
-pub fn is_conflict(
-    step: SyncStep,
-    theirs: Option<Md5>,
-    ours: Option<Md5>,
-    agreed: Option<LastSyncedMd5Pair>,
-) -> bool {
-    match (step, agreed) {
-        (SyncStep::ResolveConflict(_), _) => true,
-        (SyncStep::CopyTo(SyncSide::Local), Some(agreed)) => ours.is_none() && theirs != Some(agreed.remote),
-        (SyncStep::CopyTo(SyncSide::Remote), Some(_)) => theirs.is_none(),
-        _ => false,
+/// Decides about an item that only `side` has. A change wins over a deletion, because deleting again is easy.
+fn merge_existence(side: SyncSide, print: &Fingerprint, base: &ItemBase, rules: MergeRules) -> Decision {
+    let before = base.synced.as_ref().map(|synced| &synced[side]);
+    let is_changed = before.is_none_or(|it| match it.fields.is_empty() {
+        true => it.md5 != print.md5,
+        false => !it.differences(print).is_empty(),
+    });
+    let is_uncertain = before.is_some_and(|it| it.fields.values().any(|digest| *digest == UNCERTAIN));
+    let mut decision = Decision {
+        base: base.clone(),
+        ..Decision::default()
+    };
+    decision.base.is_copied &= side == SyncSide::Local;
+    match (rules.mode, side) {
+        (MergeMode::Replica, SyncSide::Remote) => decision.writes.local = Some(ItemWrite::Create),
+        (MergeMode::Replica, SyncSide::Local) if is_changed => decision.hold = Some(Hold::LocalOnly),
+        _ if is_uncertain && rules.can_defer => decision.hold = Some(Hold::Undecided),
+        _ if is_changed => {
+            decision.writes[side.other()] = Some(ItemWrite::Create);
+            decision.conflicts[side.other()] = before.is_some();
+        }
+        _ => decision.writes[side] = Some(ItemWrite::Delete),
+    }
+    decision
+}
+
+fn merge_fields(now: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules) -> Decision {
+    let before = base_fields(now, &base.synced);
+    let (mut decision, mut common) = (Decision::default(), now.map(|print| (*print).clone()));
+    let (mut fields, mut content_target) = (Sides::<Vec<Field>>::default(), None);
+    for field in now.local.differences(now.remote) {
+        common.local.copy_field(field, &before.local);
+        common.remote.copy_field(field, &before.remote);
+        let is_changed = |side: SyncSide| {
+            let known = before[side]
+                .get(field)
+                .filter(|digest| *digest != u128::from(UNCERTAIN));
+            known.map(|digest| now[side].get(field) != Some(digest))
+        };
+        let (target, is_conflict) = match is_changed(SyncSide::Local).zip(is_changed(SyncSide::Remote)) {
+            // A data key is valid only for its own ciphertext.
+            _ if field == Field::DATA_KEY && now.local.md5 != now.remote.md5 => (content_target, false),
+            _ if field == Field::TYPE && seeded::is_enabled(Bug::AttributesUnsynced) => {
+                (content_target.or(Some(rules.winner.other())), false)
+            }
+            Some((false, false)) => (None, false),
+            changed if rules.mode == MergeMode::Replica => (
+                Some(SyncSide::Local),
+                field == Field::CONTENT && matches!(changed, Some((true, _))),
+            ),
+            Some((true, false)) => (Some(SyncSide::Remote), false),
+            Some((false, true)) => (Some(SyncSide::Local), false),
+            // An instance that either side has taken offline stays offline.
+            Some(_) if field == Field::ENABLED && rules.mode == MergeMode::TwoWay => {
+                let is_local_online = now.local.get(field) == Some(digest("true").into());
+                (
+                    Some(if is_local_online {
+                        SyncSide::Local
+                    } else {
+                        SyncSide::Remote
+                    }),
+                    true,
+                )
+            }
+            Some(_) => (Some(rules.winner.other()), true),
+            None if rules.can_defer => {
+                decision.hold = Some(Hold::UndecidedFields);
+                (None, false)
+            }
+            None => (
+                content_target.or((rules.mode == MergeMode::OneWay).then(|| rules.winner.other())),
+                false,
+            ),
+        };
+        if let Some(target) = target {
+            content_target = content_target.or((field == Field::CONTENT).then_some(target));
+            fields[target].push(field);
+            decision.conflicts[target] |= is_conflict;
+        }
+    }
+    decision.writes = fields.map(|fields| (!fields.is_empty()).then(|| ItemWrite::Update(fields.clone())));
+    let has_writes = decision.writes != Sides::default();
+    if has_writes && now.local.is_instance() {
+        (common.local.md5, common.remote.md5) = (before.local.md5, before.remote.md5);
+    }
+    decision.base = ItemBase {
+        is_chosen: base.is_chosen && has_writes,
+        ..base.with_synced(Some(common))
+    };
+    decision
+}
+
+fn base_fields(now: Sides<&Fingerprint>, synced: &Synced) -> Sides<Fingerprint> {
+    match synced {
+        Some(synced) if !now.local.is_instance() || synced.local.is_instance() => synced.clone(),
+        // Feature level 5 has one MD5 for an instance. A side that still has this MD5 shows the fields of the base.
+        Some(synced) if synced.local.md5 == now.local.md5 => Sides::both(now.local.clone()),
+        Some(synced) if synced.remote.md5 == now.remote.md5 => Sides::both(now.remote.clone()),
+        _ => now.map(|print| blank(print)),
     }
 }
 
-/// Compares both registries when this cluster is a read-only mirror: the remote registry is never written to,
-/// and local changes are reverted. Entries that were never copied are not removed.
-pub fn compare_read_only(
-    theirs: Option<Md5>,
-    ours: Option<Md5>,
-    agreed: Option<LastSyncedMd5Pair>,
-) -> SyncStep {
-    match compare(theirs, ours, agreed, SyncSide::Remote) {
-        SyncStep::CopyTo(SyncSide::Remote) if theirs.is_some() => SyncStep::ResolveConflict(SyncSide::Remote),
-        SyncStep::CopyTo(SyncSide::Remote) => SyncStep::LocalOnly,
-        SyncStep::RemoveFrom(SyncSide::Remote) => SyncStep::CopyTo(SyncSide::Local),
-        step => step,
+impl Decision {
+    /// Whether nothing is left to do or to decide.
+    pub fn is_in_sync(&self) -> bool {
+        self.writes == Sides::default() && self.hold.is_none()
+    }
+
+    /// The base after the write to `target`, which replaces the version `old`. `after` has the resulting versions.
+    pub fn base_after(&self, target: SyncSide, old: Option<&Fingerprint>, after: Versions<'_>) -> ItemBase {
+        let mut synced = after.local.zip(after.remote).map(|(local, remote)| Sides {
+            local: local.clone(),
+            remote: remote.clone(),
+        });
+        let is_partial = self.hold.is_some() || self.writes[target.other()].is_some();
+        if let (true, Some(ItemWrite::Update(fields)), Some(mut common), Some(new)) = (
+            is_partial,
+            &self.writes[target],
+            self.base.synced.clone(),
+            &synced,
+        ) {
+            for field in fields {
+                common.local.copy_field(*field, &new.local);
+                common.remote.copy_field(*field, &new.remote);
+            }
+            synced = Some(common);
+        }
+        let mut base = self.base.with_synced(synced);
+        if self.conflicts[target] {
+            base.conflict = old
+                .or(self.base.synced.as_ref().map(|it| &it.local))
+                .or(after.local)
+                .map(|it| it.md5);
+        }
+        base.undecided = self.hold.map(|_| after.map(|print| print.cloned()));
+        base
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    const MD5_A: Option<Md5> = Some(Md5([1; 16]));
-    const MD5_B: Option<Md5> = Some(Md5([2; 16]));
-    const MD5_C: Option<Md5> = Some(Md5([3; 16]));
-
-    fn last_synced_md5s(remote: Option<Md5>, local: Option<Md5>) -> Option<LastSyncedMd5Pair> {
-        let (remote, local) = remote.zip(local)?;
-        Some(LastSyncedMd5Pair { remote, local })
-    }
-
-    #[test]
-    fn changed_side_is_copied() {
-        let of = |theirs, ours, known| compare(theirs, ours, known, SyncSide::Remote);
-        assert_eq!(of(MD5_A, None, None), SyncStep::CopyTo(SyncSide::Local));
-        assert_eq!(of(None, MD5_A, None), SyncStep::CopyTo(SyncSide::Remote));
-        assert_eq!(
-            of(MD5_B, MD5_A, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::CopyTo(SyncSide::Local)
-        );
-        assert_eq!(
-            of(MD5_A, MD5_B, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::CopyTo(SyncSide::Remote)
-        );
-        assert_eq!(
-            of(None, MD5_A, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::RemoveFrom(SyncSide::Local)
-        );
-        assert_eq!(
-            of(MD5_A, None, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::RemoveFrom(SyncSide::Remote)
-        );
-    }
-
-    #[test]
-    fn equal_content_is_marked_in_sync_once() {
-        let of = |theirs, ours, known| compare(theirs, ours, known, SyncSide::Remote);
-        let both = last_synced_md5s(MD5_A, MD5_A).expect("both are there");
-        assert_eq!(of(MD5_A, MD5_A, None), SyncStep::MarkInSync(both));
-        assert_eq!(
-            of(MD5_A, MD5_A, last_synced_md5s(MD5_B, MD5_B)),
-            SyncStep::MarkInSync(both)
-        );
-        assert_eq!(
-            of(MD5_A, MD5_A, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::Nothing
-        );
-        assert_eq!(of(None, None, None), SyncStep::Nothing);
-        assert_eq!(
-            of(None, None, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::DeleteRecord
-        );
-        // A server that computes a different MD5 for the same content.
-        assert_eq!(
-            of(MD5_B, MD5_A, last_synced_md5s(MD5_B, MD5_A)),
-            SyncStep::Nothing
-        );
-        assert_eq!(
-            of(MD5_C, MD5_A, last_synced_md5s(MD5_B, MD5_A)),
-            SyncStep::CopyTo(SyncSide::Local)
-        );
-    }
-
-    #[test]
-    fn preferred_side_wins_conflict() {
-        for decides in [SyncSide::Remote, SyncSide::Local] {
-            assert_eq!(
-                compare(MD5_A, MD5_B, None, decides),
-                SyncStep::ResolveConflict(decides)
-            );
-            assert_eq!(
-                compare(MD5_A, MD5_B, last_synced_md5s(MD5_C, MD5_C), decides),
-                SyncStep::ResolveConflict(decides)
-            );
-            // A change wins over a removal in either registry.
-            assert_eq!(
-                compare(None, MD5_B, last_synced_md5s(MD5_C, MD5_C), decides),
-                SyncStep::CopyTo(SyncSide::Remote)
-            );
-            assert_eq!(
-                compare(MD5_B, None, last_synced_md5s(MD5_C, MD5_C), decides),
-                SyncStep::CopyTo(SyncSide::Local)
-            );
-        }
-    }
-
-    #[test]
-    fn change_and_removal_conflict() {
-        let of = |theirs, ours, known| {
-            is_conflict(
-                compare(theirs, ours, known, SyncSide::Remote),
-                theirs,
-                ours,
-                known,
-            )
-        };
-        assert!(
-            of(MD5_A, MD5_B, last_synced_md5s(MD5_C, MD5_C))
-                && of(MD5_A, None, last_synced_md5s(MD5_C, MD5_C))
-                && of(None, MD5_B, last_synced_md5s(MD5_C, MD5_C))
-        );
-        assert!(
-            !of(MD5_A, MD5_C, last_synced_md5s(MD5_C, MD5_C))
-                && !of(None, MD5_C, last_synced_md5s(MD5_C, MD5_C))
-        );
-        assert!(!of(MD5_A, None, None) && !of(None, MD5_B, None));
-    }
-
-    #[test]
-    fn read_only_mirror_never_writes_to_remote() {
-        for theirs in [None, MD5_A, MD5_B] {
-            for ours in [None, MD5_A, MD5_B, MD5_C] {
-                for known in [
-                    None,
-                    last_synced_md5s(MD5_A, MD5_A),
-                    last_synced_md5s(MD5_B, MD5_A),
-                ] {
-                    let step = compare_read_only(theirs, ours, known);
-                    let writes_there = matches!(
-                        step,
-                        SyncStep::CopyTo(SyncSide::Remote)
-                            | SyncStep::RemoveFrom(SyncSide::Remote)
-                            | SyncStep::ResolveConflict(SyncSide::Local)
-                    );
-                    assert!(!writes_there, "{theirs:?} {ours:?} {known:?}: {step:?}");
-                }
-            }
-        }
-        assert_eq!(
-            compare_read_only(MD5_A, MD5_B, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::ResolveConflict(SyncSide::Remote)
-        );
-        assert_eq!(
-            compare_read_only(MD5_A, None, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::CopyTo(SyncSide::Local)
-        );
-        assert_eq!(
-            compare_read_only(None, MD5_A, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::RemoveFrom(SyncSide::Local)
-        );
-        assert_eq!(compare_read_only(None, MD5_A, None), SyncStep::LocalOnly);
-        assert_eq!(
-            compare_read_only(None, MD5_B, last_synced_md5s(MD5_A, MD5_A)),
-            SyncStep::LocalOnly
-        );
-    }
-}
+mod tests;

@@ -55,6 +55,9 @@ pub(crate) const SYNC_TASK: Table = Table(32);
 pub(crate) const SYNC_RECORDS: Table = Table(33);
 /// Instances mirrored from a remote registry, in the same row format as persistent instances.
 pub(crate) const MIRRORED_INSTANCES: Table = Table(34);
+/// The sync bases of each item, and the list of their registries. From feature level 6, [`SYNC_RECORDS`] has only the
+/// instances that are mirrored to the remote registry.
+pub(crate) const SYNC_BASES: Table = Table(35);
 /// Prompts and skills with their versions.
 pub(crate) const AI_RESOURCES: Table = Table(40);
 /// Contents of prompt and skill versions. Excluded from the state digest, because the resource row contains their MD5s.

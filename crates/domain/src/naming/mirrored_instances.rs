@@ -34,12 +34,6 @@ impl LocalInstances {
             None => Arc::clone(registered),
         }
     }
-
-    /// The persistent instance at an endpoint, with its operator overrides applied.
-    pub fn effective_persistent_instance(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
-        let stored = self.persistent.get(endpoint)?;
-        Some(self.with_overrides(endpoint, &stored.instance))
-    }
 }
 
 /// Combines a client's instance with the instance synced from the remote registry at the same endpoint. An instance
@@ -114,6 +108,13 @@ impl Registry {
             Some(set) => set.apply_to_instance(&stored.instance),
             None => Arc::clone(&stored.instance),
         })
+    }
+
+    /// Whether an operator has overridden any value of the instance at an endpoint.
+    pub fn has_override(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
+        self.services
+            .get(service)
+            .is_some_and(|service| service.overlay.instances.contains_key(endpoint))
     }
 }
 

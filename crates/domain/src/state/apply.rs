@@ -9,6 +9,7 @@ mod naming;
 mod proposal;
 mod resource;
 mod secret;
+mod sync_base;
 mod trim;
 
 use std::collections::HashMap;
@@ -333,33 +334,40 @@ impl State {
             {
                 Outcome::AccessOutdated
             }
-            Ok(mut command) => {
-                let author = envelope.author;
-                let first = author.as_ref().and_then(|author| author.release);
-                pending.release = match first {
-                    _ if !Feature::ReleaseIds.is_enabled_at_level(self.level)
-                        || !command.needs_release_id() =>
-                    {
-                        0
-                    }
-                    // A release ID must be the index of an earlier log entry.
-                    Some(first) if (1..index.0).contains(&first) => first,
-                    _ => index.0,
-                };
-                let outcome = match self.check_approval(pending, &mut command, author.as_ref()) {
-                    ApprovalRequirement::Missing => Outcome::ApprovalMissing,
-                    given => self.execute_and_audit(pending, command, author, given, index)?,
-                };
-                match first {
-                    Some(_) if outcome.is_change_applied() => Outcome::Released(pending.release),
-                    _ => outcome,
-                }
+            Ok(Command::SyncWrite(write)) => {
+                self.execute_sync_write(pending, *write, envelope.author, index)?
             }
+            Ok(command) => self.execute_if_approved(pending, command, envelope.author, index)?,
             Err(CommandError::Malformed(_)) => Outcome::Refused(InvalidCommand::Malformed),
             Err(source) => return Err(ApplyError::UnknownCommand { index, source }),
         };
         self.sessions.record_outcome(operation, outcome);
         Ok(outcome)
+    }
+
+    /// Executes a command as part of its release, unless it needs approvals.
+    fn execute_if_approved(
+        &mut self,
+        pending: &mut PendingChanges,
+        mut command: Command,
+        author: Option<Author>,
+        index: Index,
+    ) -> Result<Outcome, ApplyError> {
+        let first = author.as_ref().and_then(|author| author.release);
+        pending.release = match first {
+            _ if !Feature::ReleaseIds.is_enabled_at_level(self.level) || !command.needs_release_id() => 0,
+            // A release ID must be the index of an earlier log entry.
+            Some(first) if (1..index.0).contains(&first) => first,
+            _ => index.0,
+        };
+        let outcome = match self.check_approval(pending, &mut command, author.as_ref()) {
+            ApprovalRequirement::Missing => Outcome::ApprovalMissing,
+            given => self.execute_and_audit(pending, command, author, given, index)?,
+        };
+        Ok(match first {
+            Some(_) if outcome.is_change_applied() => Outcome::Released(pending.release),
+            _ => outcome,
+        })
     }
 
     /// Executes a command and appends its row to the audit log.
@@ -434,8 +442,8 @@ impl State {
             Command::Resource(put) => self.put_resource(pending, *put, index),
             Command::Secret(edit) => self.apply_secret_edit(pending, edit.0, edit.1),
             Command::ConfigBatch(steps) => self.apply_config_batch(pending, &steps, index),
-            // Proposal commands need the author, so they are dispatched before this function is called.
-            Command::Proposal(_) => Ok(Outcome::Refused(InvalidCommand::Malformed)),
+            // These commands need the author, so they are dispatched before this function is called.
+            Command::Proposal(_) | Command::SyncWrite(_) => Ok(Outcome::Refused(InvalidCommand::Malformed)),
             Command::NamespaceCreate(wanted) => {
                 let change = |all: &mut Namespaces| all.create(&wanted, index.0).map(drop);
                 Ok(self.apply_namespace_change(pending, &wanted.id, index, change))
@@ -756,6 +764,9 @@ impl State {
             });
         }
         if level > self.level {
+            if (self.level + 1..=level).contains(&Feature::RegistryBases.level()) {
+                pending.carry_over_bases(index)?;
+            }
             pending.digest -= Digest::of_feature_level(self.level);
             pending.digest += Digest::of_feature_level(level);
             self.level = level;

@@ -273,6 +273,7 @@ pub(super) fn describe_command(command: &Command, level: u32) -> Option<(Action,
             return describe_switch(name, value, level);
         }
         Command::Access(edit) => return describe_access_edit(edit, level),
+        Command::SyncWrite(write) => return describe_command(&write.1, level),
         Command::Follow(edit) => return describe_sync_edit(edit),
         Command::Resource(put) => describe_resource(put),
         Command::Secret(edit) => describe_secret_edit(&edit.0, &edit.1),
@@ -413,7 +414,13 @@ fn describe_sync_edit(edit: &FollowEdit) -> Option<(Action, String)> {
         FollowEdit::SetPhase(SyncPhase::Paused) => Action::FollowPause,
         FollowEdit::SetPhase(SyncPhase::Ending | SyncPhase::Dropping) => Action::FollowFinish,
         FollowEdit::Confirm => Action::FollowConfirm,
-        FollowEdit::PutRecords(_) | FollowEdit::Copy(_) | FollowEdit::Report(_) | FollowEdit::End => {
+        FollowEdit::PutRecords(_)
+        | FollowEdit::PutBases(..)
+        | FollowEdit::PutRegistry(_)
+        | FollowEdit::RemoveRegistry(_)
+        | FollowEdit::Copy(_)
+        | FollowEdit::Report(_)
+        | FollowEdit::End => {
             return None;
         }
     };

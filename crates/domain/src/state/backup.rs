@@ -163,6 +163,7 @@ fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<B
             SecretRedaction::Part(_),
             proposal::CREDENTIAL_CHANGE_INDEXES
             | follow::SYNC_RECORDS
+            | follow::SYNC_BASES
             | follow::MIRRORED_INSTANCES
             | row_codec::HISTORY_RANGES
             | row_codec::HISTORY_DAY_INDEX

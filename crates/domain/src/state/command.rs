@@ -9,6 +9,7 @@ mod naming;
 mod proposal;
 mod resource;
 mod secret;
+pub(super) mod sync_base;
 
 use bytes::Bytes;
 use prost::Message;
@@ -115,6 +116,8 @@ pub enum Command {
     Lock(Box<crate::lock::LockEdit>),
     /// Changes the registry sync task or its per-object sync state. Requires feature level 3.
     Follow(Box<crate::follow::SyncEdit>),
+    /// Executes another command if a synced item is unchanged, and stores its new base. Requires feature level 6.
+    SyncWrite(Box<(crate::follow::SyncGuard, Command)>),
     /// Removes audit rows by age. Needs feature level 2.
     TrimAudit {
         /// Removes rows of changes made before this time.
@@ -233,10 +236,13 @@ impl Command {
                 counter: operation.counter,
             }),
             low_watermark,
-            level: access_revision.map_or_else(
-                || self.required_feature_level(author),
-                |_| Feature::AccessRevisions.level(),
-            ),
+            level: self
+                .required_feature_level(author)
+                .max(access_revision.map_or(0, |_| Feature::AccessRevisions.level())),
+            sync_guard: match self {
+                Command::SyncWrite(write) => Some(sync_base::encode_guard(&write.0)),
+                _ => None,
+            },
             access_revision,
             author: author.map(|author| wire::Author {
                 now_ms: author.now_ms,
@@ -268,6 +274,8 @@ impl Command {
     /// The lowest feature level at which this command can be applied.
     fn required_feature_level(&self, author: Option<&Author>) -> u32 {
         match (author, self) {
+            (_, Command::SyncWrite(_)) => Feature::RegistryBases.level(),
+            (_, Command::Follow(edit)) if edit.requires_feature_level_6() => Feature::RegistryBases.level(),
             _ if self.uses_secrets() => Feature::Secrets.level(),
             (
                 _,
@@ -349,6 +357,7 @@ impl Command {
                 let steps = steps.iter().filter(|step| !step.removes_gray_version());
                 steps.map(|step| step.key().namespace_id()).collect()
             }
+            Command::SyncWrite(write) => write.1.changed_namespaces(),
             Command::NamespaceDelete(id) => vec![id.clone()],
             Command::Secret(edit) => match &**edit {
                 (id, SecretEdit::Put(_) | SecretEdit::Copy(_)) => vec![id.namespace.clone()],
@@ -441,6 +450,7 @@ impl Command {
             }),
             Command::Proposal(edit) => edit.is_allowed_on_full_disk() && removes(K::Proposal),
             Command::Secret(edit) => edit.1 == SecretEdit::Remove && removes(K::Secret),
+            Command::SyncWrite(write) => write.1.is_allowed_on_full_disk(),
             Command::OpenSession => true,
             Command::ConfigRemove(Removal {
                 gray_name: Some(_), ..
@@ -475,6 +485,7 @@ impl Command {
     fn to_wire(&self) -> wire::envelope::Command {
         use wire::envelope::Command as Wire;
         match self {
+            Command::SyncWrite(write) => write.1.to_wire(),
             Command::OpenSession => Wire::OpenSession(wire::OpenSession {}),
             Command::ConfigPut(publish) => Wire::ConfigPut(publish_to_wire(publish)),
             Command::ConfigRemove(removal) => Wire::ConfigRemove(removal_to_wire(removal)),
@@ -623,6 +634,15 @@ impl Envelope {
             .ok_or(CommandError::Kind)
             .and_then(Command::from_wire)
             .map(|command| command.adapt_to_feature_level(envelope.level));
+        let command = match envelope.sync_guard {
+            Some(guard) => command.and_then(|command| {
+                Ok(Command::SyncWrite(Box::new((
+                    sync_base::decode_guard(guard)?,
+                    command,
+                ))))
+            }),
+            None => command,
+        };
         Ok(Envelope {
             operation,
             low_watermark: envelope.low_watermark,

@@ -63,6 +63,7 @@ features! {
     SyncBase = 5, "Import, export and registry sync share the last-synced state of each config";
     LocalAdministrators = 5, "Additional local administrators";
     Secrets = 5, "Secrets, and references to them in configs";
+    RegistryBases = 6, "A sync base for each registry, with attributes, pending writes and undecided items";
 }
 
 impl Feature {

@@ -58,6 +58,13 @@ pub enum Outcome {
     FollowDone,
     /// The change to the registry sync task or its per-object sync state was rejected.
     FollowRefused(follow::SyncEditRejection),
+    /// Sync bases were stored.
+    BasesStored {
+        /// Their new revision.
+        revision: u64,
+        /// Number of bases that were skipped, because they had changed.
+        skipped: u32,
+    },
     /// A prompt or a skill was changed.
     ResourceDone,
     /// The change to a prompt or a skill was rejected because of a concurrent modification.
@@ -143,6 +150,7 @@ impl Outcome {
             }
             Outcome::FollowDone => (30, 0, 0),
             Outcome::FollowRefused(rejection) => (31, variant_index(&SYNC_REJECTIONS, &rejection), 0),
+            Outcome::BasesStored { revision, skipped } => (64, skipped.into(), revision),
             Outcome::ResourceDone => (34, 0, 0),
             Outcome::ResourceRefused => (35, 0, 0),
             Outcome::ConfigsChanged(count) => (32, count.into(), 0),
@@ -194,6 +202,10 @@ impl Outcome {
             21 => Outcome::Lock(LockOutcome::Refused(*variant_at_index(&LOCK_REJECTIONS, first)?)),
             30 => Outcome::FollowDone,
             31 => Outcome::FollowRefused(*variant_at_index(&SYNC_REJECTIONS, first)?),
+            64 => Outcome::BasesStored {
+                revision: second,
+                skipped: number()?,
+            },
             34 => Outcome::ResourceDone,
             35 => Outcome::ResourceRefused,
             32 => Outcome::ConfigsChanged(number()?),
@@ -327,6 +339,10 @@ mod tests {
             Outcome::ApprovalMissing,
             Outcome::ProposalDone(7),
             Outcome::Released(8),
+            Outcome::BasesStored {
+                revision: 3,
+                skipped: 2,
+            },
             Outcome::SecretDone(9),
             Outcome::AccessOutdated,
         ];

@@ -3,7 +3,7 @@
 use client::{ClientError, is_cipher_data_id};
 
 use super::{ServerReader, SourceProduct};
-use crate::item::{self, Config, GrayVersionItem, Item, ItemName, Rule, SkippedItem, SourceEvent};
+use crate::item::{self, Config, GrayVersionItem, Item, ItemName, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::skipped_data;
 use crate::source::Result;
@@ -63,6 +63,7 @@ impl ServerReader<'_> {
             content: config.content,
             attributes: config.attributes,
             history: Vec::new(),
+            reported: self.reported,
             has_no_beta: variants
                 .as_ref()
                 .is_some_and(|all| all.iter().all(|it| it.name != "beta")),
@@ -124,6 +125,9 @@ impl ServerReader<'_> {
             let Some(config) = self.client.get_config(name.key()).await? else {
                 return Ok(None);
             };
+            if config.tenants_differ {
+                return Err(ClientError::Refused(client::TENANTS_DIFFER_REASON.to_owned()));
+            }
             let was_decrypted = config.is_decrypted;
             if self.decrypts {
                 return Ok(Some((config, was_decrypted)));
@@ -137,20 +141,9 @@ impl ServerReader<'_> {
 }
 
 fn convert_gray_version(name: ItemName, it: client::RemoteGrayVersion) -> SourceEvent {
-    let rule = match serde_json::from_value::<Rule>(it.rule) {
-        Ok(rule) => rule,
-        Err(error) => {
-            return SkippedItem::skip_event(format!("variant {} of {name}", it.name), error.to_string());
-        }
-    };
-    SourceEvent::Item(Item::Variant(Box::new(GrayVersionItem {
-        variant: it.name,
-        rule,
-        config: Config {
-            name,
-            content: it.config.content,
-            attributes: it.config.attributes,
-            ..Config::default()
-        },
-    })))
+    let what = format!("variant {} of {name}", it.name);
+    match GrayVersionItem::from_remote(name, it) {
+        Ok(it) => Item::Variant(Box::new(it)).into(),
+        Err(error) => SkippedItem::skip_event(what, error.to_string()),
+    }
 }

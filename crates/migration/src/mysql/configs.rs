@@ -11,7 +11,10 @@ use mysql_async::prelude::Queryable as _;
 
 use super::rows::{config_attributes, config_content, parse_history_row, string_column};
 use super::{DatabaseReader, item_name_from_row, mysql_error};
-use crate::item::{Config, ConfigHistoryEntry, HISTORY_BYTES_MAX, Item, ItemName, SkippedItem, SourceEvent};
+use crate::item::{
+    Config, ConfigHistoryEntry, HISTORY_BYTES_MAX, Item, ItemName, ReportedAttributes, SkippedItem,
+    SourceEvent,
+};
 use crate::notice::Topic;
 use crate::source::Result;
 
@@ -29,6 +32,13 @@ const HISTORY_ROWS_PER_CONFIG_MAX: usize = 1_000;
 
 const CONFIG_LIST_QUERY: &str =
     "SELECT id, data_id, group_id, tenant_id, LENGTH(content) AS bytes FROM config_info";
+/// Lists the configs whose rows under the empty tenant and the tenant `public` differ, except after the migration to
+/// Nacos 3, which reads only the latter.
+const AMBIGUOUS_CONFIGS_QUERY: &str = "SELECT a.data_id, a.group_id, a.tenant_id FROM config_info a JOIN config_info b \
+     ON a.data_id = b.data_id AND a.group_id = b.group_id AND a.tenant_id = '' AND b.tenant_id = 'public' \
+     WHERE CAST(a.content AS BINARY) <> CAST(b.content AS BINARY) \
+     AND NOT EXISTS (SELECT 1 FROM config_info WHERE src_user = 'nacos_namespace_migrate') \
+     AND NOT EXISTS (SELECT 1 FROM his_config_info WHERE src_user = 'nacos_namespace_migrate')";
 /// Lists the history rows, newest first. Excludes the pseudo-change that the migration to Nacos 3 wrote for
 /// each config.
 const HISTORY_LIST_QUERY: &str = "SELECT nid, data_id, group_id, tenant_id FROM his_config_info \
@@ -52,7 +62,17 @@ struct ConfigRows {
 impl DatabaseReader<'_> {
     pub(super) async fn read_configs(&mut self) -> Result<()> {
         let tags = self.read_tags().await?;
-        let mut places: Vec<_> = self.locate_configs().await?.into_iter().collect();
+        let mut places = self.locate_configs().await?;
+        for row in self.query_rows(AMBIGUOUS_CONFIGS_QUERY.to_owned()).await? {
+            let name = item_name_from_row(&row);
+            places.remove(&name);
+            self.emit(SkippedItem::failure_event(
+                format!("config {name}"),
+                client::TENANTS_DIFFER_REASON,
+            ))
+            .await?;
+        }
+        let mut places = Vec::from_iter(places);
         places.sort_unstable_by_key(|(_, place)| place.id);
         let mut page = BTreeMap::new();
         let mut bytes = 0;
@@ -162,6 +182,7 @@ impl DatabaseReader<'_> {
                 content,
                 attributes,
                 name,
+                reported: ReportedAttributes::All,
                 ..Config::default()
             });
         }

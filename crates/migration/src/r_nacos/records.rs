@@ -139,6 +139,7 @@ fn convert_config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()>
         ..Attributes::default()
     };
     each(SourceEvent::Item(Item::Config(Box::new(item::Config {
+        reported: crate::item::ReportedAttributes::default(),
         name,
         content: row.content,
         history: versions_to_history(row.versions, &attributes),

@@ -39,8 +39,7 @@ struct Application {
     is_offline: bool,
     /// Whether the values that operators last set have reached both registries.
     is_edit_synced: bool,
-    /// Whether the values that operators last set must still apply. A persistent instance that is deleted and
-    /// registered again is a new instance.
+    /// Whether the values that operators last set must still apply.
     edit_applies: bool,
     /// Time of the last event for the application, in milliseconds.
     touched_ms: u64,
@@ -76,7 +75,6 @@ impl MigrationSimulation {
         let application = |port: u16| Application {
             endpoint: Endpoint::new("10.0.0.1", port, ""),
             client: match random.random_bool(0.5) {
-                _ if seed.is_multiple_of(5) => Client::Persistent,
                 true if keeps_edits => Client::Grpc,
                 _ => Client::Http,
             },
@@ -157,11 +155,6 @@ impl MigrationSimulation {
         let sides = &mut self.cluster.sides;
         match (side, one.client) {
             (SyncSide::Remote, client) => self.nacos.register(&endpoint, client, instance, false),
-            (SyncSide::Local, Client::Persistent) => drop(
-                sides
-                    .persistent
-                    .insert(endpoint, Registered { instance, healthy }),
-            ),
             (SyncSide::Local, _) => drop(sides.clients.insert(endpoint, Registered { instance, healthy })),
         }
     }
@@ -170,7 +163,6 @@ impl MigrationSimulation {
         let one = &mut self.applications[number];
         match (one.side.take(), one.client) {
             (Some(SyncSide::Remote), client) => drop(self.nacos.deregister(&one.endpoint, client)),
-            (_, Client::Persistent) => drop(self.cluster.sides.persistent.remove(&one.endpoint)),
             _ => drop(self.cluster.sides.clients.remove(&one.endpoint)),
         }
     }
@@ -240,7 +232,6 @@ impl MigrationSimulation {
             && (now_ms >= self.fault_end_ms || one.touched_ms + CONVERGENCE_MS < self.fault_start_ms);
         let side = [SyncSide::Remote, SyncSide::Local][self.random.random_range(0..2)];
         let what = match one.side {
-            None if one.client == Client::Persistent && !is_agreed => return,
             // Startup takes at least one second.
             None if now_ms >= one.touched_ms + 1_000 && self.random.random_bool(0.05) => "start",
             Some(_) if !one.is_edit_synced || !self.random.random_bool(0.01) => return,
@@ -248,7 +239,7 @@ impl MigrationSimulation {
             Some(_) if is_alike && (is_agreed || self.nacos.keeps_edits) && self.random.random_bool(0.5) => {
                 "edit"
             }
-            Some(_) if is_agreed || one.client != Client::Persistent => "stop",
+            Some(_) => "stop",
             _ => return,
         };
         match what {
@@ -258,8 +249,7 @@ impl MigrationSimulation {
         }
         let one = &mut self.applications[number];
         one.touched_ms = now_ms;
-        one.edit_applies =
-            self.nacos.keeps_edits && (one.client != Client::Persistent || !one.is_edit_synced);
+        one.edit_applies = self.nacos.keeps_edits;
         let (weight, is_offline) = (one.weight, one.is_offline);
         one.event_log.push(format!(
             "{now_ms}: {what} {side:?}, weight {weight}, offline {is_offline}"
@@ -278,12 +268,7 @@ impl MigrationSimulation {
         let is_as_asked = |it: &Arc<Instance>| it.weight == one.weight && it.enabled != one.is_offline;
         let is_obeyed = both.iter().all(|it| it.as_ref().is_some_and(is_as_asked));
         let is_served = both.iter().flatten().any(|it| it.enabled);
-        if self.nacos.keeps_edits
-            && one.is_offline
-            && one.is_edit_synced
-            && is_served
-            && one.client != Client::Persistent
-        {
+        if self.nacos.keeps_edits && one.is_offline && one.is_edit_synced && is_served {
             return Err("it was offline on both sides, and is served");
         }
         one.is_edit_synced |= is_obeyed || !self.nacos.keeps_edits;

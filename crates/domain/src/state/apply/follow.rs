@@ -20,8 +20,31 @@ impl State {
         edit: SyncEdit,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
+        match edit {
+            SyncEdit::PutBases(registry, updates) => return pending.put_bases(registry, updates, index),
+            SyncEdit::PutRegistry(registry) => pending.put_registry(registry, index)?,
+            SyncEdit::RemoveRegistry(id) => pending.edit_registries(|all| all.retain(|it| it.id != id))?,
+            edit => return self.apply_task_edit(pending, edit, index),
+        }
+        Ok(Outcome::FollowDone)
+    }
+
+    fn apply_task_edit(
+        &self,
+        pending: &mut PendingChanges,
+        mut edit: SyncEdit,
+        index: Index,
+    ) -> Result<Outcome, ApplyError> {
         let before = pending.read(rows::SYNC_TASK, rows::sync_task_key())?;
         let before = before.map(rows::read_sync_task).transpose()?;
+        if let SyncEdit::PutRecords(notes) = &mut edit
+            && Feature::RegistryBases.is_enabled_at_level(self.level)
+        {
+            let bases = notes
+                .extract_if(.., |(key, _)| !matches!(key, SyncKey::Copy(..)))
+                .collect();
+            pending.put_level_5_bases(before.as_ref().map(|(task, _)| task), bases, index)?;
+        }
         if let SyncEdit::Begin(mut task) = edit {
             if let Some((before, _)) = &before {
                 if let Err(rejection) =
@@ -48,7 +71,10 @@ impl State {
             };
         };
         match edit {
-            SyncEdit::Begin(_) => {}
+            SyncEdit::Begin(_)
+            | SyncEdit::PutBases(..)
+            | SyncEdit::PutRegistry(_)
+            | SyncEdit::RemoveRegistry(_) => {}
             SyncEdit::SetPhase(phase) => {
                 task.phase = phase;
                 return put_sync_task(pending, &task, &report);

@@ -13,7 +13,7 @@ use storage::{StorageError, Table, Tables};
 use super::{ApplyError, PendingChanges};
 use crate::model::{Endpoint, Md5, ServiceKey};
 use crate::naming::{
-    ClusterMetadata, InstanceOverride, OverridePatch, ReplicatedNamingValue, ServiceMetadata,
+    ClusterMetadata, Instance, InstanceOverride, OverridePatch, ReplicatedNamingValue, ServiceMetadata,
     ServiceRejection, StoredInstance,
 };
 use crate::state::command::NamingCommand;
@@ -40,7 +40,12 @@ impl RowCache {
     }
 
     /// Row keys that begin with `prefix`, in order.
-    fn keys(&self, tables: &Tables, table: Table, prefix: &[u8]) -> Result<Vec<Vec<u8>>, StorageError> {
+    pub(super) fn keys(
+        &self,
+        tables: &Tables,
+        table: Table,
+        prefix: &[u8],
+    ) -> Result<Vec<Vec<u8>>, StorageError> {
         let mut keys = BTreeMap::new();
         for row in tables.scan(table, prefix) {
             keys.insert(row?.0.to_vec(), true);
@@ -320,7 +325,7 @@ impl State {
     }
 
     /// Updates the overrides of all given instances, or of none if any update is rejected.
-    fn put_overrides(
+    pub(super) fn put_overrides(
         &self,
         pending: &mut PendingChanges,
         service: &ServiceKey,
@@ -428,7 +433,7 @@ impl State {
             .has_key_with_prefix(&self.tables, rows::INSTANCES, &parts)?)
     }
 
-    fn read_service_settings(
+    pub(super) fn read_service_settings(
         &self,
         pending: &mut PendingChanges,
         service: &ServiceKey,
@@ -447,6 +452,22 @@ impl State {
         let key = rows::endpoint_key(service, endpoint);
         let row = pending.naming.get(&self.tables, rows::INSTANCES, key)?;
         Ok(row.map(rows::read_instance).transpose()?)
+    }
+
+    /// A persistent instance with its override applied.
+    pub(super) fn effective_instance(
+        &self,
+        pending: &mut PendingChanges,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+    ) -> Result<Option<Arc<Instance>>, ApplyError> {
+        let set = self
+            .instance_override(pending, service, endpoint)?
+            .map(|(set, _)| set)
+            .unwrap_or_default();
+        Ok(self
+            .read_persistent_instance(pending, service, endpoint)?
+            .map(|it| set.apply_to_instance(&it.instance)))
     }
 
     fn instance_override(

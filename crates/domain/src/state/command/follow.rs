@@ -8,6 +8,7 @@ use super::naming::{
     endpoint_from_wire, endpoint_to_wire, instance_from_wire, instance_to_wire, service_key_from_wire,
     service_key_to_wire,
 };
+use super::sync_base::{registry_from_wire, registry_to_wire, update_from_wire, update_to_wire};
 use super::{CommandError, NAMING_BATCH_MAX, key_from_wire, key_to_wire, md5_from_wire, namespace_from_wire};
 use crate::follow::{
     LastSyncedMd5Pair, Registered, RegistryId, SYNC_TASK_FIELD_BYTES_MAX, SyncEdit, SyncKey, SyncPhase,
@@ -28,6 +29,15 @@ pub(super) fn to_wire(edit: &SyncEdit) -> wire::FollowEdit {
         }),
         SyncEdit::Report(report) => Wire::Report(report.to_string()),
         SyncEdit::End => Wire::End(true),
+        SyncEdit::PutBases(registry, updates) => Wire::Bases(wire::SyncBaseUpdates {
+            registry: registry.0,
+            updates: updates
+                .iter()
+                .map(|(key, base)| update_to_wire(key, base.as_ref()))
+                .collect(),
+        }),
+        SyncEdit::PutRegistry(registry) => Wire::PutRegistry(registry_to_wire(registry)),
+        SyncEdit::RemoveRegistry(id) => Wire::RemoveRegistry(id.0),
     };
     wire::FollowEdit { edit: Some(edit) }
 }
@@ -41,10 +51,16 @@ pub(super) fn from_wire(edit: wire::FollowEdit) -> Result<SyncEdit, CommandError
         Wire::Copies(copies) => SyncEdit::Copy(convert_batch(copies.copies, mirrored_instance_from_wire)?),
         Wire::Report(report) => SyncEdit::Report(check_string_length(report)?),
         Wire::End(_) => SyncEdit::End,
+        Wire::Bases(it) => SyncEdit::PutBases(
+            RegistryId(it.registry),
+            convert_batch(it.updates, update_from_wire)?,
+        ),
+        Wire::PutRegistry(registry) => SyncEdit::PutRegistry(registry_from_wire(registry)?),
+        Wire::RemoveRegistry(id) => SyncEdit::RemoveRegistry(RegistryId(id)),
     })
 }
 
-fn convert_batch<W, T>(
+pub(super) fn convert_batch<W, T>(
     list: Vec<W>,
     one: impl Fn(W) -> Result<T, CommandError>,
 ) -> Result<Vec<T>, CommandError> {
@@ -56,7 +72,7 @@ fn convert_batch<W, T>(
     list.into_iter().map(one).collect()
 }
 
-fn check_string_length(text: String) -> Result<Box<str>, CommandError> {
+pub(super) fn check_string_length(text: String) -> Result<Box<str>, CommandError> {
     if text.len() > SYNC_TASK_FIELD_BYTES_MAX {
         return Err(CommandError::Malformed(
             "a string in a registry sync command is too long",
@@ -133,11 +149,16 @@ fn instance_key_from_wire(place: wire::FollowPlace) -> Result<(ServiceKey, Endpo
     ))
 }
 
-fn sync_entry_to_wire((about, note): &(SyncKey, Option<SyncRecord>)) -> wire::FollowNote {
+pub(super) fn sync_entry_to_wire((about, note): &(SyncKey, Option<SyncRecord>)) -> wire::FollowNote {
     let about = match about {
         SyncKey::Config(key) => About::Config(key_to_wire(key)),
         SyncKey::Persistent(service, endpoint) => About::Persistent(instance_key_to_wire(service, endpoint)),
         SyncKey::Copy(service, endpoint) => About::Copy(instance_key_to_wire(service, endpoint)),
+        SyncKey::Gray(key, name) => About::Gray(wire::SyncGrayKey {
+            config: Some(key_to_wire(key)),
+            name: name.to_string(),
+        }),
+        SyncKey::Service(service) => About::Service(service_key_to_wire(service)),
         SyncKey::Namespace(id) => About::Namespace(id.as_str().to_owned()),
     };
     wire::FollowNote {
@@ -146,7 +167,9 @@ fn sync_entry_to_wire((about, note): &(SyncKey, Option<SyncRecord>)) -> wire::Fo
     }
 }
 
-fn sync_entry_from_wire(note: wire::FollowNote) -> Result<(SyncKey, Option<SyncRecord>), CommandError> {
+pub(super) fn sync_entry_from_wire(
+    note: wire::FollowNote,
+) -> Result<(SyncKey, Option<SyncRecord>), CommandError> {
     let missing = CommandError::Malformed("an item in a registry sync command has no key");
     let about = match note.about.ok_or(missing)? {
         About::Config(key) => SyncKey::Config(key_from_wire(Some(key))?),
@@ -154,6 +177,11 @@ fn sync_entry_from_wire(note: wire::FollowNote) -> Result<(SyncKey, Option<SyncR
             let (service, endpoint) = instance_key_from_wire(place)?;
             SyncKey::Persistent(service, endpoint)
         }
+        About::Gray(it) if it.name.len() > crate::state::KEY_BYTES_MAX || it.name.contains('\0') => {
+            return Err(CommandError::Malformed("invalid name of a gray version"));
+        }
+        About::Gray(it) => SyncKey::Gray(key_from_wire(it.config)?, it.name.into()),
+        About::Service(service) => SyncKey::Service(service_key_from_wire(Some(service))?),
         About::Namespace(id) => SyncKey::Namespace(namespace_from_wire(&id)?),
         About::Copy(place) => {
             let (service, endpoint) = instance_key_from_wire(place)?;

@@ -42,7 +42,7 @@ fn all_commands() -> Vec<(&'static str, Command)> {
         description: "d".into(),
         now_ms: 1_763_802_000_123,
     };
-    let with_secrets = secret_commands(&key);
+    let (with_secrets, of_level_6) = (secret_commands(&key), level_6_commands(&key));
     let removal = Removal {
         key: key.clone(),
         gray_name: None,
@@ -103,6 +103,7 @@ fn all_commands() -> Vec<(&'static str, Command)> {
     .into_iter()
     .chain(naming_commands())
     .chain(with_secrets)
+    .chain(of_level_6)
     .collect()
 }
 
@@ -143,6 +144,59 @@ fn secret_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
         ("secret-remove", edit(SecretEdit::Remove)),
         ("secret-export", edit(SecretEdit::Export(key.clone()))),
         ("put-with-secrets", Command::ConfigPut(Box::new(publish))),
+    ]
+}
+
+fn level_6_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
+    use crate::follow::*;
+    let [local, remote] = ["a", "b"].map(|name| Fingerprint::of_namespace(name, "d"));
+    let base = ItemBase {
+        revision: 7,
+        synced: Some(Sides {
+            local: local.clone(),
+            remote: remote.clone(),
+        }),
+        synced_at: 5,
+        pending: Some(PendingWrite {
+            after: Some(Sides::both(remote)),
+            fields: vec![Field::NAME],
+            at_ms: 9,
+        }),
+        conflict: Some(Md5([1; 16])),
+        undecided: Some(Sides {
+            local: Some(local.clone()),
+            remote: None,
+        }),
+        is_copied: true,
+        is_chosen: true,
+    };
+    let (id, item) = (RegistryId(3), SyncKey::Gray(key.clone(), "beta".into()));
+    let registry = KnownRegistry {
+        id,
+        address: "http://old:8848".into(),
+        aliases: vec![RegistryId(4)],
+        resembles: vec![RegistryId(5)],
+        is_carried_over: true,
+        used_at: 6,
+        dropped_at: 7,
+    };
+    let updates = vec![
+        (item.clone(), Some(base.clone())),
+        (SyncKey::Config(key.clone()), None),
+    ];
+    let guard = SyncGuard {
+        registry: id,
+        key: item,
+        expected: Some(local),
+        base,
+    };
+    let put = Command::ConfigPut(Box::new(Publish::new(key.clone(), "x", Authorship::default())));
+    let edit = |edit| Command::Follow(Box::new(edit));
+    vec![
+        ("level-6-put-bases", edit(SyncEdit::PutBases(id, updates))),
+        ("level-6-put-registry", edit(SyncEdit::PutRegistry(registry))),
+        ("level-6-remove-registry", edit(SyncEdit::RemoveRegistry(id))),
+        ("level-6-sync-write", Command::SyncWrite(Box::new((guard, put)))),
     ]
 }
 
@@ -288,7 +342,13 @@ fn commands_round_trip() {
         let expected = Envelope {
             operation: Some(operation()),
             low_watermark: 69_000,
-            level: if name.contains("secret") { 5 } else { 1 },
+            level: if name.starts_with("level-6") {
+                6
+            } else if name.contains("secret") {
+                5
+            } else {
+                1
+            },
             author: None,
             access_revision: None,
             command: Ok(command),

@@ -1,8 +1,11 @@
 //! Reads the registry sync task and its per-object sync state.
 
 use super::{ReadError, Reader};
-use crate::follow::{SyncKey, SyncProgressJson, SyncRecord, SyncTask};
+use crate::follow::{
+    ItemBases, KnownRegistry, SyncKey, SyncKeyRange, SyncProgressJson, SyncRecord, SyncTask,
+};
 use crate::model::ConfigKey;
+use crate::state::Feature;
 use crate::state::row_codec::follow as rows;
 
 impl Reader {
@@ -20,15 +23,56 @@ impl Reader {
         self.view.load().store.keys_with_gray_versions()
     }
 
-    /// Returns the sync state record for one key.
+    /// Returns the registries that have a sync base, oldest first. Empty below feature level 6.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn sync_record(&self, about: &SyncKey) -> Result<Option<SyncRecord>, ReadError> {
-        let row = self
-            .tables
-            .get(rows::SYNC_RECORDS, &rows::sync_record_key(about))?;
-        self.check_not_reloading(row.map(rows::read_sync_record).transpose()?)
+    pub fn sync_registries(&self) -> Result<Vec<KnownRegistry>, ReadError> {
+        let row = self.tables.get(rows::SYNC_BASES, rows::REGISTRIES_KEY)?;
+        self.check_not_reloading(rows::read_registries(row.unwrap_or_default())?)
+    }
+
+    /// Calls `found` with the bases of each item in the ranges. Below feature level 6, an item has one base.
+    ///
+    /// # Errors
+    /// See [`ReadError`]; `found` may already have been called for some items.
+    pub fn for_each_sync_base(
+        &self,
+        ranges: &[SyncKeyRange],
+        mut found: impl FnMut(SyncKey, ItemBases),
+    ) -> Result<(), ReadError> {
+        // The rows move from the first table to the second when the level is raised, so this order misses none.
+        let old = (!self.has_feature(Feature::RegistryBases)).then_some(rows::SYNC_RECORDS);
+        for table in old.into_iter().chain([rows::SYNC_BASES]) {
+            let mut decode = |key: SyncKey, row| {
+                match key {
+                    SyncKey::Copy(..) => {}
+                    _ if table == rows::SYNC_BASES => found(key, rows::read_item_bases(row)?),
+                    _ => found(
+                        key,
+                        rows::read_sync_record(row).map(|it| vec![(it.registry(), it.into())])?,
+                    ),
+                }
+                Ok::<_, ReadError>(())
+            };
+            for range in ranges {
+                let prefix = rows::key_prefix(range);
+                if let SyncKeyRange::One(key) = range {
+                    self.tables
+                        .get(table, &prefix)?
+                        .map(|row| decode(key.clone(), row))
+                        .transpose()?;
+                    continue;
+                }
+                for row in self.tables()?.scan(table, &prefix) {
+                    let (key, row) = row?;
+                    if *key != *rows::REGISTRIES_KEY {
+                        decode(rows::read_sync_record_key(&key)?, row)?;
+                    }
+                }
+            }
+        }
+        self.check_not_reloading(())
     }
 
     /// Calls `found` for each sync state record.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::nacos::{Client, Nacos, SIMULATED_SYNC_MARKER_KEY};
 use crate::follow::{
     Registered, RemoteWrite, RemovalGuard, ServiceSyncSnapshot, ServiceSyncState, SyncPlan, SyncRecord,
-    SyncRules, SyncSide, WriteOperation, WriteTarget,
+    SyncRules, WriteOperation, WriteTarget,
 };
 use crate::model::Endpoint;
 use crate::naming::{Instance, LocalInstances, OverridePatch, merge_with_mirrored_instance};
@@ -15,9 +15,9 @@ use crate::naming::{Instance, LocalInstances, OverridePatch, merge_with_mirrored
 pub(super) struct Cluster {
     pub(super) sides: LocalInstances,
     /// The replicated sync state of each instance.
-    pub(super) records: BTreeMap<Endpoint, (WriteTarget, SyncRecord)>,
+    pub(super) records: BTreeMap<Endpoint, SyncRecord>,
     pub(super) sync_state: ServiceSyncState,
-    removals: RemovalGuard<(Option<SyncSide>, Endpoint)>,
+    removals: RemovalGuard<Endpoint>,
     pub(super) session_id: u64,
     /// Number of requests that changed the remote registry.
     pub(super) written: usize,
@@ -41,7 +41,7 @@ impl Cluster {
         let copy = self.sides.copies.get(endpoint);
         let registered = match self.sides.clients.get(endpoint) {
             Some(client) => merge_with_mirrored_instance(&client.instance, copy),
-            None => Arc::clone(&self.sides.persistent.get(endpoint).or(copy)?.instance),
+            None => Arc::clone(&copy?.instance),
         };
         Some(self.sides.with_overrides(endpoint, &registered))
     }
@@ -54,8 +54,8 @@ impl Cluster {
     /// Fails over to another node, which has only the sync state records.
     pub(super) fn fail_over(&mut self) {
         (self.sync_state, self.removals) = Default::default();
-        for (endpoint, (target, note)) in &self.records {
-            self.sync_state.set_sync_record(*target, endpoint, Some(*note));
+        for (endpoint, note) in &self.records {
+            self.sync_state.set_sync_record(endpoint, Some(*note));
         }
     }
 
@@ -87,25 +87,12 @@ impl Cluster {
             },
         });
         self.apply_local_changes(&plan);
-        let gone = plan
-            .stale_copies
-            .into_iter()
-            .map(|(at, effect)| ((None, at), effect));
-        let removed = plan.removed.into_iter();
-        let removed = removed.map(|(side, at, effect)| ((Some(side), at), effect));
         // Assume that other services have 1,000 instances, which count towards the mass-removal safeguards.
         let judged = self
             .removals
-            .decide_removals(now_ms, gone.chain(removed).collect(), 1_000, Some(0));
-        for (side, endpoint) in judged.remove {
-            match side {
-                None => drop(self.sides.copies.remove(&endpoint)),
-                Some(SyncSide::Local) => drop(self.sides.persistent.remove(&endpoint)),
-                Some(SyncSide::Remote) => {
-                    nacos.deregister(&endpoint, Client::Persistent);
-                    self.sync_state.record_deregistration(now_ms, &endpoint);
-                }
-            }
+            .decide_removals(now_ms, plan.stale_copies, 1_000, Some(0));
+        for endpoint in judged.remove {
+            self.sides.copies.remove(&endpoint);
         }
         for write in plan.writes {
             if is_lost() {
@@ -115,15 +102,14 @@ impl Cluster {
             send_remote_write(nacos, &write);
         }
         for endpoint in plan.finished_copies {
-            self.store_sync_record(WriteTarget::Copy, &endpoint, None);
+            self.store_sync_record(&endpoint, None);
         }
     }
 
     fn apply_local_changes(&mut self, plan: &SyncPlan) {
-        for (target, endpoint, note) in &plan.records {
-            self.store_sync_record(*target, endpoint, *note);
+        for (endpoint, note) in &plan.records {
+            self.store_sync_record(endpoint, *note);
         }
-        self.sides.persistent.extend(plan.stored.iter().cloned());
         for (endpoint, patch) in &plan.patches {
             self.patch_override(endpoint, patch);
         }
@@ -135,12 +121,12 @@ impl Cluster {
         }
     }
 
-    fn store_sync_record(&mut self, target: WriteTarget, endpoint: &Endpoint, note: Option<SyncRecord>) {
+    fn store_sync_record(&mut self, endpoint: &Endpoint, note: Option<SyncRecord>) {
         match note {
-            Some(note) => self.records.insert(endpoint.clone(), (target, note)),
+            Some(note) => self.records.insert(endpoint.clone(), note),
             None => self.records.remove(endpoint),
         };
-        self.sync_state.set_sync_record(target, endpoint, note);
+        self.sync_state.set_sync_record(endpoint, note);
     }
 }
 
@@ -150,7 +136,7 @@ fn send_remote_write(nacos: &mut Nacos, write: &RemoteWrite) {
         (WriteOperation::Register, WriteTarget::Copy) => {
             nacos.register(endpoint, Client::Http, with_sync_marker(&write.registered), true)
         }
-        (WriteOperation::Register, _) => nacos.register(endpoint, Client::Persistent, plain, false),
+        (WriteOperation::Register, _) => panic!("the sync registers only its own copies"),
         (WriteOperation::Edit, WriteTarget::Copy) if !nacos.keeps_edits => {
             nacos.edit_instance(endpoint, with_sync_marker(&write.registered))
         }

@@ -22,7 +22,6 @@ const OVERRIDE_EXPIRY_DELAY_MS: u64 = 62_000;
 pub(super) enum Client {
     Http,
     Grpc,
-    Persistent,
 }
 
 #[derive(Clone, Debug)]
@@ -130,10 +129,9 @@ impl Nacos {
         self.schedule_list_refresh();
     }
 
-    /// Operator overrides and persistent instances survive a restart.
+    /// Operator overrides survive a restart.
     pub(super) fn restart(&mut self) {
-        self.records
-            .retain(|(_, client), _| *client == Client::Persistent);
+        self.records.clear();
         self.next_refresh_ms = Some(self.now_ms);
     }
 
@@ -188,7 +186,7 @@ impl Nacos {
             session_id: Some(contact),
             ..RemoteService::default()
         };
-        for (endpoint, client, instance) in self.shown.iter().cloned() {
+        for (endpoint, _, instance) in self.shown.iter().cloned() {
             let origin = match instance.metadata.get(SIMULATED_SYNC_MARKER_KEY) {
                 Some(_) => InstanceOrigin::ByThisCluster,
                 None => InstanceOrigin::ByApplication,
@@ -203,14 +201,11 @@ impl Nacos {
             });
             let healthy = true;
             let registered = Registered { instance, healthy };
-            match client {
-                Client::Persistent => drop(there.persistent.insert(endpoint, registered)),
-                Client::Http | Client::Grpc => there.ephemeral.push(RemoteInstance {
-                    endpoint,
-                    registered,
-                    origin,
-                }),
-            }
+            there.ephemeral.push(RemoteInstance {
+                endpoint,
+                registered,
+                origin,
+            });
         }
         there
     }

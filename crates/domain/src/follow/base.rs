@@ -1,0 +1,265 @@
+//! The sync base: what this cluster and a remote registry last had in common, by registry and item.
+
+use std::ops::{Index, IndexMut};
+
+use super::fingerprint::UNCERTAIN;
+use super::{Field, Fingerprint, LastSyncedMd5Pair, RegistryId, SyncKey, SyncRecord};
+use crate::model::Md5;
+
+/// Maximum number of registries that have a base.
+pub const REGISTRIES_MAX: usize = 16;
+/// Maximum number of additional addresses of a registry.
+pub const ALIASES_MAX: usize = 64;
+/// As the expected revision of a base: any revision.
+pub const ANY_REVISION: u64 = u64::MAX;
+
+/// One of the two registries.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum SyncSide {
+    /// The remote registry.
+    #[default]
+    Remote,
+    /// This cluster.
+    Local,
+}
+
+impl SyncSide {
+    /// The opposite side.
+    #[must_use]
+    pub fn other(self) -> SyncSide {
+        match self {
+            SyncSide::Remote => SyncSide::Local,
+            SyncSide::Local => SyncSide::Remote,
+        }
+    }
+}
+
+/// A value for each side.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Sides<T> {
+    /// The value for this cluster.
+    pub local: T,
+    /// The value for the remote registry.
+    pub remote: T,
+}
+
+impl<T> Sides<T> {
+    /// The same value for both sides.
+    pub fn both(value: T) -> Sides<T>
+    where
+        T: Clone,
+    {
+        Sides {
+            local: value.clone(),
+            remote: value,
+        }
+    }
+
+    /// Converts both values.
+    pub fn map<'a, U>(&'a self, convert: impl Fn(&'a T) -> U) -> Sides<U> {
+        Sides {
+            local: convert(&self.local),
+            remote: convert(&self.remote),
+        }
+    }
+}
+
+impl<T> Index<SyncSide> for Sides<T> {
+    type Output = T;
+
+    fn index(&self, side: SyncSide) -> &T {
+        match side {
+            SyncSide::Local => &self.local,
+            SyncSide::Remote => &self.remote,
+        }
+    }
+}
+
+impl<T> IndexMut<SyncSide> for Sides<T> {
+    fn index_mut(&mut self, side: SyncSide) -> &mut T {
+        match side {
+            SyncSide::Local => &mut self.local,
+            SyncSide::Remote => &mut self.remote,
+        }
+    }
+}
+
+/// The last common state of an item; `None` if neither side had it. The two versions can differ, for example if one
+/// side stores ciphertext.
+pub type Synced = Option<Sides<Fingerprint>>;
+
+/// The base of one item for one registry.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ItemBase {
+    /// The log index that wrote this record; 0 if there is none. An update states the revision that it replaces.
+    pub revision: u64,
+    /// The last common state.
+    pub synced: Synced,
+    /// The log index that set `synced`. In an update, 0 stands for the index of the update.
+    pub synced_at: u64,
+    /// A remote write whose outcome is not recorded yet.
+    pub pending: Option<PendingWrite>,
+    /// The MD5 of the version that lost a conflict, until an operator dismisses it.
+    pub conflict: Option<Md5>,
+    /// The versions between which a user must choose.
+    pub undecided: Option<Sides<Option<Fingerprint>>>,
+    /// Whether the record was copied from another registry, and the item has not been seen in this one.
+    pub is_copied: bool,
+    /// Whether `synced` is the version that a user has chosen to discard.
+    pub is_chosen: bool,
+}
+
+/// A write to the remote registry. It is committed before it is sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PendingWrite {
+    /// The common state if the write takes effect.
+    pub after: Synced,
+    /// The fields that it changes.
+    pub fields: Vec<Field>,
+    /// When it was committed, as Unix time in milliseconds.
+    pub at_ms: i64,
+}
+
+impl PendingWrite {
+    /// Whether the remote item has the written values.
+    pub fn is_visible(&self, remote: Option<&Fingerprint>) -> bool {
+        match (&self.after, remote) {
+            (Some(after), Some(remote)) => !remote
+                .differences(&after.remote)
+                .iter()
+                .any(|it| self.fields.contains(it)),
+            (after, remote) => after.is_none() && remote.is_none(),
+        }
+    }
+}
+
+impl ItemBase {
+    /// Whether the record only says that neither side had the item.
+    pub fn is_tombstone(&self) -> bool {
+        self.synced.is_none() && self.pending.is_none() && self.undecided.is_none()
+    }
+
+    /// The record that replaces this one when the common state is known.
+    #[must_use]
+    pub fn with_synced(&self, synced: Synced) -> ItemBase {
+        ItemBase {
+            revision: self.revision,
+            synced_at: if synced == self.synced && self.pending.is_none() {
+                self.synced_at
+            } else {
+                0
+            },
+            conflict: self.conflict.filter(|_| synced.is_some()),
+            synced,
+            ..ItemBase::default()
+        }
+    }
+
+    /// Records that the remote registry either did not store these fields, or changed them immediately.
+    pub fn mark_uncertain(&mut self, fields: &[Field]) {
+        for print in self
+            .synced
+            .iter_mut()
+            .flat_map(|it| [&mut it.local, &mut it.remote])
+        {
+            print
+                .fields
+                .extend(fields.iter().map(|field| (*field, UNCERTAIN)));
+        }
+    }
+
+    /// Resolves an undecided item: the other side's version becomes the base, so that `kept` counts as the only change.
+    pub fn choose(&self, kept: SyncSide) -> Option<ItemBase> {
+        let discarded = self.undecided.as_ref()?[kept.other()].clone();
+        Some(ItemBase {
+            is_chosen: true,
+            synced_at: 0,
+            ..self.with_synced(discarded.map(Sides::both))
+        })
+    }
+
+    /// The part of the record that feature level 5 can store.
+    pub fn to_level_5(&self, registry: RegistryId) -> Option<SyncRecord> {
+        let md5s: LastSyncedMd5Pair = self.synced.as_ref()?.map(|print| print.md5);
+        Some(SyncRecord::InSync {
+            md5s,
+            loser_md5: self.conflict,
+            registry,
+        })
+    }
+}
+
+impl From<SyncRecord> for ItemBase {
+    fn from(record: SyncRecord) -> ItemBase {
+        match record {
+            SyncRecord::InSync { md5s, loser_md5, .. } => ItemBase {
+                synced: Some(md5s.map(|md5| (*md5).into())),
+                conflict: loser_md5,
+                ..ItemBase::default()
+            },
+            SyncRecord::RemoteCopy => ItemBase::default(),
+        }
+    }
+}
+
+/// The bases of one item for all registries.
+pub type ItemBases = Vec<(RegistryId, ItemBase)>;
+
+/// The bases that a comparison of one item uses.
+#[derive(Clone, Debug, Default)]
+pub struct KnownBases {
+    /// The base for the compared registry.
+    pub own: ItemBase,
+    /// The bases of registries that may be the same one under another address.
+    pub resembling: Vec<ItemBase>,
+}
+
+impl KnownBases {
+    /// Bases by which the target, whose version is given, has never changed the item.
+    #[must_use]
+    pub fn ignored(&self, target: Option<&Fingerprint>) -> KnownBases {
+        KnownBases {
+            own: self.own.with_synced(target.cloned().map(Sides::both)),
+            resembling: Vec::new(),
+        }
+    }
+}
+
+/// A registry that has a base.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct KnownRegistry {
+    /// The ID of its first address.
+    pub id: RegistryId,
+    /// That address; empty for a base of version 0.5.
+    pub address: String,
+    /// The addresses that an operator has declared to be the same registry.
+    pub aliases: Vec<RegistryId>,
+    /// The registries whose configs have resembled those of this one.
+    pub resembles: Vec<RegistryId>,
+    /// Whether the base stems from version 0.5, which recorded no gray versions.
+    pub is_carried_over: bool,
+    /// The log index of the last use.
+    pub used_at: u64,
+    /// The log index at which the record of a deleted item was last removed.
+    pub dropped_at: u64,
+}
+
+impl KnownRegistry {
+    /// Whether the registry has this address.
+    pub fn has_address(&self, id: RegistryId) -> bool {
+        self.id == id || self.aliases.contains(&id)
+    }
+}
+
+/// Makes a command a sync write: it applies only if the item and its base are unchanged, and also stores the new base.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SyncGuard {
+    /// The registry from which the item is copied.
+    pub registry: RegistryId,
+    /// The item.
+    pub key: SyncKey,
+    /// The local version that the command replaces.
+    pub expected: Option<Fingerprint>,
+    /// The new base, with the revision of the old one.
+    pub base: ItemBase,
+}

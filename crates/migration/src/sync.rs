@@ -1,0 +1,20 @@
+//! The write protocol that import, export and `rnacos follow` share.
+//!
+//! 1. Read the bases of an item, and then both of its versions. A failed read is [`Reading::Unknown`], and ends here.
+//! 2. [`Comparison::new`] decides what to write.
+//! 3. A local write is one log entry that checks the item and its base, and replaces both ([`Comparison::guard`]).
+//! 4. A remote write is committed as pending, sent, and then made the base ([`RemoteRegistry::write`]).
+//!
+//! Every update of a base names the revision that it replaces, so commands can run at the same time.
+
+mod comparison;
+mod instance_lists;
+mod instance_writes;
+mod remote;
+mod remote_write;
+mod snapshot;
+
+pub use self::comparison::{CHANGED_CONCURRENTLY, Comparison, UNDECIDED};
+pub use self::remote::RemoteRegistry;
+pub use self::remote_write::{BaseStore, Written};
+pub use self::snapshot::{Reading, Snapshot, group_by_address, item_name, sync_key};

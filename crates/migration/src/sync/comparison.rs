@@ -1,0 +1,224 @@
+//! The comparison of one item, and the writes and report lines that follow from it.
+
+use domain::follow::{
+    Decision, Field, Fingerprint, Hold, ItemBase, ItemWrite, KnownBases, MergeRules, RegistryId, Sides,
+    SyncGuard, SyncKey, SyncSide, decide,
+};
+use domain::model::Md5;
+use tokio::time::Instant;
+
+use super::snapshot::{Snapshot, merge};
+use crate::item::{Item, ReportedAttributes};
+use crate::report::{ItemImportResult, Outcome};
+
+/// Why an import or export has not written an item whose version or base changed after it was read.
+pub const CHANGED_CONCURRENTLY: &str = "the item was changed while the command ran; run the command again";
+/// Why an undecided item is not written.
+pub const UNDECIDED: &str =
+    "undecided: it is unknown which side changed the item; choose one with `rnacos follow resolve`";
+const UNDECIDED_FIELDS: &str =
+    "undecided: it is unknown which side changed the attributes; choose one with `rnacos follow resolve`";
+
+/// Both versions of an item, and what to do about them.
+#[derive(Debug)]
+pub struct Comparison {
+    /// The item.
+    pub key: SyncKey,
+    /// Its versions.
+    pub items: Sides<Option<Snapshot>>,
+    /// The writes that make them equal.
+    pub decision: Decision,
+    /// The base that was read.
+    pub stored: ItemBase,
+    pub(super) rules: MergeRules,
+    pub(super) made_at: Instant,
+}
+
+impl Comparison {
+    /// Compares an item. The bases must have been read before the versions.
+    pub fn new(
+        key: SyncKey,
+        mut items: Sides<Option<Snapshot>>,
+        bases: &KnownBases,
+        rules: MergeRules,
+    ) -> Comparison {
+        // A config that Nacos has decrypted is identified by its plaintext only where that was copied.
+        if let Some(Snapshot {
+            print,
+            response: Some(response),
+            ..
+        }) = &mut items.remote
+            && response.is_decrypted
+        {
+            let written = bases.own.pending.iter().flat_map(|it| &it.after);
+            let mut known = bases
+                .own
+                .synced
+                .iter()
+                .chain(written)
+                .map(|it| &it.remote)
+                .chain(items.local.iter().map(|it| &it.print));
+            if !known.any(|it| it.md5 == print.md5) {
+                print.md5 = Md5::from_hex(&response.md5).unwrap_or(print.md5);
+            }
+        }
+        let decision = decide(items.map(print_of), bases, rules);
+        Comparison {
+            key,
+            items,
+            decision,
+            stored: bases.own.clone(),
+            rules,
+            made_at: Instant::now(),
+        }
+    }
+
+    /// The base to store if no side is written; `None` if the stored one is up to date.
+    pub fn changed_base(&self) -> Option<ItemBase> {
+        (self.decision.base != self.stored).then(|| self.decision.base.clone())
+    }
+
+    /// The version that `target` has after its write; `None` if the write deletes it.
+    pub fn value_for(&self, target: SyncSide) -> Option<Snapshot> {
+        let source = self.items[target.other()].as_ref()?;
+        let mut item = match (&self.items[target], &self.decision.writes[target]) {
+            (Some(old), Some(ItemWrite::Update(fields))) => {
+                let takes_content = fields.contains(&Field::CONTENT)
+                    || (target == SyncSide::Remote && old.print.md5 == source.print.md5);
+                merge(&old.item, &source.item, |field| match field {
+                    Field::CONTENT => takes_content,
+                    Field::DATA_KEY => {
+                        fields.contains(&field)
+                            || fields.contains(&Field::CONTENT)
+                            || (takes_content && old.print.get(field).is_none())
+                    }
+                    // A publish deletes what it omits, so attributes that the target does not report are sent again.
+                    _ => fields.contains(&field) || old.print.get(field).is_none(),
+                })
+            }
+            _ => source.item.clone(),
+        };
+        if let Item::Config(it) = &mut item {
+            it.reported = ReportedAttributes::All;
+            it.attributes = (&it.attributes.to_stored_attributes(&it.name.name)).into();
+        }
+        Some(item.into())
+    }
+
+    /// The base after `target` has been given the version `new`.
+    pub(super) fn base_after(&self, target: SyncSide, new: Option<&Fingerprint>) -> ItemBase {
+        let mut after = self.items.map(print_of);
+        let old = std::mem::replace(&mut after[target], new);
+        self.decision.base_after(target, old, after)
+    }
+
+    /// The condition and the new base of the local write of `value`.
+    pub fn guard(&self, registry: RegistryId, value: &Option<Snapshot>) -> SyncGuard {
+        SyncGuard {
+            registry,
+            key: self.key.clone(),
+            expected: print_of(&self.items.local).cloned(),
+            base: self.base_after(SyncSide::Local, print_of(value)),
+        }
+    }
+
+    /// The outcome of the write that an import or export makes to `target`.
+    ///
+    /// # Errors
+    /// The item is not written. `differs` describes a difference that the policy does not overwrite.
+    pub fn outcome_for(
+        &self,
+        target: SyncSide,
+        overwrites: bool,
+        differs: &str,
+    ) -> Result<Outcome, ItemImportResult> {
+        let kept = |reason: &str, is_newer| {
+            Err(ItemImportResult {
+                is_newer,
+                ..self.annotate(target, ItemImportResult::new(Outcome::Kept, reason))
+            })
+        };
+        match (
+            self.decision.hold,
+            &self.decision.writes[target],
+            &self.decision.writes[target.other()],
+        ) {
+            (Some(Hold::InFlight), ..) => kept(CHANGED_CONCURRENTLY, false),
+            (Some(Hold::Undecided), ..) => Err(ItemImportResult::new(Outcome::Refused, UNDECIDED)),
+            (_, Some(ItemWrite::Create), _) => Ok(Outcome::Created),
+            (_, Some(_), _) if overwrites || self.decision.base.is_chosen => Ok(Outcome::Changed),
+            (_, Some(_), _) => kept(differs, false),
+            (_, None, Some(ItemWrite::Delete)) => kept(
+                "the item was deleted in the target since the last sync; use --ignore-base to recreate it",
+                true,
+            ),
+            // Without `overwrites`, this makes the command fail, like any other difference.
+            (_, None, Some(_)) => kept(
+                "the item was changed only in the target since the last sync; use --ignore-base --policy overwrite to \
+                 replace it",
+                overwrites,
+            ),
+            (Some(_), None, None) => kept("", false),
+            (None, None, None) => Err(Outcome::Equal.into()),
+        }
+    }
+
+    /// Adds the conflict and the remaining differences, if any, to the result of an import or export.
+    pub fn annotate(&self, target: SyncSide, done: ItemImportResult) -> ItemImportResult {
+        let conflict = match done.outcome {
+            _ if !self.decision.conflicts[target] => "",
+            Outcome::Changed => "conflict: changed on both sides; the target's version is overwritten",
+            Outcome::Kept => "conflict: changed on both sides",
+            Outcome::Created => {
+                "conflict: deleted in the target and changed in the source; recreated in the target"
+            }
+            Outcome::Equal | Outcome::Refused => "",
+        };
+        let is_newer = done.outcome == Outcome::Changed && self.decision.writes[target.other()].is_some();
+        let remaining = match self.decision.hold {
+            Some(Hold::UndecidedFields) => UNDECIDED_FIELDS,
+            _ if is_newer => "what only the target has changed is kept",
+            _ => "",
+        };
+        let notes = Vec::from_iter(
+            [conflict, &done.why, remaining]
+                .into_iter()
+                .filter(|it| !it.is_empty()),
+        );
+        ItemImportResult {
+            outcome: done.outcome,
+            why: notes.join("; "),
+            is_newer,
+        }
+    }
+
+    /// Names the fields in which the local version differs from the remote one.
+    pub fn describe_differences(&self) -> String {
+        let fields = print_of(&self.items.local)
+            .zip(print_of(&self.items.remote))
+            .map(|(local, remote)| local.differences(remote));
+        let mut names = Vec::from_iter(fields.unwrap_or_default().into_iter().map(Field::name));
+        names.dedup();
+        format!("the local copy differs: {}", names.join(", "))
+    }
+
+    /// Describes the difference between the two sides, if there is one.
+    pub fn difference(&self) -> Option<&'static str> {
+        Some(
+            match (self.decision.hold, &self.items.local, &self.items.remote) {
+                _ if self.decision.is_in_sync() => return None,
+                (Some(Hold::LocalOnly), ..) => return None,
+                (Some(Hold::Undecided), ..) => UNDECIDED,
+                (Some(Hold::UndecidedFields), ..) => UNDECIDED_FIELDS,
+                (Some(Hold::InFlight), ..) => "a write to the remote registry is not confirmed yet",
+                (_, None, _) => "only the remote registry has it",
+                (_, _, None) => "only this cluster has it",
+                _ => "a change has not been copied yet",
+            },
+        )
+    }
+}
+
+pub(super) fn print_of(item: &Option<Snapshot>) -> Option<&Fingerprint> {
+    item.as_ref().map(|it| &it.print)
+}

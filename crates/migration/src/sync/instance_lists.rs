@@ -1,0 +1,94 @@
+//! The persistent instances of remote services. Nacos can only list a whole service, so concurrent readers share lists.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use client::{Client, ClientError, FullInstance, Product, Result};
+use domain::model::{Endpoint, ServiceKey};
+use tokio::time::Instant;
+
+use super::snapshot::Snapshot;
+use crate::item::{Instance, Item, ItemName};
+
+pub(super) type InstanceList = Arc<BTreeMap<Endpoint, Snapshot>>;
+/// The latest list of a service, with the time at which it was requested.
+type LatestList = Arc<tokio::sync::Mutex<Option<(Instant, InstanceList)>>>;
+
+/// The latest lists of the services that one command or sync pass has read.
+#[derive(Debug, Default)]
+pub(super) struct InstanceLists(Mutex<HashMap<ServiceKey, LatestList>>);
+
+impl InstanceLists {
+    /// A list that was requested at or after `since`.
+    pub(super) async fn get(
+        &self,
+        client: &mut Client,
+        product: Product,
+        service: &ServiceKey,
+        since: Instant,
+    ) -> Result<InstanceList> {
+        let latest = Arc::clone(
+            self.0
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .entry(service.clone())
+                .or_default(),
+        );
+        let mut latest = latest.lock().await;
+        if let Some((_, list)) = latest.as_ref().filter(|(at, _)| *at >= since) {
+            return Ok(Arc::clone(list));
+        }
+        let (read_at, name) = (
+            Instant::now(),
+            ItemName::new(service.namespace_id().as_str(), service.group(), service.name()),
+        );
+        let listed = client.all_service_instances(name.key(), product).await?;
+        let was_persistent = latest.as_ref().is_some_and(|(_, list)| !list.is_empty());
+        let is_ephemeral = match listed.iter().find(|it| it.ephemeral.is_none() && !was_persistent) {
+            None => false,
+            Some(first) => {
+                let flag = client
+                    .fetch_ephemeral_flag(name.public_namespace(), first)
+                    .await?;
+                flag.ok_or_else(|| ClientError::Conflict("the service was modified concurrently".to_owned()))?
+            }
+        };
+        let convert = |FullInstance {
+                           cluster,
+                           ip,
+                           port,
+                           weight,
+                           healthy,
+                           enabled,
+                           metadata,
+                           ..
+                       }| {
+            let at = Endpoint::new(&ip, port, &cluster);
+            let instance = Instance {
+                name: name.clone(),
+                cluster,
+                ip,
+                port,
+                weight: weight.max(0.0),
+                enabled,
+                healthy,
+                metadata,
+            };
+            (
+                at,
+                Snapshot {
+                    read_at,
+                    ..Item::Instance(instance).into()
+                },
+            )
+        };
+        let list = Arc::new(
+            listed
+                .into_iter()
+                .filter(|it| !it.ephemeral.unwrap_or(is_ephemeral))
+                .map(convert)
+                .collect(),
+        );
+        Ok(Arc::clone(&latest.insert((read_at, list)).1))
+    }
+}

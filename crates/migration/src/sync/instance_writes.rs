@@ -1,0 +1,158 @@
+//! Writes a persistent instance to a remote registry, and waits until it is listed.
+//!
+//! Nacos 2 and 3 store the operator overrides of an instance separately from its registration, and the overrides take
+//! precedence. They would also hide later registrations, so they are written only for an operator's edit, or if the
+//! registration has no effect.
+
+use std::time::Duration;
+
+use client::{Client, ClientError, FullInstance, Product, Result};
+use domain::follow::{PendingWrite, SyncKey};
+use tokio::time::{Instant, sleep};
+
+use super::comparison::{Comparison, print_of};
+use super::remote::RemoteRegistry;
+use super::snapshot::{Snapshot, merge};
+use crate::item::{Instance, Item};
+
+/// How long a list of Nacos may miss a write. It usually takes 0.5 to 0.7 s.
+const LIST_DELAY: Duration = Duration::from_millis(1_500);
+/// How long to wait for a write that no override can hide.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(4);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// If two lists are further apart, a user may have seen the write and reverted it in between.
+const UNOBSERVED_MAX: Duration = Duration::from_millis(1_500);
+
+/// What the lists have shown after a write.
+enum Listing {
+    Written,
+    /// The last listed version, and whether the lists were frequent enough to have shown the write.
+    Other(Option<Box<Snapshot>>, bool),
+}
+
+impl RemoteRegistry {
+    pub(super) fn list_delay(&self, key: &SyncKey) -> Duration {
+        match (key, self.product) {
+            (SyncKey::Persistent(..), Product::Nacos | Product::Nacos1 | Product::RNacos) => LIST_DELAY,
+            _ => Duration::ZERO,
+        }
+    }
+
+    pub(super) async fn write_instance(
+        &self,
+        client: &mut Client,
+        item: &Comparison,
+        value: &Option<Snapshot>,
+        write: &PendingWrite,
+        is_edit: bool,
+    ) -> Result<()> {
+        let (old, sent_at) = (&item.items.remote, Instant::now());
+        let Some(Snapshot {
+            item: wanted @ Item::Instance(it),
+            ..
+        }) = value.as_ref().or(old.as_ref())
+        else {
+            return Ok(());
+        };
+        let (namespace, mut request) = (it.name.public_namespace(), to_request(it));
+        match value {
+            None => client.deregister_instance(namespace, &request).await?,
+            Some(_) => client.register_instance(namespace, &request).await?,
+        }
+        if is_edit && value.is_some() && old.is_some() && self.product.has_operator_overrides() {
+            request.metadata.clear();
+            client.update_registered_instance(namespace, &request).await?;
+        }
+        let mut listing = self
+            .wait_until_listed(client, &item.key, write, sent_at, self.list_delay(&item.key))
+            .await?;
+        if let Listing::Other(Some(now), is_observed) = &listing
+            && let Some(new) = value
+            && (*is_observed || item.decision.base.is_chosen)
+        {
+            // Any other field of an existing instance has just been changed by a user.
+            let is_hidden = |field| {
+                old.as_ref()
+                    .is_none_or(|old| old.print.get(field) == now.print.get(field))
+            };
+            let hidden = Vec::from_iter(
+                now.print
+                    .differences(&new.print)
+                    .into_iter()
+                    .filter(|field| is_hidden(*field)),
+            );
+            if let (false, Item::Instance(edit)) = (
+                hidden.is_empty(),
+                merge(&now.item, wanted, |field| hidden.contains(&field)),
+            ) {
+                client
+                    .update_registered_instance(namespace, &to_request(&edit))
+                    .await?;
+            }
+        }
+        if let Listing::Other(..) = listing {
+            listing = self
+                .wait_until_listed(client, &item.key, write, sent_at, CONFIRMATION_TIMEOUT)
+                .await?;
+        }
+        match listing {
+            Listing::Written => Ok(()),
+            // The write was acknowledged, and a user has replaced it since.
+            Listing::Other(now, _) if old.is_some() && now.is_none() => Ok(()),
+            Listing::Other(..) => Err(ClientError::Refused(
+                "the registry accepted the instance but does not list it with the written values".to_owned(),
+            )),
+        }
+    }
+
+    async fn wait_until_listed(
+        &self,
+        client: &mut Client,
+        key: &SyncKey,
+        write: &PendingWrite,
+        mut seen_at: Instant,
+        timeout: Duration,
+    ) -> Result<Listing> {
+        let (mut since, mut is_observed) = (Instant::now(), true);
+        let deadline = since + timeout;
+        loop {
+            let listed = self.read_since(client, key, since).await;
+            if listed.is_ok() {
+                is_observed &= std::mem::replace(&mut seen_at, Instant::now()).elapsed() <= UNOBSERVED_MAX;
+            }
+            match listed {
+                Ok(now) if write.is_visible(print_of(&now)) => return Ok(Listing::Written),
+                now if since >= deadline => return Ok(Listing::Other(now?.map(Box::new), is_observed)),
+                _ => {}
+            }
+            since = Instant::now();
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+fn to_request(it: &Instance) -> FullInstance {
+    let Instance {
+        name,
+        cluster,
+        ip,
+        port,
+        weight,
+        enabled,
+        healthy,
+        metadata,
+    } = it.clone();
+    FullInstance {
+        group: name.group,
+        service: name.name,
+        cluster,
+        ip,
+        port,
+        weight,
+        healthy,
+        enabled,
+        ephemeral: Some(false),
+        is_copy: false,
+        metadata,
+    }
+}

@@ -1,0 +1,191 @@
+//! Reads synced items from a running registry.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use client::{Attributes, Client, ClientError, Product, Result, ServerInfo, TENANTS_DIFFER_REASON};
+use domain::follow::{Field, SyncKey};
+use domain::model::{Endpoint, NamespaceId, ServiceKey};
+use tokio::time::Instant;
+
+use super::instance_lists::InstanceLists;
+use super::snapshot::{Reading, Snapshot, item_name};
+use crate::item::{Config, GrayVersionItem, Item, ItemName, Namespace, ReportedAttributes, Service};
+
+/// A registry, for the duration of one command or sync pass. Create it after reading the bases: no read returns a state
+/// from before its creation.
+#[derive(Debug)]
+pub struct RemoteRegistry {
+    pub(super) product: Product,
+    pub(super) version: (u32, u32),
+    pub(super) reported: ReportedAttributes,
+    pub(super) lists: InstanceLists,
+    created_at: Instant,
+}
+
+impl RemoteRegistry {
+    /// Describes a registry of this product and version.
+    pub fn new(product: Product, info: &ServerInfo) -> RemoteRegistry {
+        RemoteRegistry {
+            product,
+            version: info.major_minor_version(),
+            reported: ReportedAttributes::of_server(info),
+            lists: InstanceLists::default(),
+            created_at: Instant::now(),
+        }
+    }
+
+    /// Reads an item.
+    pub async fn read(&self, client: &mut Client, key: &SyncKey) -> Reading {
+        match self.read_since(client, key, self.created_at).await {
+            Ok(Some(item)) => Reading::Present(Box::new(item)),
+            Ok(None) => Reading::Absent,
+            Err(error) => Reading::Unknown(error),
+        }
+    }
+
+    /// The persistent instances of a service.
+    ///
+    /// # Errors
+    /// The registry rejects the request or does not respond.
+    pub async fn instances(
+        &self,
+        client: &mut Client,
+        service: &ServiceKey,
+    ) -> Result<Arc<BTreeMap<Endpoint, Snapshot>>> {
+        self.lists
+            .get(client, self.product, service, self.created_at)
+            .await
+    }
+
+    pub(super) async fn read_since(
+        &self,
+        client: &mut Client,
+        key: &SyncKey,
+        since: Instant,
+    ) -> Result<Option<Snapshot>> {
+        let name = item_name(key);
+        match key {
+            SyncKey::Config(_) => self.read_config(client, name).await,
+            SyncKey::Gray(_, variant) => {
+                let all = client.list_gray_versions(name.key()).await?;
+                let Some(it) = all.into_iter().find(|it| it.name == **variant) else {
+                    return Ok(None);
+                };
+                let response = Some(it.config.clone());
+                let item = GrayVersionItem::from_remote(name, it)
+                    .map_err(|error| ClientError::Refused(error.to_string()))?;
+                Ok(Some(Snapshot {
+                    response,
+                    ..Item::Variant(Box::new(item)).into()
+                }))
+            }
+            SyncKey::Persistent(service, at) | SyncKey::Copy(service, at) => Ok(self
+                .lists
+                .get(client, self.product, service, since)
+                .await?
+                .get(at)
+                .cloned()),
+            SyncKey::Service(_) => {
+                // A service that exists only through its instances has no settings that could be overwritten.
+                let set = client
+                    .service_settings(name.key())
+                    .await?
+                    .filter(|it| !it.is_default());
+                Ok(set.map(|set| {
+                    Item::Service(Service::new(name, set.ephemeral.unwrap_or_default(), set)).into()
+                }))
+            }
+            SyncKey::Namespace(id) => {
+                let all = client.namespaces_with_descriptions().await?;
+                Ok(all
+                    .iter()
+                    .find(|it| NamespaceId::new(&it.id) == *id)
+                    .map(|it| self.namespace(it)))
+            }
+        }
+    }
+
+    /// Converts an entry of the namespace list.
+    pub fn namespace(&self, it: &client::Namespace) -> Snapshot {
+        let client::Namespace {
+            id,
+            name,
+            description,
+            ..
+        } = it.clone();
+        let mut found = Snapshot::from(Item::Namespace(Namespace {
+            id,
+            name,
+            description,
+            is_implicit: false,
+        }));
+        if self.product == Product::RNacos {
+            found.print.forget_if_empty(Field::DESCRIPTION);
+        }
+        found
+    }
+
+    async fn read_config(&self, client: &mut Client, name: ItemName) -> Result<Option<Snapshot>> {
+        let Some(response) = client.get_config(name.key()).await? else {
+            return Ok(None);
+        };
+        if response.tenants_differ {
+            return Err(ClientError::Refused(TENANTS_DIFFER_REASON.to_owned()));
+        }
+        let (content, attributes) = (response.content.clone(), response.attributes.clone());
+        let mut found = Snapshot::from(Item::Config(Box::new(Config {
+            name,
+            content,
+            attributes,
+            reported: self.reported,
+            ..Config::default()
+        })));
+        if response.is_decrypted {
+            found.print.forget_if_empty(Field::DATA_KEY);
+        }
+        Ok(Some(Snapshot {
+            response: Some(response),
+            ..found
+        }))
+    }
+
+    /// The subset of the attributes that the registry can store.
+    pub fn storable(&self, all: &Attributes) -> Attributes {
+        match self.product {
+            Product::RNacos => Attributes {
+                kind: all.kind.clone(),
+                description: all.description.clone(),
+                encrypted_data_key: all.encrypted_data_key.clone(),
+                ..Attributes::default()
+            },
+            _ if all.kind == "toml" && ((1, 0)..(2, 3)).contains(&self.version) => Attributes {
+                kind: "text".to_owned(),
+                ..all.clone()
+            },
+            _ => all.clone(),
+        }
+    }
+}
+
+impl Snapshot {
+    /// Replaces content that Nacos has decrypted with its ciphertext, so that it can be stored in this cluster.
+    ///
+    /// # Errors
+    /// See [`Client::fetch_encrypted_config`].
+    pub async fn restore_ciphertext(&mut self, client: &mut Client) -> Result<()> {
+        let Some(response) = self.response.as_ref().filter(|it| it.is_decrypted) else {
+            return Ok(());
+        };
+        let Item::Config(it) = &mut self.item else {
+            return Err(ClientError::Refused(
+                "Nacos returns this gray version only in decrypted form".to_owned(),
+            ));
+        };
+        let stored = client
+            .fetch_encrypted_config(it.name.key(), response.clone())
+            .await?;
+        (it.content, it.attributes) = (stored.content, stored.attributes);
+        Ok(())
+    }
+}

@@ -1,0 +1,75 @@
+//! The comparison on which `rnacos follow finish` rests. It reads every config and persistent instance on both sides.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use super::error::Result;
+use super::item_sync::{Attempt, Permit};
+use super::preview::{list_all_instances, list_namespaces, open_worker};
+use super::remote_configs::RemoteConfigs;
+use super::sync_loop::{SyncContext, SyncedKind as _};
+use super::{SyncDependencies, SyncKey, SyncTask};
+use domain::follow::SyncKeyRange;
+
+/// Items that differ are compared this often, so that the sync can copy changes that have just been made.
+const ROUNDS_MAX: u32 = 8;
+const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+/// With more differences than this, the sync is far behind, and they are reported immediately.
+const RECHECKED_ITEMS_MAX: usize = 1_000;
+
+/// Returns `item: reason` for each item that has not been equal on both sides since this call.
+pub(super) async fn differences(parts: &Arc<SyncDependencies>, task: &SyncTask) -> Result<Vec<String>> {
+    let mut context = SyncContext::new(open_worker(parts, task, None).await?);
+    let (worker, mut lines) = (Arc::clone(&context.worker), Vec::new());
+    list_namespaces(parts, task, &mut context, &mut lines).await?;
+    let configs = worker
+        .list_configs(&RemoteConfigs::list(&mut context).await?, None)
+        .await?;
+    let mut context = context.for_other_resource_kind();
+    let instances = list_all_instances(&mut context).await?.0;
+    let mut differing: BTreeMap<_, _> = configs
+        .into_iter()
+        .chain(instances)
+        .map(|it| (it.key, String::new()))
+        .collect();
+    // The sync may take minutes to find a change of attributes, which no list shows.
+    let permit = if parts.follow.has_registry_bases() && !task.is_read_only {
+        Permit::Attributes
+    } else {
+        Permit::Nothing
+    };
+    for round in 1..=ROUNDS_MAX {
+        let mut bases = worker
+            .bases
+            .load(differing.keys().cloned().map(SyncKeyRange::One).collect())
+            .await?;
+        let work = differing
+            .into_keys()
+            .map(|key| (key.clone(), (bases.remove(&key).unwrap_or_default(), permit)))
+            .collect();
+        let found = Mutex::new(BTreeMap::new());
+        let record = |key: &SyncKey, result: Result<Attempt>| {
+            let reason = result.map_or_else(
+                |error| Some(error.to_string()),
+                |it| it.difference.map(str::to_owned),
+            );
+            found
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .extend(reason.map(|reason| (key.clone(), reason)));
+        };
+        worker.sync_items(&mut context.pool, work, &record).await?;
+        differing = found.into_inner().unwrap_or_else(PoisonError::into_inner);
+        if round == ROUNDS_MAX || !(1..=RECHECKED_ITEMS_MAX).contains(&differing.len()) {
+            break;
+        }
+        tokio::time::sleep(ROUND_INTERVAL).await;
+    }
+    lines.extend(
+        differing
+            .into_iter()
+            .map(|(key, reason)| format!("{key}: {reason}")),
+    );
+    Ok(lines)
+}

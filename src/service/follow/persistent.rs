@@ -1,0 +1,207 @@
+//! Syncs persistent instances. This is a separate loop, because each remote write waits until Nacos lists it, and must
+//! not delay the ephemeral instances. It works on the lists that the loop in `instances` reads.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+
+use super::SyncKey;
+use super::error::{Result, isolate_item_failure};
+use super::pool::RemoteClientPool;
+use super::progress::SyncLoopKind;
+use super::selection::{Backlog, Listed};
+use super::worker::SyncWorker;
+use domain::follow::{Fingerprint, RemoteService, RemovalEffect, SyncKeyRange};
+use domain::model::{Endpoint, ServiceKey};
+use domain::naming::LocalInstances;
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The persistent instances of the services that have been compared.
+#[derive(Debug, Default)]
+pub(super) struct PersistentLists {
+    /// `None` for a service that has ephemeral instances on either side.
+    services: BTreeMap<ServiceKey, Option<ServiceList>>,
+    /// Set after a full listing: the number of removals that an operator has confirmed.
+    pub(super) confirmed: Option<u64>,
+}
+
+#[derive(Debug, Default)]
+struct ServiceList {
+    remote: BTreeMap<Endpoint, Fingerprint>,
+    local: Vec<Endpoint>,
+    session_id: Option<u64>,
+}
+
+impl PersistentLists {
+    pub(super) fn add(&mut self, service: &ServiceKey, remote: &RemoteService, local: &LocalInstances) {
+        let list = (remote.ephemeral.is_empty() && local.clients.is_empty()).then(|| ServiceList {
+            remote: remote
+                .persistent
+                .iter()
+                .map(|(at, it)| (at.clone(), Fingerprint::of_instance(&it.instance)))
+                .collect(),
+            local: local.persistent.keys().cloned().collect(),
+            session_id: remote.session_id,
+        });
+        self.services.insert(service.clone(), list);
+    }
+}
+
+#[derive(Default)]
+struct PersistentSync {
+    pool: RemoteClientPool,
+    backlog: Backlog,
+    lists: PersistentLists,
+    /// The services to compare.
+    changed: BTreeSet<ServiceKey>,
+    /// The session with the remote registry in which each instance was last listed.
+    listed_in: HashMap<SyncKey, u64>,
+}
+
+impl SyncWorker {
+    /// Runs until the future is dropped.
+    pub(super) async fn run_persistent_sync(&self) {
+        let mut sync = PersistentSync::default();
+        loop {
+            let _is_retry = timeout(RETRY_INTERVAL, self.has_persistent_lists.notified()).await;
+            let new = std::mem::take(&mut self.lock_sync_state().persistent);
+            if new.confirmed.is_some() {
+                sync.lists = PersistentLists {
+                    services: BTreeMap::new(),
+                    confirmed: new.confirmed.max(sync.lists.confirmed),
+                };
+            }
+            sync.changed.extend(new.services.keys().cloned());
+            sync.lists.services.extend(new.services);
+            match Box::pin(self.sync_persistent(&mut sync)).await {
+                Ok(()) => self.lock_progress().clear_error(SyncLoopKind::Persistent),
+                Err(error) => {
+                    self.record_failure(SyncLoopKind::Persistent, &error);
+                    sync.pool.handle_error(&error);
+                    sleep(error.backoff()).await;
+                }
+            }
+        }
+    }
+
+    async fn sync_persistent(&self, sync: &mut PersistentSync) -> Result<()> {
+        sync.changed.extend(
+            sync.backlog
+                .unfinished
+                .iter()
+                .chain(sync.backlog.removals())
+                .filter_map(service_of),
+        );
+        let mut listed = self.list_persistent(&sync.lists, &sync.changed).await?;
+        if !listed.is_empty() {
+            sync.pool.connect(&self.task).await?;
+        }
+        // A list from before the last write would show its instance as deleted, which counts towards a mass deletion.
+        let (remote, held) = (
+            sync.pool.remote_registry(),
+            BTreeSet::from_iter(sync.backlog.removals()),
+        );
+        for it in &mut listed {
+            if it.prints.remote.is_none()
+                && it.bases.own.synced.is_some()
+                && !held.contains(&it.key)
+                && !it.is_unchanged()
+            {
+                let read = remote.read(sync.pool.primary_client()?, &it.key).await.known();
+                // After an error, the list stands. The instance is read again before it is deleted.
+                it.prints.remote = isolate_item_failure(read.map_err(Into::into))?
+                    .unwrap_or_default()
+                    .map(|it| it.print);
+            }
+            let session = service_of(&it.key)
+                .and_then(|service| sync.lists.services.get(&service)?.as_ref()?.session_id);
+            match session {
+                Some(id) if it.prints.remote.is_some() => drop(sync.listed_in.insert(it.key.clone(), id)),
+                Some(id) if sync.listed_in.get(&it.key) == Some(&id) => it.effect = RemovalEffect::Observed,
+                _ => {}
+            }
+        }
+        let keys = BTreeSet::from_iter(listed.iter().map(|it| &it.key));
+        if sync.lists.confirmed.is_some() {
+            sync.listed_in.retain(|key, _| keys.contains(key));
+            sync.backlog.equal.retain(|key| keys.contains(key));
+        }
+        self.forget_unlisted(&mut sync.backlog, |key| keys.contains(key));
+        let synced = self
+            .sync_listed(
+                &mut sync.pool,
+                &mut sync.backlog,
+                listed,
+                sync.lists.confirmed.take(),
+            )
+            .await;
+        self.report_instance_removals(|state| state.persistent_removals = sync.backlog.held);
+        for (key, print) in synced? {
+            if let SyncKey::Persistent(service, at) = key
+                && let Some(Some(list)) = sync.lists.services.get_mut(&service)
+            {
+                list.remote.remove(&at);
+                list.remote.extend(print.map(|print| (at, print)));
+            }
+        }
+        sync.changed.clear();
+        Ok(())
+    }
+
+    /// The instances that either side or a base has in the `changed` services or, after a full listing, in any service.
+    pub(super) async fn list_persistent(
+        &self,
+        lists: &PersistentLists,
+        changed: &BTreeSet<ServiceKey>,
+    ) -> Result<Vec<Listed>> {
+        let is_synced = |service: &ServiceKey| !matches!(lists.services.get(service), Some(None));
+        let ranges: Vec<_> = match lists.confirmed {
+            Some(_) => vec![SyncKeyRange::Instances(None)],
+            None => changed
+                .iter()
+                .filter(|it| is_synced(it))
+                .map(|it| SyncKeyRange::Instances(Some(it.clone())))
+                .collect(),
+        };
+        let mut bases = if ranges.is_empty() {
+            BTreeMap::new()
+        } else {
+            self.bases.load(ranges).await?
+        };
+        for (service, list) in lists
+            .services
+            .iter()
+            .filter(|(it, _)| lists.confirmed.is_some() || changed.contains(it))
+        {
+            for at in list.iter().flat_map(|list| list.remote.keys().chain(&list.local)) {
+                bases
+                    .entry(SyncKey::Persistent(service.clone(), at.clone()))
+                    .or_default();
+            }
+        }
+        let namespaces = self.lock_sync_state().namespaces.clone();
+        let listed = bases.into_iter().filter_map(|(key, bases)| {
+            let SyncKey::Persistent(service, at) = &key else {
+                return None;
+            };
+            let remote = lists
+                .services
+                .get(service)
+                .and_then(|list| list.as_ref()?.remote.get(at))
+                .cloned();
+            (is_synced(service) && namespaces.contains(&service.namespace_id()))
+                .then(|| self.listed(key, bases, remote))
+        });
+        Ok(listed.collect())
+    }
+}
+
+fn service_of(key: &SyncKey) -> Option<ServiceKey> {
+    if let SyncKey::Persistent(service, _) = key {
+        Some(service.clone())
+    } else {
+        None
+    }
+}

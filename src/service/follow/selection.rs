@@ -1,0 +1,222 @@
+//! Selects the configs or persistent instances that need syncing, and holds back mass deletions.
+//!
+//! A list of the remote registry can be outdated, so it only selects items. Each is read again before it is written.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::{Mutex, PoisonError};
+
+use super::error::Result;
+use super::item_sync::{Attempt, Permit, Work};
+use super::pool::RemoteClientPool;
+use super::report::PendingRemovals;
+use super::worker::SyncWorker;
+use super::{SyncKey, SyncSide};
+use client::Product;
+use domain::follow::{
+    Decision, Fingerprint, ItemWrite, KnownBases, RemovalEffect, RemovalGuard, Sides, decide,
+};
+
+/// An item as the lists of both sides show it.
+pub(super) struct Listed {
+    pub(super) key: SyncKey,
+    pub(super) bases: KnownBases,
+    pub(super) prints: Sides<Option<Fingerprint>>,
+    /// How to judge its absence from the remote list.
+    pub(super) effect: RemovalEffect,
+}
+
+/// The progress of one kind of item.
+#[derive(Debug, Default)]
+pub(super) struct Backlog {
+    /// The items that are equal on both sides.
+    pub(super) equal: HashSet<SyncKey>,
+    /// The items to compare again, even if no list changes.
+    pub(super) unfinished: BTreeSet<SyncKey>,
+    /// The items to read, even if the lists show no change. Lists of configs have no attributes.
+    pub(super) unverified: BTreeSet<SyncKey>,
+    /// The deletions that are held back, by the side that they would apply to.
+    removals: Sides<RemovalGuard<SyncKey>>,
+    pub(super) held: PendingRemovals,
+}
+
+impl Backlog {
+    /// The held deletions. They are judged together, so every comparison must include them.
+    pub(super) fn removals(&self) -> impl Iterator<Item = &SyncKey> {
+        self.removals
+            .local
+            .pending_removals()
+            .chain(self.removals.remote.pending_removals())
+    }
+}
+
+impl Listed {
+    /// Whether the base already describes both versions.
+    pub(super) fn is_unchanged(&self) -> bool {
+        let base = &self.bases.own;
+        let matches = |versions: Sides<Option<&Fingerprint>>| {
+            [SyncSide::Local, SyncSide::Remote].into_iter().all(|side| {
+                match (&self.prints[side], versions[side]) {
+                    (Some(now), Some(known)) => now.md5 == known.md5 && now.differences(known).is_empty(),
+                    (now, known) => now.is_none() && known.is_none(),
+                }
+            })
+        };
+        match (&base.undecided, &base.synced) {
+            (Some(versions), _) => matches(versions.map(Option::as_ref)),
+            _ if base.pending.is_some() || base.is_copied => false,
+            (None, synced) => matches(synced.as_ref().map(|it| it.map(Some)).unwrap_or_default()),
+        }
+    }
+}
+
+impl SyncWorker {
+    pub(super) fn listed(&self, key: SyncKey, bases: KnownBases, remote: Option<Fingerprint>) -> Listed {
+        Listed {
+            prints: Sides {
+                local: self.services.local_print(&key),
+                remote,
+            },
+            key,
+            bases,
+            effect: RemovalEffect::LeavesOthers,
+        }
+    }
+
+    /// What would be written if the lists were current.
+    pub(super) fn predict(&self, it: &Listed) -> Decision {
+        decide(
+            it.prints.map(Option::as_ref),
+            &it.bases,
+            self.merge_rules(&it.key, &it.bases),
+        )
+    }
+
+    /// Syncs the listed items that have changed. `confirmed` is as for [`RemovalGuard::decide_removals`]. Returns the
+    /// remote versions that were read or written.
+    pub(super) async fn sync_listed(
+        &self,
+        pool: &mut RemoteClientPool,
+        backlog: &mut Backlog,
+        listed: Vec<Listed>,
+        confirmed: Option<u64>,
+    ) -> Result<Vec<(SyncKey, Option<Fingerprint>)>> {
+        let changed = self.select_changed(backlog, listed);
+        let md5s: BTreeMap<_, _> = changed
+            .iter()
+            .map(|it| {
+                (
+                    it.key.clone(),
+                    it.prints.map(|print| print.as_ref().map(|it| it.md5)),
+                )
+            })
+            .collect();
+        let mut work = self.hold_deletions(backlog, changed, confirmed, pool.product);
+        backlog.unfinished.extend(work.iter().map(|(key, _)| key.clone()));
+        work.retain(|(key, _)| !self.lock_sync_state().is_in_retry_backoff(key, md5s[key]));
+        let results = Mutex::new((backlog, Vec::new()));
+        let record = |key: &SyncKey, result: Result<Attempt>| {
+            let (backlog, remote) = &mut *results.lock().unwrap_or_else(PoisonError::into_inner);
+            match result {
+                Err(error) => self
+                    .lock_sync_state()
+                    .record_item_failure(key.clone(), md5s[key], &error),
+                Ok(done) => {
+                    self.lock_sync_state().record_item_synced(key);
+                    if done.difference.is_none() {
+                        backlog.unfinished.remove(key);
+                        backlog.equal.extend(done.remote.as_ref().map(|_| key.clone()));
+                    } else if !done.is_undecided {
+                        backlog.unverified.insert(key.clone());
+                    }
+                    remote.push((key.clone(), done.remote));
+                }
+            }
+            if let SyncKey::Config(_) = key {
+                self.lock_report().configs = backlog.equal.len() as u64;
+            }
+        };
+        self.sync_items(pool, work, &record).await?;
+        Ok(results.into_inner().unwrap_or_else(PoisonError::into_inner).1)
+    }
+
+    /// Stops tracking the unfinished items that no longer exist or are no longer synced.
+    pub(super) fn forget_unlisted(&self, backlog: &mut Backlog, is_listed: impl Fn(&SyncKey) -> bool) {
+        backlog.unverified.retain(&is_listed);
+        for key in backlog.unfinished.extract_if(.., |key| !is_listed(key)) {
+            self.lock_sync_state().record_item_synced(&key);
+        }
+    }
+
+    fn select_changed(&self, backlog: &mut Backlog, mut listed: Vec<Listed>) -> Vec<Listed> {
+        let has_fields = self.services.follow.has_registry_bases();
+        listed.retain(|it| {
+            let base = &it.bases.own;
+            let is_from_level_5 = has_fields
+                && base.undecided.is_none()
+                && base.synced.as_ref().is_some_and(|it| it.local.fields.is_empty());
+            let is_failing = self.lock_sync_state().has_item_failure(&it.key);
+            let is_changed = is_failing || !it.is_unchanged();
+            // An undecided item is polled, so that a user's choice takes effect promptly.
+            match base.undecided.is_some() {
+                true => backlog.unfinished.insert(it.key.clone()),
+                false => backlog.unfinished.remove(&it.key),
+            };
+            match !is_changed && base.undecided.is_none() && it.prints.local.is_some() {
+                true => backlog.equal.insert(it.key.clone()),
+                false => backlog.equal.remove(&it.key),
+            };
+            backlog.unverified.remove(&it.key) || is_changed || is_from_level_5
+        });
+        listed
+    }
+
+    fn hold_deletions(
+        &self,
+        backlog: &mut Backlog,
+        changed: Vec<Listed>,
+        confirmed: Option<u64>,
+        product: Product,
+    ) -> Vec<Work> {
+        let (mut work, mut missing, mut held) = (Vec::new(), Sides::<Vec<_>>::default(), BTreeMap::new());
+        let kept = backlog.equal.len()
+            + changed
+                .iter()
+                .filter(|it| it.prints.local.is_some() && it.prints.remote.is_some())
+                .count();
+        for it in changed {
+            let (writes, base) = (self.predict(&it).writes, &it.bases.own);
+            let deleted = [SyncSide::Local, SyncSide::Remote]
+                .into_iter()
+                .find(|side| writes[*side] == Some(ItemWrite::Delete));
+            let is_new_config = matches!(it.key, SyncKey::Config(_))
+                && base.is_tombstone()
+                && writes.remote == Some(ItemWrite::Create);
+            match deleted {
+                Some(side) if !base.is_chosen => {
+                    let effect = if base.is_copied && side == SyncSide::Local {
+                        RemovalEffect::Unverified
+                    } else {
+                        it.effect
+                    };
+                    missing[side].push((it.key.clone(), effect));
+                    held.insert(it.key, it.bases);
+                }
+                None if is_new_config && product == Product::Own => {
+                    work.push((it.key, (it.bases, Permit::CreateRemotely)))
+                }
+                _ => work.push((it.key, (it.bases, Permit::Copy(deleted)))),
+            }
+        }
+        backlog.held = PendingRemovals::default();
+        for (side, missing) in [
+            (SyncSide::Local, missing.local),
+            (SyncSide::Remote, missing.remote),
+        ] {
+            let judged = backlog.removals[side].decide_removals(self.now_ms(), missing, kept, confirmed);
+            backlog.held.add(&judged);
+            let allowed = judged.remove.iter().filter_map(|key| held.remove_entry(key));
+            work.extend(allowed.map(|(key, bases)| (key, (bases, Permit::Copy(Some(side))))));
+        }
+        work
+    }
+}

@@ -1,0 +1,133 @@
+//! What the simulators share: seeds, virtual time, and a node without sockets.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use engine::consensus::simulation::LogRequests;
+use http::{Request, Response};
+use http_body_util::{BodyExt as _, Full};
+use hyper_util::rt::TokioIo;
+use rnacos::server::simulation::SimulatedNode;
+use rnacos::settings::Settings;
+use tempfile::TempDir;
+use tokio::io::DuplexStream;
+
+const DEFAULT_DURATION: Duration = Duration::from_secs(20);
+
+/// The result of one seed.
+#[derive(Default)]
+pub(crate) struct Verdict {
+    pub(crate) violation: Option<String>,
+    pub(crate) trace: Vec<String>,
+    /// How often each notable event occurred.
+    pub(crate) counts: BTreeMap<&'static str, u64>,
+}
+
+impl Verdict {
+    pub(crate) fn count(&mut self, event: &'static str) {
+        *self.counts.entry(event).or_default() += 1;
+    }
+}
+
+/// Runs the seeds in `SEEDS` (`7` or `0..10000`), or as many as fit in 20 s. The default run fails unless each of the
+/// `required` events occurs. With `KEEP_GOING`, lists all failing seeds instead of the trace of the first.
+pub(crate) fn run_seeds<F: Future<Output = Verdict>>(required: &[&str], simulate: impl Fn(u64) -> F) {
+    engine::clock::SIMULATED_WALL_MS.get_or_init(|| virtual_wall_ms);
+    let number = |text: &str| text.parse::<u64>().expect("SEEDS is a number or a range");
+    let selected = std::env::var("SEEDS")
+        .ok()
+        .map(|text| match text.split_once("..") {
+            Some((first, end)) => number(first)..number(end),
+            None => number(&text)..number(&text) + 1,
+        });
+    let (started, mut totals, mut failures) = (Instant::now(), BTreeMap::new(), Vec::new());
+    for seed in selected.clone().unwrap_or(0..u64::MAX) {
+        let mut builder = tokio::runtime::Builder::new_current_thread();
+        let runtime = builder
+            .enable_all()
+            .start_paused(true)
+            .max_blocking_threads(1)
+            .build();
+        let mut verdict = runtime.expect("a runtime").block_on(simulate(seed));
+        verdict.count("seeds");
+        if let Some(violation) = verdict.violation {
+            let trace = verdict.trace.join("\n");
+            assert!(
+                std::env::var_os("KEEP_GOING").is_some(),
+                "{trace}\n\nSEEDS={seed}: {violation}"
+            );
+            failures.push(format!("SEEDS={seed}: {violation}"));
+        }
+        for (event, count) in verdict.counts {
+            *totals.entry(event).or_insert(0) += count;
+        }
+        if selected.is_none() && started.elapsed() > DEFAULT_DURATION {
+            let Some(missing) = required.iter().find(|event| !totals.contains_key(*event)) else {
+                break;
+            };
+            assert!(seed < 100, "the workload never reaches: {missing}");
+        }
+    }
+    eprintln!("{totals:?}");
+    assert!(
+        failures.is_empty(),
+        "{} seeds failed:\n{}",
+        failures.len(),
+        failures.join("\n")
+    );
+}
+
+fn virtual_wall_ms() -> i64 {
+    static START: LazyLock<tokio::time::Instant> =
+        LazyLock::new(|| (Instant::now() - Duration::from_secs(10)).into());
+    1_800_000_000_000 + START.elapsed().as_millis() as i64
+}
+
+/// A directory in memory, if the system has one: creating a database syncs many files.
+pub(crate) fn data_directory() -> TempDir {
+    tempfile::tempdir_in("/dev/shm")
+        .or_else(|_| tempfile::tempdir())
+        .expect("a directory")
+}
+
+pub(crate) fn settings(directory: &std::path::Path, more: &[(&str, &str)]) -> Settings {
+    let directory = directory.to_string_lossy();
+    let common = [
+        ("RNACOS_DATA_DIR", &*directory),
+        ("RNACOS_SDK_HOST", "127.0.0.1"),
+        ("RNACOS_HTTP_PORT", "0"),
+        ("RNACOS_HTTP_CONSOLE_PORT", "0"),
+    ];
+    Settings::with(&[&common, more].concat()).expect("valid settings")
+}
+
+pub(crate) async fn start_node(settings: Settings, level: u32) -> (SimulatedNode, LogRequests) {
+    let (mut node, requests) = SimulatedNode::start(settings).await.expect("the node starts");
+    let raised = node
+        .log
+        .execute(&domain::state::Command::RaiseFeatureLevel(level));
+    assert_eq!(
+        raised.expect("applied"),
+        domain::state::Outcome::FeatureLevel(level)
+    );
+    (node, requests)
+}
+
+/// Sends a request, whose path excludes `/nacos`, over a connection to the node.
+pub(crate) async fn exchange(connection: DuplexStream, mut request: Request<Bytes>) -> Response<Bytes> {
+    *request.uri_mut() = format!("/nacos{}", request.uri()).parse().expect("a path");
+    request
+        .headers_mut()
+        .insert("host", "rnacos".parse().expect("a host"));
+    let handshake = hyper::client::conn::http1::handshake(TokioIo::new(connection)).await;
+    let (mut sender, connection) = handshake.expect("a connection");
+    tokio::spawn(connection);
+    let (head, body) = sender
+        .send_request(request.map(Full::new))
+        .await
+        .expect("a response")
+        .into_parts();
+    Response::from_parts(head, body.collect().await.expect("a body").to_bytes())
+}

@@ -1,0 +1,7 @@
+//! Seeded simulators for the features that write on a user's behalf. They run the real commands, routes, services and
+//! state in virtual time. docs/internals/testing.md describes how to select seeds.
+
+mod harness;
+mod migration;
+
+use watchdog as _;

@@ -1,0 +1,114 @@
+//! Simulates `import`, `export` and `follow` against Nacos while users change both sides and requests fail.
+//!
+//! | Module | Purpose |
+//! |---|---|
+//! | `items` | the few items and values of a run, and access to them in rnacos |
+//! | `nacos` | the HTTP API of Nacos 2 |
+//! | `network` | delays and faults of requests and log entries |
+//! | `operator` | runs the commands, and checks their results (S4, S5) |
+//! | `checker` | checks each write of a command (S1 to S3) |
+//! | `world` | the state of a run |
+
+mod checker;
+mod items;
+mod nacos;
+mod network;
+mod operator;
+mod world;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::task::{JoinHandle, LocalSet, spawn_local};
+use tokio::time::sleep;
+
+use self::items::{CHANGING, pick};
+use self::world::{Address, World, world};
+use crate::harness::{Verdict, data_directory, run_seeds, settings, start_node};
+
+const STEPS: usize = 80;
+
+#[test]
+fn migration_keeps_what_users_did() {
+    client::http::simulation::NETWORK.get_or_init(|| network::send);
+    let required = [
+        "writes to Nacos",
+        "writes to rnacos",
+        "deletions",
+        "conflicts",
+        "finished syncs",
+    ];
+    run_seeds(&required, |seed| async move {
+        LocalSet::new().run_until(simulate(seed)).await
+    });
+}
+
+async fn simulate(seed: u64) -> Verdict {
+    let (directory, mut random) = (data_directory(), StdRng::seed_from_u64(seed));
+    let open = [
+        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+        ("RNACOS_ENABLE_ADMIN_AUTH", "false"),
+    ];
+    let settings = settings(directory.path(), &open);
+    let (node, requests) = start_node(settings.clone(), domain::state::FEATURE_LEVEL_MAX).await;
+    World::create(seed, node, settings, &mut random);
+    spawn_local(network::serve_log(requests));
+    let mut leader = start_leader();
+    sleep(Duration::from_secs(5)).await;
+    operator::begin(&mut random).await;
+    world(|w| w.network.start_faults(&mut random));
+    let mut command = spawn_local(async {});
+    // Most changes of a run hit one item, so that they collide.
+    let favourite = pick(&mut random, &CHANGING);
+    for _ in 0..STEPS {
+        let key = if random.random_bool(0.5) {
+            favourite
+        } else {
+            pick(&mut random, &CHANGING)
+        };
+        let mut own = StdRng::seed_from_u64(random.random());
+        match random.random_range(0..100) {
+            0..30 => world(|w| w.edit_locally(key, &mut own)),
+            30..58 => world(|w| w.edit_remotely(Address::Nacos, key, &mut own)),
+            58..62 => world(|w| w.edit_remotely(w.other, key, &mut own)),
+            62..93 if command.is_finished() => {
+                join(std::mem::replace(
+                    &mut command,
+                    spawn_local(operator::run_any(own)),
+                ))
+                .await;
+            }
+            93..95 => world(World::cancel_command),
+            95 => {
+                world(|w| w.note("the leader is killed"));
+                leader.abort();
+                join(std::mem::replace(&mut leader, start_leader())).await;
+            }
+            96..98 => world(|w| w.start_outage(&mut own)),
+            _ => {}
+        }
+        sleep(Duration::from_millis(pick(
+            &mut random,
+            &[0, 3, 20, 70, 200, 500, 900, 2_000],
+        )))
+        .await;
+    }
+    world(|w| w.network.heal());
+    join(command).await;
+    operator::converge(&mut random).await;
+    World::finish()
+}
+
+fn start_leader() -> JoinHandle<()> {
+    let services = world(|w| Arc::clone(&w.node.services.migration.sync_dependencies));
+    tokio::spawn(rnacos::service::follow::run(services))
+}
+
+async fn join(task: JoinHandle<()>) {
+    assert!(
+        !task.await.is_err_and(|error| error.is_panic()),
+        "a task panicked"
+    );
+}

@@ -1,0 +1,285 @@
+//! Runs the commands of a migration, and checks what they report (S4) and which bases they change (S5).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use domain::follow::RegistryId;
+use engine::terminal::CAPTURED_OUTPUT;
+use rand::RngExt as _;
+use rand::rngs::StdRng;
+use serde_json::Value;
+use tokio::time::sleep;
+
+use super::checker::{LOCAL, REMOTE};
+use super::items::{Key, WITH_BETA, all_keys, pick};
+use super::world::{Address, world};
+use crate::harness::exchange;
+
+/// Starts the migration, without faults.
+pub(super) async fn begin(random: &mut StdRng) {
+    CAPTURED_OUTPUT.set(Some(String::new()));
+    let (imports, follows) = pick(
+        random,
+        &[(true, false), (true, true), (true, true), (false, true)],
+    );
+    if imports {
+        copy("import", Address::Nacos, "").await;
+    }
+    if follows {
+        follow(Address::Nacos, "").await;
+        sleep(Duration::from_secs(3)).await;
+    }
+}
+
+pub(super) async fn run_any(mut random: StdRng) {
+    wait_for_earlier_requests().await;
+    let address = world(|w| pick(&mut random, &[Address::Nacos, Address::Nacos, w.other]));
+    let followed = followed();
+    // The checker must know which registry a write to rnacos comes from.
+    let source = followed.unwrap_or(address);
+    let policy = pick(
+        &mut random,
+        &["--policy overwrite", "--policy overwrite", "--policy skip"],
+    );
+    match random.random_range(0..if followed.is_some() { 24 } else { 8 }) {
+        0..2 => copy("import", source, policy).await,
+        2 => copy("export", address, policy).await,
+        3..5 => copy("export", address, &format!("{policy} --prune")).await,
+        5..7 => follow(source, pick(&mut random, &["--configs ours", "--configs theirs"])).await,
+        7 => resolve(&mut random).await,
+        8 => drop(run("follow pause").await),
+        9 => drop(finish().await),
+        10..13 => confirm_deletions().await,
+        13..16 => drop(run("follow resume").await),
+        _ => {}
+    }
+}
+
+/// Without faults and edits, an operator who follows the advice of the commands ends with equal registries.
+pub(super) async fn converge(random: &mut StdRng) {
+    wait_for_earlier_requests().await;
+    for round in 1..=12 {
+        if followed().is_none() {
+            follow(Address::Nacos, "").await;
+        }
+        sleep(Duration::from_secs(3 * round)).await;
+        resolve(random).await;
+        confirm_deletions().await;
+        if finish().await || world(|w| w.verdict.violation.is_some()) {
+            return;
+        }
+    }
+    let output = run("follow finish").await.1;
+    let keys = Vec::from_iter(all_keys().filter(|key| output.contains(&key.label())));
+    world(|w| w.fail(format!("the sync cannot be finished: {keys:?}: {output}")));
+}
+
+async fn wait_for_earlier_requests() {
+    while world(|w| Arc::strong_count(&w.requests) > 1 && w.now() >= w.network.no_quorum_until) {
+        sleep(Duration::from_millis(20)).await;
+    }
+}
+
+fn followed() -> Option<Address> {
+    world(|w| w.node.state.sync_task().map(|_| w.writer))
+}
+
+/// Runs a command. Returns whether it succeeded, and its output.
+async fn run(line: &str) -> (bool, String) {
+    world(|w| w.note(format!("$ rnacos {line}")));
+    let words = format!("rnacos {line} --url http://rnacos.test");
+    let (succeeded, output) = cli::run_in_process(
+        &Vec::from_iter(words.split_whitespace()),
+        world(|w| w.settings.clone()),
+    )
+    .await;
+    world(|w| {
+        w.note(format!(
+            "succeeded: {succeeded} {:.150}",
+            output.lines().last().unwrap_or_default()
+        ))
+    });
+    (succeeded, output)
+}
+
+/// The arguments that name a registry. A new address may start with a copy of the base of Nacos.
+async fn arguments(address: Address) -> String {
+    if address.registry() == 1 && base(address).await.is_empty() {
+        world(|w| {
+            let [nacos, other] = &mut w.checkers;
+            other.inherit(nacos);
+        });
+    }
+    let flag = if address == Address::DeclaredAlias {
+        "--same-as nacos.test"
+    } else {
+        ""
+    };
+    format!("nacos http://{}:8848 {flag}", address.host())
+}
+
+async fn base(address: Address) -> Vec<Value> {
+    let request = http::Request::get("/v3/console/rnacos/follow/base?consistency=local").body(Bytes::new());
+    let response = exchange(world(|w| w.node.connect()), request.expect("a request")).await;
+    let body: Value = serde_json::from_slice(response.body()).expect("JSON");
+    let id = RegistryId::from_address(address.host()).to_string();
+    body["data"]
+        .as_array()
+        .expect("rows")
+        .iter()
+        .filter(|row| row["registry"] == id)
+        .cloned()
+        .collect()
+}
+
+async fn follow(address: Address, flags: &str) {
+    world(|w| w.writer = address);
+    run(&format!("follow {} {flags}", arguments(address).await)).await;
+}
+
+async fn confirm_deletions() {
+    world(|w| w.has_confirmed_deletions = true);
+    run("follow resume --remove").await;
+}
+
+async fn resolve(random: &mut StdRng) {
+    let (side, name) = pick(random, &[(LOCAL, "ours"), (REMOTE, "theirs")]);
+    let listed: Value = serde_json::from_str(&run("follow resolve --json").await.1).unwrap_or_default();
+    for item in listed
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(|row| row["item"].as_str())
+    {
+        let key = all_keys()
+            .find(|key| item.contains(&key.label()))
+            .expect("a known item");
+        world(|w| {
+            w.verdict.count("undecided items");
+            w.has_confirmed_deletions = true;
+            w.user_chose(side, key);
+            w.note(format!("the operator keeps {name}: {key:?}"));
+        });
+        let words = [
+            "rnacos",
+            "follow",
+            "resolve",
+            "--keep",
+            name,
+            item,
+            "--url",
+            "http://rnacos.test",
+        ];
+        cli::run_in_process(&words, world(|w| w.settings.clone())).await;
+    }
+}
+
+async fn finish() -> bool {
+    let (since, Some(address)) = (world(|w| w.now()), followed()) else {
+        return false;
+    };
+    check_conflicts_were_reported();
+    let is_ending = world(|w| {
+        w.node
+            .state
+            .sync_task()
+            .is_some_and(|task| task.phase.as_str() == "ending")
+    });
+    let (succeeded, _) = run("follow finish").await;
+    if succeeded && !is_ending {
+        world(|w| {
+            w.verdict.count("finished syncs");
+            let mut synced = all_keys().filter(|key| matches!(key, Key::Config(..) | Key::Instance(_)));
+            if let Some(key) = synced.find(|key| w.differs_since(address, *key, since)) {
+                w.fail(format!("S4: finish succeeded although {key:?} differs"));
+            }
+        });
+    }
+    succeeded && !is_ending
+}
+
+fn check_conflicts_were_reported() {
+    world(|w| {
+        w.read_reported_conflicts();
+        let unreported = w
+            .unreported
+            .pop_first()
+            .map(|key| format!("S2: the conflict of {key:?} was not reported"));
+        unreported
+            .or(w.unsaved.pop())
+            .into_iter()
+            .for_each(|violation| w.fail(violation));
+    });
+}
+
+/// Runs `import` or `export`.
+async fn copy(verb: &str, address: Address, flags: &str) {
+    check_conflicts_were_reported();
+    let line = format!("{verb} {} {flags} --without-users", arguments(address).await);
+    let other = world(|w| {
+        if address.registry() == 0 {
+            w.other
+        } else {
+            Address::Nacos
+        }
+    });
+    let (since, other_base, was_following) = (world(|w| w.now()), base(other).await, followed().is_some());
+    world(|w| match verb {
+        "import" => w.writer = address,
+        _ => w.without_export = Some((address, w.checkers[address.registry()].clone())),
+    });
+    let command = tokio::task::spawn_local(async move { run(&line).await });
+    let cancel = command.abort_handle();
+    world(|w| w.cancel = Some(cancel));
+    let result = command.await;
+    assert!(
+        !result.as_ref().is_err_and(|error| error.is_panic()),
+        "the command panicked"
+    );
+    let (succeeded, output) = result.unwrap_or_default();
+    let warnings = CAPTURED_OUTPUT.replace(Some(String::new())).unwrap_or_default();
+    let has_report = output.contains("skipped");
+    if !has_report {
+        // The requests of a cancelled or failed command may still arrive.
+        sleep(Duration::from_secs(2)).await;
+        wait_for_earlier_requests().await;
+    }
+    let is_base_changed = !was_following
+        && followed().is_none()
+        && other.registry() != address.registry()
+        && base(other).await != other_base;
+    world(|w| {
+        // The documented exception.
+        let is_unrecorded = warnings.contains("no sync base");
+        if let Some((_, checker)) = w.without_export.take().filter(|_| is_unrecorded) {
+            w.checkers[address.registry()] = checker;
+            w.unsaved.clear();
+            w.last_written.clear();
+        }
+        w.unreported.retain(|key| {
+            has_report
+                && !output
+                    .lines()
+                    .any(|line| line.contains(&key.label()) && line.contains("conflict"))
+        });
+        let source = (verb == "import").then_some(address);
+        let exists = |key| w.values_since(source, key, since).iter().all(|it| it.is_some());
+        // No API lists a beta version without a stable version, and the report says so.
+        let listable = all_keys()
+            .filter(|key| exists(*key) && (*key != Key::Beta || exists(Key::Config("", WITH_BETA))));
+        let mut unlisted = listable.filter(|key| succeeded && !output.contains(&key.label()));
+        if let Some(key) = unlisted.find(|key| w.differs_since(address, *key, since)) {
+            w.note(&output);
+            w.fail(format!(
+                "S4: {verb} succeeded without listing {key:?}, which differs"
+            ));
+        }
+        if is_base_changed {
+            w.fail(format!(
+                "S5: {verb} for {address:?} changed the base of {other:?}"
+            ));
+        }
+    });
+    check_conflicts_were_reported();
+}
