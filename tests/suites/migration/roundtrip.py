@@ -25,6 +25,7 @@ class RoundTrip:
         self.namespace = f"model-{seed}-{int(time.time())}"
         self.workload = Workload(seed, self.namespace, {"Nacos": lambda: nacos, "rnacos": lambda: cluster.api})
         self.conflicts: list[str] = []
+        self.undecided = 0
         self.timeline: list[str] = []
 
     def note(self, event: str) -> None:
@@ -33,7 +34,7 @@ class RoundTrip:
 
     def rnacos(self, *words: str) -> CommandOutput:
         """Runs a command. Exit code 1 is normal while both sides change."""
-        if "status" not in words:
+        if "status" not in words and "--json" not in words:
             self.note(" ".join(words[:2]))
         # The URL of a database has its own login.
         said = self.cluster.rnacos(*words, remote=None if "mysql" in words else self.nacos)
@@ -44,10 +45,27 @@ class RoundTrip:
         """Runs an import or an export, and lets both sides diverge afterwards."""
         self.workload.separate(False)
         said = self.rnacos(*words)
+        if self.resolve():
+            said = self.rnacos(*words)
         must(" unchanged" in said.out or " created" in said.out, f"{words[0]} has failed: {said}")
         self.workload.separate(True)
         self.workload.stopped.wait(self.step_s)
         return said
+
+    def resolve(self) -> bool:
+        """Keeps the last write of each undecided item, as its author would. Returns whether there was any."""
+        if not self.rnacos("follow", "resolve", "--json").json:
+            return False
+        with self.workload.lock:
+            for row in self.rnacos("follow", "resolve", "--json").json:
+                item = next(item for item in self.workload.items if item.name in row["item"])
+                self.note(f"{item.name} is undecided")
+                kept = "ours" if item.last_side == "rnacos" else "theirs"
+                if self.rnacos("follow", "resolve", "--keep", kept, row["item"]).code == 0:
+                    item.outdated.update(item.heads[:-1])
+                    item.heads = item.heads[-1:]
+                    self.undecided += 1
+        return True
 
     def fill(self) -> None:
         path = self.nacos.route("/console/namespaces", "/admin/core/namespace")
@@ -83,8 +101,12 @@ class RoundTrip:
         self.rnacos("follow", "status")
 
     def finish(self) -> None:
-        self.rnacos("follow", "status")
-        wait("follow finish", lambda: self.rnacos("follow", "finish").code == 0, within=240, pause=1)
+        def is_finished() -> bool:
+            self.resolve()
+            self.rnacos("follow", "status")
+            return self.rnacos("follow", "finish").code == 0
+
+        wait("follow finish", is_finished, within=240, pause=1)
         wait("the end of following", lambda: self.rnacos("follow", "status").out.startswith("not syncing with"))
 
     def run(self, database: list[str], kill_nacos: Callable[[], None]) -> str:
@@ -92,7 +114,7 @@ class RoundTrip:
         self.workload.start()
         if database:
             self.copy("import", "mysql", *database, "--without-users")
-        self.copy("import", "nacos", self.urls[0], "--without-users")
+        self.copy("import", "nacos", self.urls[0], "--without-users", *(["--same-as", database[0]] if database else []))
         self.follow()
         time.sleep(self.step_s)
         leader = self.cluster.leader()
@@ -100,14 +122,10 @@ class RoundTrip:
         leader.kill()
         killed = time.monotonic()
         self.note("killed the leader")
-        # A documented limit: the last copies can have no sync base until the next comparison, and their
-        # deletion would be undone.
-        self.workload.protect_recent_writes()
         time.sleep(self.step_s)
         leader.start()
         leader.wait_ready()
         self.wait_compared(killed)
-        self.workload.protected = set()
         self.note("interrupting a node of Nacos")
         kill_nacos()
         self.note("the node of Nacos is back")
@@ -129,7 +147,8 @@ class RoundTrip:
         items = self.workload.items
         writes = [value for item in items for _, value, _ in item.history]
         conflicts = sum(len(item.heads) > 1 for item in items)
-        return f"{len(writes)} writes to {len(items)} items, {writes.count(None)} deletions, {conflicts} conflicts"
+        counts = f"{writes.count(None)} deletions, {conflicts} conflicts, {self.undecided} undecided"
+        return f"{len(writes)} writes to {len(items)} items, {counts}"
 
 
 def run(
@@ -159,7 +178,7 @@ def run(
 
 def against_mock(binary: Path, nacos: Registry, seed: int) -> int:
     """Two relays stand for two nodes of the mock. The first one freezes for longer than a request may take."""
-    with Relay(nacos.url) as first, Relay(nacos.url) as second:
+    with Relay(nacos.url, seed) as first, Relay(nacos.url, seed) as second:
 
         def freeze() -> None:
             first.is_open.clear()

@@ -13,12 +13,10 @@ IP = "127.0.0.1"
 SERVICE = "database"
 # Nacos lists a write of an instance up to this late.
 LIST_DELAY_S = 1
-# Time between two writes of one item.
-REST_S = 3 * LIST_DELAY_S
-PAUSE_S = 0.1
-CONFLICT_CHANCE = 0.2
+PAUSE_S = 0.05
+CONFLICT_CHANCE = 0.05
 
-# The content of a config, or the weight of an instance. Each is used once. None: deleted.
+# The content of a config, or the weight of an instance. None: deleted.
 Value = int | None
 
 
@@ -30,7 +28,8 @@ class Item:
     port: int = 0
     # The values that may remain: the last one, or both of a conflict.
     heads: list[Value] = field(default_factory=lambda: [None])
-    written: float = 0
+    # The values that the other side may show without having received the last write.
+    outdated: set[Value] = field(default_factory=set)
     # Side, value, and seconds since the start.
     history: list[tuple[str, Value, float]] = field(default_factory=list)
 
@@ -51,14 +50,20 @@ class Item:
             side.publish(namespace, GROUP, self.name, str(value))
         elif value is None:
             side.request("DELETE", "/v1/ns/instance", **instance)
-        elif exists:
-            side.edit(namespace, SERVICE, "DEFAULT", self.port, weight=value)
         else:
-            side.request("POST", "/v1/ns/instance", **instance, weight=value)
+            if not exists:
+                side.request("POST", "/v1/ns/instance", **instance, weight=value)
+            # An earlier edit outlives the instance, and hides the weight of a registration.
+            if self.history:
+                side.edit(namespace, SERVICE, "DEFAULT", self.port, weight=value)
+
+    @property
+    def last_side(self) -> str:
+        return self.history[-1][0]
 
 
 class Workload(threading.Thread):
-    """Writes only to a side that shows the last value of an item, except for deliberate conflicts."""
+    """Writes an item on one side at any time, and on the other as soon as the last write has arrived there."""
 
     def __init__(self, seed: int, namespace: str, sides: dict[str, Callable[[], Registry]]) -> None:
         super().__init__(daemon=True)
@@ -69,8 +74,6 @@ class Workload(threading.Thread):
         # While no sync is running, a write to the stale side is certain to be a conflict. The lock guards the flag.
         self.lock, self.is_separated = threading.Lock(), False
         self.failure: Exception | None = None
-        # The names of the items that may currently not be deleted.
-        self.protected: set[str] = set()
         self.began = time.monotonic()
 
     def elapsed_s(self) -> float:
@@ -80,6 +83,7 @@ class Workload(threading.Thread):
         number = len(self.items)
         item = Item(f"{IP}:{20_000 + number}", 20_000 + number) if is_instance else Item(f"item-{number}.txt")
         self.items.append(item)
+        item.outdated = {None}
         item.heads = [self.write(item, side, next(self.values), exists=False)]
 
     def write(self, item: Item, side: str, value: Value, exists: bool) -> Value:
@@ -91,30 +95,32 @@ class Workload(threading.Thread):
 
         wait(f"writing {item.name} to {side}", is_written, within=120)
         item.history.append((side, value, self.elapsed_s()))
-        item.written = time.monotonic()
         return value
 
     def step(self) -> None:
-        side, item = self.random.choice(list(self.sides)), self.random.choice(self.items)
-        action, may_conflict = self.random.random(), self.random.random() < CONFLICT_CHANCE
-        if action < 0.15:
+        # Consecutive steps mostly hit the same item, so that writes overlap with its sync.
+        if self.random.random() < 0.1:
+            self.random.shuffle(self.items)
+        side, item = self.random.choice(list(self.sides)), self.items[0]
+        if self.random.random() < 0.02:
             self.add(side, self.random.random() < 0.5)
             return
-        if len(item.heads) > 1 or time.monotonic() < item.written + REST_S:
+        earlier, last = [value for _, value, _ in item.history], item.heads[-1]
+        value = self.random.choice([None, next(self.values), earlier[-2:][0], self.random.choice(earlier)])
+        if len(item.heads) > 1 or value == last or (side == item.last_side and self.random.random() < 0.7):
             return
-        try:
-            seen = item.read(self.sides[side](), self.namespace)
-        except Refused:
-            return
-        may_delete = seen is not None and item.name not in self.protected
-        value = None if action < 0.35 and may_delete else next(self.values)
-        # An edit in Nacos would hide the next registration of an address, so none is used again.
-        if item.port and seen is None:
-            return
-        if [seen] == item.heads:
-            item.heads = [self.write(item, side, value, exists=seen is not None)]
-        elif may_conflict and self.is_separated and [value] != item.heads and side != item.history[-1][0]:
-            item.heads.append(self.write(item, side, value, exists=seen is not None))
+        if side != item.last_side:
+            try:
+                seen = item.read(self.sides[side](), self.namespace)
+            except Refused:
+                return
+            if self.is_separated and seen not in (last, value) and self.random.random() < CONFLICT_CHANCE:
+                item.heads.append(self.write(item, side, value, exists=seen is not None))
+            if seen != last or seen in item.outdated:
+                return
+            item.outdated.clear()
+        item.outdated.update(earlier if item.port and last is None else [last])
+        item.heads = [self.write(item, side, value, exists=last is not None)]
 
     def run(self) -> None:
         try:
@@ -137,21 +143,13 @@ class Workload(threading.Thread):
         if was_separated and not is_separated:
             time.sleep(LIST_DELAY_S)
 
-    def protect_recent_writes(self) -> None:
-        self.protected = {item.name for item in list(self.items) if time.monotonic() < item.written + REST_S}
-
     def violations(self, side: str, conflicts: list[str]) -> list[str]:
         """The items that were lost or have returned. `conflicts` are the lines in which commands have reported one."""
         found = []
         for item in self.items:
             value = item.read(self.sides[side](), self.namespace)
             is_reported = any(item.name in line for line in conflicts)
-            if len(item.heads) > 1:
-                is_right = is_reported and value in item.heads
-            else:
-                # A leader crash between copying an item and saving its sync base makes the next edit a conflict.
-                is_right = [value] == item.heads or (is_reported and None not in (value, *item.heads))
-            if not is_right:
+            if value not in item.heads or (len(item.heads) > 1 and (value is None or not is_reported)):
                 reported = "a conflict" if is_reported else "no conflict"
                 found.append(f"{item.name} is {value} in {side} after {item.history}; {reported} was reported")
         return found

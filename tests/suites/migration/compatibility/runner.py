@@ -10,10 +10,10 @@ from pathlib import Path
 from commands import must
 from mock.versions import Version
 
-from . import remote_commands, transfers
+from . import irregular_data, remote_commands, transfers
 from .fixture import Case, Fixture
 
-CASES = remote_commands.CASES | transfers.CASES
+CASES = remote_commands.CASES | transfers.CASES | irregular_data.CASES
 NAMES = [case.__name__ for case in CASES]
 # More workers would take CPU time from the scenarios, which run at the same time and have deadlines.
 WORKERS = 2

@@ -1,16 +1,24 @@
-"""A relay in front of both ports of a Nacos. It can hold back all traffic, as a frozen server does."""
+"""A relay in front of both ports of a Nacos. It can delay traffic, or hold it back as a frozen server does."""
 
+import random
 import socket
 import threading
+import time
 from contextlib import suppress
 from typing import Self
 from urllib.parse import urlsplit
 
 import server
 
+DELAY_S_MAX = 0.2
+# Requests that write are rare, and the ones whose timing matters most.
+WRITE_DELAY_CHANCE, DELAY_CHANCE = 0.3, 0.01
+
 
 class Relay:
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, seed: int | None = None) -> None:
+        """With a seed, some requests and responses are delayed."""
+        self.random = None if seed is None else random.Random(seed)
         target, port = urlsplit(url), server.free_port()
         self.url = f"http://{server.HOST}:{port}"
         self.is_open = threading.Event()
@@ -33,7 +41,12 @@ class Relay:
         # Ends when the listener is closed.
         with suppress(OSError):
             while True:
-                near, far = listener.accept()[0], socket.create_connection(target)
+                near = listener.accept()[0]
+                try:
+                    far = socket.create_connection(target)
+                except ConnectionError:
+                    near.close()
+                    continue
                 for ends in (near, far), (far, near):
                     threading.Thread(target=self.carry, args=ends, daemon=True).start()
 
@@ -41,6 +54,9 @@ class Relay:
         with suppress(OSError):
             target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(1 << 16):
+                chance = WRITE_DELAY_CHANCE if data.startswith((b"POST", b"PUT", b"DELETE")) else DELAY_CHANCE
+                if self.random and self.random.random() < chance:
+                    time.sleep(self.random.uniform(0, DELAY_S_MAX))
                 self.is_open.wait()
                 target.sendall(data)
         with suppress(OSError):

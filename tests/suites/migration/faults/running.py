@@ -24,6 +24,7 @@ from nodes import Cluster, CommandOutput
 from registry import Registry
 
 from . import checking, exporting, following, importing
+from .relay import Relay
 from .scene import Case, Scenario, Skipped
 
 # Tokens of the mock expire within a run. rnacos logs in again only if its token is older than a minute.
@@ -102,7 +103,9 @@ def round_trip_with_real(binary: Path, options: argparse.Namespace, login: tuple
         if options.restart:
             subprocess.run(options.restart, shell=True, check=True)
 
-    return roundtrip.run(binary, Registry(urls[-1], *login), urls, options.workload_seed, 10, database, restart)
+    with ExitStack() as relays:
+        delayed = [relays.enter_context(Relay(url, options.workload_seed)).url for url in urls]
+        return roundtrip.run(binary, Registry(urls[-1], *login), delayed, options.workload_seed, 10, database, restart)
 
 
 def against_mocks(binary: Path, names: list[str]) -> int:

@@ -39,6 +39,13 @@ class Config:
     id: int = 0
     created_ms: int = field(default_factory=now_ms)
     modified_ms: int = field(default_factory=now_ms)
+    # Set if the content was edited in the database without its `md5` column.
+    outdated_md5: str = ""
+
+    @property
+    def md5_column(self) -> str:
+        """Operators see this MD5, and `casMd5` is compared with it. SDKs get the computed one."""
+        return self.outdated_md5 or self.md5
 
     @property
     def md5(self) -> str:
@@ -93,7 +100,7 @@ class Configs:
             new.type = "text"
         table = self.betas if new.beta_ips else self.formal
         old = table.get(new.key)
-        if old and expected_md5 and old.md5 != expected_md5:
+        if old and expected_md5 and old.md5_column != expected_md5:
             raise Uncaught(500, "Cas publish fail, server md5 may have changed.", 20005)
         new.id, new.created_ms = (old.id, old.created_ms) if old else (next(self.ids), new.created_ms)
         if old:

@@ -15,7 +15,7 @@ CALLER = "127.0.0.1"
 
 
 def requested_key(request: Request) -> ConfigKey:
-    """Nacos 2 takes "public" for the default namespace only in a publish."""
+    """Nacos 2.5 takes "public" for the default namespace only in a publish, and 2.3 only in a plain read."""
     if request.api == 3:
         return ConfigKey(request.get("namespaceId", "public"), request.get("groupName"), request.get("dataId"))
     namespace = request.get("tenant", "" if request.nacos.major == 2 else "public")
@@ -27,6 +27,8 @@ def key_of(request: Request) -> ConfigKey:
         raise Uncaught(500, "Required request parameter 'dataId' for method parameter type String is not present")
     request.need("group" if request.api == 1 else "groupName")
     key = requested_key(request)
+    if request.nacos.version.has_public_tenant:
+        return key
     return key._replace(namespace=request.nacos.tenant(key.namespace))
 
 
@@ -72,6 +74,8 @@ def read(request: Request) -> Any:
     if request.get("show") == "all" and request.nacos.version != R_NACOS:
         config = configs.formal.get(key)
         return row(config) | details(config, "desc", "use", "effect", "schema", "configTags") if config else ""
+    if request.nacos.version.has_public_tenant:
+        key = key._replace(namespace=request.nacos.tenant(key.namespace))
     config = configs.served(key, CALLER)
     if not config:
         return Answer("config data not exist\n", 404)
@@ -89,7 +93,7 @@ def row(config: Config) -> dict[str, Any]:
         "group": config.key.group,
         "tenant": config.key.namespace,
         "content": config.plain,
-        "md5": config.md5,
+        "md5": config.md5_column,
         "encryptedDataKey": config.data_key,
         "appName": config.attributes.get("appName", ""),
         "type": config.type,

@@ -13,6 +13,8 @@ class Version:
     number: str
     # Whether a publish over HTTP reads the header `casMd5` and the parameter `encryptedDataKey`.
     has_cas_and_data_keys: bool = True
+    # Whether a publish to the tenant `public` is stored apart from the default namespace.
+    has_public_tenant: bool = False
 
     def __str__(self) -> str:
         return self.number or "r-nacos"
@@ -24,6 +26,7 @@ class Version:
 
 
 NACOS_2_2 = Version("2.2.3", has_cas_and_data_keys=False)
+NACOS_2_3 = Version("2.3.2", has_public_tenant=True)
 NACOS_2_4 = Version("2.4.3")
 NACOS_2_5 = Version("2.5.1")
 NACOS_3_0 = Version("3.0.3")
