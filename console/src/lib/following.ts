@@ -48,6 +48,8 @@ export interface Status {
   lost: (ConfigName & { md5: string })[];
   /** Persistent instances that were changed on both sides. */
   instanceConflicts?: string[];
+  /** Items that are not synced until a user chooses a side. */
+  undecided?: string[];
 }
 
 /** A write of the first comparison. */

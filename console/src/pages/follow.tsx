@@ -18,6 +18,7 @@ import { Finish } from './follow/finish';
 import { Reasons } from './follow/reasons';
 import { Remaining } from './follow/remaining';
 import { FOLLOW, useFollow } from './follow/status';
+import { Undecided } from './follow/undecided';
 
 export function LiveSync() {
   const query = useFollow();
@@ -77,6 +78,7 @@ function Followed({ status }: { status: Status }) {
         )}
       </div>
       <Facts status={status} />
+      <Undecided registry={status.url} items={status.undecided ?? []} />
       <LeftOut all={status.leftOut ?? []} />
       {status.lost.length + (status.instanceConflicts?.length ?? 0) > 0 && <Lost status={status} />}
       {phase !== 'ending' && !status.isReadOnly && <Remaining status={status} />}
@@ -101,7 +103,7 @@ function Facts({ status }: { status: Status }) {
           ? t('Interrupted')
           : lagMs === null
             ? t('Initial sync in progress')
-            : status.differenceCount
+            : status.differenceCount || status.undecided?.length
               ? t('Out of sync')
               : status.isReadOnly
                 ? t('This cluster is a read-only replica')

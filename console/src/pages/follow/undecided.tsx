@@ -1,0 +1,51 @@
+// The items that the sync leaves unchanged, because it cannot know which side has changed them.
+
+import { useState } from 'react';
+import { useTranslation } from 'react-i18next';
+import { put } from '../../api';
+import { useRefresh } from '../../session';
+import { FormDialog } from '../../ui/parts';
+import { FOLLOW } from './status';
+
+const SIDES = ['ours', 'theirs'] as const;
+
+export function Undecided({ registry, items }: { registry: string; items: string[] }) {
+  const { t } = useTranslation();
+  const refresh = useRefresh();
+  const [choice, setChoice] = useState<{ item: string; keep: (typeof SIDES)[number] } | null>(null);
+  if (items.length === 0) return null;
+  const labels = { ours: t('Keep the local version'), theirs: t('Keep the remote version') };
+  const resolve = async () => {
+    await put(`${FOLLOW}/undecided`, { registry, ...choice });
+    await refresh();
+  };
+  return (
+    <>
+      <div className="section">
+        <h2>{t('Undecided items')}</h2>
+      </div>
+      <p className="pad second" style={{ paddingBlock: 0 }}>
+        {t('It is unknown which side changed these items. They are not synced until you choose a version.')}
+      </p>
+      <ul className="names">
+        {items.map(item => (
+          <li key={item}>
+            <span>{item}</span>
+            <span className="row">
+              {SIDES.map(keep => (
+                <button key={keep} type="button" className="button" onClick={() => setChoice({ item, keep })}>
+                  {labels[keep]}…
+                </button>
+              ))}
+            </span>
+          </li>
+        ))}
+      </ul>
+      {choice && (
+        <FormDialog title={choice.item} action={labels[choice.keep]} danger onClose={() => setChoice(null)} onDo={resolve}>
+          <p className="second">{t('The other version is overwritten or deleted. The content of a config remains in its history.')}</p>
+        </FormDialog>
+      )}
+    </>
+  );
+}
