@@ -48,7 +48,7 @@ impl Client {
                 let page = [("search", "blur"), ("pageNo", "1"), ("pageSize", "1")];
                 let is_used = match self.fetch_config_page((PUBLIC_TENANT, "", ""), &page).await {
                     // A user who may only read single configs keeps reading those of the empty tenant.
-                    Err(ClientError::NotAllowed(_)) => false,
+                    Err(ClientError::NotAllowed(_)) => last.is_some_and(|(_, was_used)| was_used),
                     found => found?.0.iter().any(|row| row["tenant"] == "public"),
                 };
                 *self.public_tenant.lock().unwrap_or_else(PoisonError::into_inner) =

@@ -55,7 +55,7 @@ class Item:
                 side.request("POST", "/v1/ns/instance", **instance, weight=value)
             # An earlier edit outlives the instance, and hides the weight of a registration.
             if self.history:
-                side.edit(namespace, SERVICE, "DEFAULT", self.port, weight=value)
+                side.request("PUT", side.route("/ns/instance", "/admin/ns/instance"), **instance, weight=value)
 
     @property
     def last_side(self) -> str:

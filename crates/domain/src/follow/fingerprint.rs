@@ -49,6 +49,8 @@ impl Field {
 pub(super) const EMPTY: u64 = 0;
 /// In a base: either side may have changed the field.
 pub(super) const UNCERTAIN: u64 = 1;
+/// In a base: both sides have changed the field.
+pub(super) const DIVERGED: u64 = 2;
 pub(super) const NO_CONTENT: Md5 = Md5([0; 16]);
 
 /// The digests of one version of an item.
@@ -64,7 +66,7 @@ pub(super) fn digest(text: &str) -> u64 {
     if text.is_empty() {
         EMPTY
     } else {
-        xxh3_64(text.as_bytes()).max(UNCERTAIN + 1)
+        xxh3_64(text.as_bytes()).max(DIVERGED + 1)
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Timestamps are never compared, because the clocks of two registries differ. Each field is compared with its base.
 
-use super::fingerprint::{EMPTY, NO_CONTENT, UNCERTAIN, digest};
+use super::fingerprint::{DIVERGED, EMPTY, NO_CONTENT, UNCERTAIN, digest};
 use super::{Field, Fingerprint, ItemBase, KnownBases, Sides, SyncSide, Synced};
 use crate::seeded::{self, Bug};
 
@@ -96,8 +96,10 @@ pub fn decide(now: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> Decis
         }
         // The write was lost, or took effect and was then replaced. Act only if that makes no difference.
         let if_applied = merge(now, &base.with_synced(pending.after.clone()), rules);
-        let is_two_way = decision.writes.local.is_some() && decision.writes.remote.is_some();
-        if rules.can_defer && (if_applied.writes != decision.writes || is_two_way) {
+        // An instance can also show an old override instead of what was written.
+        let is_ambiguous = decision.writes.local.is_some()
+            && (decision.writes.remote.is_some() || now.remote.is_some_and(Fingerprint::is_instance));
+        if rules.can_defer && (if_applied.writes != decision.writes || is_ambiguous) {
             decision = held(Hold::Undecided);
         } else if decision.writes != Sides::default() {
             decision.conflicts.local |= if_applied.conflicts.local;
@@ -188,7 +190,7 @@ fn merge_existence(side: SyncSide, print: &Fingerprint, base: &ItemBase, rules: 
 }
 
 fn merge_fields(now: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules) -> Decision {
-    let before = base_fields(now, &base.synced);
+    let before = base_fields(now, &base.synced, rules.mode);
     let (mut decision, mut common) = (Decision::default(), now.map(|print| (*print).clone()));
     let (mut fields, mut content_target) = (Sides::<Vec<Field>>::default(), None);
     for field in now.local.differences(now.remote) {
@@ -253,12 +255,20 @@ fn merge_fields(now: Sides<&Fingerprint>, base: &ItemBase, rules: MergeRules) ->
     decision
 }
 
-fn base_fields(now: Sides<&Fingerprint>, synced: &Synced) -> Sides<Fingerprint> {
+fn base_fields(now: Sides<&Fingerprint>, synced: &Synced, mode: MergeMode) -> Sides<Fingerprint> {
     match synced {
         Some(synced) if !now.local.is_instance() || synced.local.is_instance() => synced.clone(),
         // Feature level 5 has one MD5 for an instance. A side that still has this MD5 shows the fields of the base.
         Some(synced) if synced.local.md5 == now.local.md5 => Sides::both(now.local.clone()),
         Some(synced) if synced.remote.md5 == now.remote.md5 => Sides::both(now.remote.clone()),
+        // An import or export that overwrites an item without a base replaces it entirely.
+        None if mode == MergeMode::OneWay => {
+            let all = now.local.fields.keys().chain(now.remote.fields.keys());
+            Sides::both(Fingerprint {
+                md5: NO_CONTENT,
+                fields: all.map(|field| (*field, DIVERGED)).collect(),
+            })
+        }
         _ => now.map(|print| blank(print)),
     }
 }

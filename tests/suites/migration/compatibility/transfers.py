@@ -207,7 +207,7 @@ def one_sided_deletion_is_reported_and_not_resurrected(fixture: Fixture) -> None
         "? config public/g/deleted: deleted in the source",
         "? config public/g/new-there: exists only in the target",
         "? variant beta of public/g/stopped-here: deleted in the source",
-        "! variant beta of public/g/stopped-there: this gray release was imported",
+        "! variant beta of public/g/stopped-there: the item was deleted in the target",
     )
     fixture.on_node(*export, "--prune", "--dry-run")
     must_equal("the number of configs after a dry run", len(configs.formal), 4)
