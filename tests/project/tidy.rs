@@ -62,7 +62,13 @@ const BANNED_PATTERNS: &[(&str, &[&str], &str)] = &[
     ),
     (
         "Instant::now()",
-        &["crates/engine/src/clock.rs", "crates/client/src/", "storage/src/"],
+        // These crates do not depend on `engine`.
+        &[
+            "crates/engine/src/clock.rs",
+            "crates/client/src/",
+            "crates/migration/src/sync/",
+            "storage/src/",
+        ],
         "time comes from clock",
     ),
     (

@@ -7,6 +7,7 @@
 //!
 //! Every update of a base names the revision that it replaces, so commands can run at the same time.
 
+mod base_store;
 mod comparison;
 mod instance_lists;
 mod instance_writes;
@@ -14,7 +15,8 @@ mod remote;
 mod remote_write;
 mod snapshot;
 
+pub use self::base_store::BaseStore;
 pub use self::comparison::{CHANGED_CONCURRENTLY, Comparison, UNDECIDED};
 pub use self::remote::RemoteRegistry;
-pub use self::remote_write::{BaseStore, Written};
+pub use self::remote_write::Written;
 pub use self::snapshot::{Reading, Snapshot, group_by_address, item_name, sync_key};

@@ -328,7 +328,9 @@ pub(crate) async fn start_service_tasks(
     stopping.spawn_until_shutdown(async move { subscribers.collect_outage_details(&clients).await });
     let (logins, others) = (Arc::clone(&services.access), services.cluster.peers.clone());
     stopping.spawn_until_shutdown(async move { logins.cluster_wide(&others).poll_logouts().await });
-    stopping.spawn_until_shutdown(follow::run(Arc::clone(&services.migration.sync_dependencies)));
+    stopping.spawn_until_shutdown(follow::leader::run(Arc::clone(
+        &services.migration.sync_dependencies,
+    )));
     stopping.spawn_until_shutdown(Arc::clone(&services.ai.mcp).reconcile_services());
     start_scheduled_tasks(services, from);
     start_webhooks(services, from);

@@ -8,7 +8,7 @@ use futures_util::future::try_join_all;
 use super::SyncKey;
 use super::error::Result;
 use super::full_listing::RelistDelays;
-use super::keys::config_name_parts;
+use super::keys::{config_key, config_name_parts};
 use super::pending_changes::{ChangedKeySet, LocalChanges};
 use super::pool::WORKERS;
 use super::progress::SyncLoopKind;
@@ -195,14 +195,6 @@ async fn remote_md5s(client: &mut Client, keys: &[ConfigKey]) -> Result<Vec<Opti
         read.push(remote_md5(client, key).await?);
     }
     Ok(read)
-}
-
-pub(super) fn config_key(key: &SyncKey) -> Option<ConfigKey> {
-    if let SyncKey::Config(key) = key {
-        Some(key.clone())
-    } else {
-        None
-    }
 }
 
 impl SyncWorker {

@@ -89,7 +89,7 @@ impl SyncWorker {
         service: &ServiceKey,
         endpoint: &Endpoint,
     ) -> Result<()> {
-        let _beating = self.heartbeat_lock.read().await;
+        let _beating = self.locks.heartbeats.read().await;
         let known = {
             let memory = self.lock_sync_state();
             let copy = memory

@@ -184,7 +184,7 @@ impl SyncWorker {
             Permit::CreateRemotely => None,
             _ => registry.read(client, key).await.known()?,
         };
-        let _writing = self.item_writes.read().await;
+        let _writing = self.locks.item_writes.read().await;
         let items = Sides {
             local: self.services.local_item(key),
             remote,

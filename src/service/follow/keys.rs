@@ -1,5 +1,6 @@
 //! Formats config keys and service keys, for the remote registry and for operators.
 
+use domain::follow::SyncKey;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 
 /// Namespace, group and Data ID of the marker config in the remote registry, which identifies the cluster that syncs
@@ -24,4 +25,12 @@ pub(super) fn config_path(key: &ConfigKey) -> String {
 pub(super) fn service_path(service: &ServiceKey) -> String {
     let id = service.namespace_id();
     format!("{id}/{}/{}", service.group(), service.name())
+}
+
+pub(super) fn config_key(key: &SyncKey) -> Option<ConfigKey> {
+    if let SyncKey::Config(key) = key {
+        Some(key.clone())
+    } else {
+        None
+    }
 }

@@ -125,7 +125,7 @@ impl SyncWorker {
         {
             sleep(CHECK_INTERVAL).await;
         }
-        self.item_writes.write().await
+        self.locks.item_writes.write().await
     }
 
     async fn run_sync_loops(self: Arc<Self>) {

@@ -154,7 +154,9 @@ fn gray_version(name: &str) -> VersionSelector {
 impl SyncWorker {
     /// Makes the local write that a comparison has decided on. Returns false if the item has changed since.
     pub(super) async fn copy_to_local(&self, client: &mut Client, item: &mut Comparison) -> Result<bool> {
-        let keeps_content = matches!(&item.decision.writes.local, Some(ItemWrite::Update(fields)) if !fields.contains(&Field::CONTENT));
+        let write = &item.decision.writes.local;
+        let keeps_content =
+            matches!(write, Some(ItemWrite::Update(fields)) if !fields.contains(&Field::CONTENT));
         if let Some(remote) = item
             .items
             .remote
@@ -186,15 +188,8 @@ impl SyncWorker {
         if unstored.is_some() && self.services.local_print(&key) != expected {
             return Ok(false);
         }
-        let (
-            SyncDependencies {
-                configs,
-                namespaces,
-                registry,
-                ..
-            },
-            md5,
-        ) = (&*self.services, expected.map(|it| it.md5));
+        let (configs, registry) = (&self.services.configs, &self.services.registry);
+        let (namespaces, md5) = (&self.services.namespaces, expected.map(|it| it.md5));
         let done = match (key, value) {
             (SyncKey::Config(key), Some(Item::Config(it))) => {
                 let publication = self
@@ -223,10 +218,8 @@ impl SyncWorker {
                     .instance(&service, &at)
                     .ok()
                     .filter(|_| unstored.is_some() && done.is_ok());
-                for patch in shown
-                    .map(|shown| diff_as_patches(&shown.instance, &it.settings()))
-                    .unwrap_or_default()
-                {
+                let patches = shown.map(|shown| diff_as_patches(&shown.instance, &it.settings()));
+                for patch in patches.unwrap_or_default() {
                     registry
                         .patch_instance(service.clone(), at.clone(), patch, &caller)
                         .await?;

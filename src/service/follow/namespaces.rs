@@ -18,7 +18,7 @@ impl SyncWorker {
     pub(super) async fn sync_namespaces(&self, pool: &mut RemoteClientPool) -> Result<Vec<NamespaceId>> {
         // Several loops call this function. The lock prevents one loop from recreating a namespace that
         // another loop has just seen deleted.
-        let _alone = self.comparing_namespaces.lock().await;
+        let _alone = self.locks.comparing_namespaces.lock().await;
         let listed = pool.primary_client()?.namespaces().await?.into_iter();
         let mut theirs: BTreeMap<_, _> = listed.map(|one| (NamespaceId::new(&one.id), one)).collect();
         let is_wanted = |id: &NamespaceId| self.task.includes_namespace(id) && !id.is_default();

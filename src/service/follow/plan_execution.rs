@@ -127,7 +127,7 @@ impl SyncWorker {
         plans.retain(|(_, plan)| !(plan.writes.is_empty() && plan.finished_copies.is_empty()));
         if plans.iter().any(|(_, plan)| !plan.finished_copies.is_empty()) {
             // Wait for heartbeats in flight, which would register the removed instance again.
-            drop(self.heartbeat_lock.write().await);
+            drop(self.locks.heartbeats.write().await);
         }
         let (product, mut asked) = (pool.product, Vec::new());
         for (client, part) in pool.distribute_work(&plans, WORKERS) {

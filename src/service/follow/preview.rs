@@ -11,9 +11,10 @@ use super::instances::RemoteServices;
 use super::persistent::PersistentLists;
 use super::remote_configs::RemoteConfigs;
 use super::selection::Listed;
+use super::start::SyncOptions;
 use super::sync_loop::{SyncContext, SyncedKind};
 use super::worker::{SyncDependencies, SyncWorker};
-use super::{RegistryAddress, SyncOptions, SyncReport, SyncSide, SyncTask};
+use super::{RegistryAddress, SyncReport, SyncSide, SyncTask};
 use domain::follow::{
     ItemBase, ItemWrite, RegistryId, RemoteService, ServiceSyncSnapshot, WriteOperation,
     resembling_registries,

@@ -77,7 +77,7 @@ impl SyncWorker {
         let failures = FailureLog::new("storing the registry sync progress");
         let mut stored: Option<(SyncReport, Instant)> = None;
         loop {
-            let reporting = self.reporting.lock().await;
+            let reporting = self.locks.reporting.lock().await;
             let report = self.current_report();
             let is_known = |(before, at): &(SyncReport, Instant)| {
                 at.elapsed() < REPORT_INTERVAL

@@ -80,7 +80,7 @@ impl SyncWorker {
         let is_accepted = |restored: RestoredSite| restored.site == id && restored.confirmed < confirmed;
         if kept.site.is_empty() || kept.restored.is_some_and(is_accepted) {
             // Copy nothing until the remote cluster ID is stored, so that the next leader can verify it.
-            let _reporting = self.reporting.lock().await;
+            let _reporting = self.locks.reporting.lock().await;
             let mut report = self.current_report();
             (report.kept.site, report.kept.restored) = (id, None);
             self.store_report(&report).await?;
@@ -94,7 +94,7 @@ impl SyncWorker {
 
     /// Pauses the registry sync, and stores the reason in its progress report.
     async fn pause(&self, reason: String) -> Result<()> {
-        let reporting = self.reporting.lock().await;
+        let reporting = self.locks.reporting.lock().await;
         self.store_report(&self.current_report()).await?;
         drop(reporting);
         tracing::warn!(url = %self.task.redacted_url(), "paused sync with the remote registry: {reason}");

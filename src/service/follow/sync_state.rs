@@ -71,7 +71,7 @@ pub(super) struct SyncState {
 impl SyncState {
     /// Configs that could not be copied.
     pub(super) fn failed_configs(&self) -> impl Iterator<Item = ConfigKey> {
-        self.item_failures.keys().filter_map(super::configs::config_key)
+        self.item_failures.keys().filter_map(super::keys::config_key)
     }
 
     pub(super) fn has_item_failure(&self, key: &SyncKey) -> bool {

@@ -40,21 +40,27 @@ pub(super) struct SyncWorker {
     pub(super) config_backlog: tokio::sync::Mutex<Backlog>,
     /// Wakes the loop that syncs persistent instances.
     pub(super) has_persistent_lists: Notify,
-    /// Read-locked while an item is written, so that a pause leaves no write pending.
-    pub(super) item_writes: RwLock<()>,
     /// The pending deletions that an operator has just confirmed.
     pub(super) confirmed: ConfirmedRemovals,
+    pub(super) locks: LoopLocks,
+    sync_state: Mutex<SyncState>,
+    report: Mutex<SyncReport>,
+    progress: Mutex<SyncProgress>,
+}
+
+/// Orders the steps of the concurrent sync loops.
+#[derive(Debug, Default)]
+pub(super) struct LoopLocks {
+    /// Read-locked while an item is written, so that a pause leaves no write pending.
+    pub(super) item_writes: RwLock<()>,
     /// Read-locked during each heartbeat. Code that removes mirrored instances takes the write lock to wait
     /// for heartbeats in flight.
-    pub(super) heartbeat_lock: RwLock<()>,
+    pub(super) heartbeats: RwLock<()>,
     /// Held while the namespaces of both registries are compared.
     pub(super) comparing_namespaces: tokio::sync::Mutex<()>,
     /// Held from reading the progress report until it is stored, so that an older report does not replace a
     /// newer one.
     pub(super) reporting: tokio::sync::Mutex<()>,
-    sync_state: Mutex<SyncState>,
-    report: Mutex<SyncReport>,
-    progress: Mutex<SyncProgress>,
 }
 
 /// Number of pending deletions that an operator saw in the sync status and confirmed. At most this many deletions are
@@ -116,10 +122,7 @@ impl SyncWorker {
             bases,
             config_backlog: tokio::sync::Mutex::default(),
             has_persistent_lists: Notify::new(),
-            item_writes: RwLock::default(),
-            heartbeat_lock: RwLock::default(),
-            comparing_namespaces: tokio::sync::Mutex::default(),
-            reporting: tokio::sync::Mutex::default(),
+            locks: LoopLocks::default(),
             progress: Mutex::default(),
         }))
     }

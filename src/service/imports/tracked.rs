@@ -168,42 +168,41 @@ impl Importer {
         if options.ignores_base {
             bases = bases.ignored(local.as_ref().map(|it| &it.print));
         }
-        let item = Comparison::new(
-            key,
-            Sides {
-                local,
-                remote: Some(item.into()),
-            },
-            &bases,
-            self.merge_rules(),
-        );
-        let is_outdated = tracking.is_outdated(&bases.own, options);
-        let mut done =
-            match item.outcome_for(SyncSide::Local, options.overwrites, &item.describe_differences()) {
-                Ok(_) if is_outdated => return Err(Error::CasMismatch),
-                Ok(_) => {
-                    let expected =
-                        revision.map(|row| row.map(|(_, changed)| Fingerprint::of_revision(changed.0)));
-                    self.write_tracked(&item, expected, tracking, options).await?
-                }
-                Err(done) => {
-                    if !is_outdated && (!options.ignores_base || item.decision.is_in_sync()) {
-                        tracking.store_later(item.changed_base().map(|base| (item.key.clone(), base)));
-                    }
-                    // The response to an earlier attempt was lost.
-                    notes.extend(
-                        bases
-                            .own
-                            .conflict
-                            .filter(|_| is_outdated)
-                            .map(|_| "conflict: changed on both sides".to_owned()),
-                    );
-                    done
-                }
-            };
+        let remote = Some(item.into());
+        let item = Comparison::new(key, Sides { local, remote }, &bases, self.merge_rules());
+        let service = revision.map(|row| row.map(|(_, changed)| Fingerprint::of_revision(changed.0)));
+        let mut done = self.apply_comparison(&item, service, tracking, options).await?;
+        // The response to an earlier attempt was lost.
+        if done.outcome != Outcome::Refused
+            && bases.own.conflict.is_some()
+            && tracking.is_outdated(&bases.own, options)
+        {
+            notes.push("conflict: changed on both sides".to_owned());
+        }
         notes.extend((!done.why.is_empty()).then_some(done.why));
         done.why = notes.join("; ");
         Ok(done)
+    }
+
+    /// Writes the item if the comparison and the policy say so, and otherwise records what was compared.
+    async fn apply_comparison(
+        &self,
+        item: &Comparison,
+        service: Option<Option<Fingerprint>>,
+        tracking: &Tracking,
+        options: &ImportOptions,
+    ) -> Result<ItemImportResult> {
+        let is_outdated = tracking.is_outdated(&item.stored, options);
+        match item.outcome_for(SyncSide::Local, options.overwrites, &item.describe_differences()) {
+            Ok(_) if is_outdated => Err(Error::CasMismatch),
+            Ok(_) => self.write_tracked(item, service, tracking, options).await,
+            Err(done) => {
+                if !is_outdated && (!options.ignores_base || item.decision.is_in_sync()) {
+                    tracking.store_later(item.changed_base().map(|base| (item.key.clone(), base)));
+                }
+                Ok(done)
+            }
+        }
     }
 
     fn merge_rules(&self) -> MergeRules {

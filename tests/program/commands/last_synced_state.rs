@@ -218,3 +218,25 @@ fn read_only_replica_syncs_config_type_change() {
         here.run_ok("config ls -n prod").contains("yaml")
     });
 }
+
+#[test]
+fn number_of_bases_is_bounded_and_the_first_is_kept() {
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = &ImportedCluster::start();
+    for number in 0..20 {
+        target.send_admin_request(
+            "PUT",
+            &format!("/v3/console/rnacos/follow/registry?source=copy{number}:8848"),
+        );
+    }
+    let import = |alias: &str| {
+        target.run(&format!(
+            "import nacos {remote} --without-users --dry-run --same-as {alias}"
+        ))
+    };
+    import("copy4:8848").assert_exit(1, "has no sync base");
+    assert_eq!((import("copy5:8848").code, import(&source.url()).code), (0, 0));
+}

@@ -102,6 +102,13 @@ fn scheduled_rotation_of_version_0_5_takes_effect() {
     run(&node, &dir, "follow pause");
     let token =
         super::responses::permissions::login(&node, &serde_json::json!(["nacos", "Str0ng-and-long-1"]));
+    for grant in [
+        "roles?role=app&username=nacos",
+        "permissions?role=app&action=r&resource=prod:*:secret/*",
+    ] {
+        let response = node.send_request_with_token(&token, "POST", &format!("/nacos/v1/auth/{grant}"));
+        assert_eq!(response.status, 200, "{}", response.body);
+    }
     let read = || {
         node.send_request_with_token(
             &token,

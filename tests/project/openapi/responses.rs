@@ -1,5 +1,6 @@
 //! Calls every described operation on real servers, and validates the responses against the OpenAPI document.
 
+use domain::follow::{ItemBase, SyncKey};
 use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use serde_json::json;
@@ -362,7 +363,7 @@ async fn check_import_routes(api: &mut ValidatingClient, remote: &TestServer) {
         {"item": "namespace", "id": "test", "name": "test"},
         {"item": "config", "namespace": "test", "group": "g", "name": "a", "content": "x"},
     ]);
-    api.call_with_body("importItems", "policy=SKIP&dryRun=false", items)
+    api.call_with_body("importItems", "policy=SKIP&dryRun=false&source=old", items)
         .await;
     api.call("getImportJob", "").await;
     let source = format!(
@@ -390,7 +391,15 @@ async fn check_sync_routes(api: &mut ValidatingClient, remote: &TestServer) {
     )
     .await;
     api.call("openSyncBase", "source=old").await;
-    api.call_with_body("updateItemBases", "source=old", json!({}))
+    let base = ItemBase {
+        undecided: Some(Default::default()),
+        ..ItemBase::default()
+    };
+    let item = domain::state::encode_item_base(
+        &SyncKey::Namespace(domain::model::NamespaceId::new("gone")),
+        &base,
+    );
+    api.call_with_body("updateItemBases", "source=old", json!({"items": [item]}))
         .await;
     api.call("listUndecidedItems", "").await;
     api.call("resolveUndecidedItems", "keep=ours&all=true").await;

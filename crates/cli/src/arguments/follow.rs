@@ -80,7 +80,7 @@ pub(crate) enum FollowCommand {
     Resolve(ResolveArgs),
     /// Stop the sync and remove the synced copies of ephemeral instances.
     ///
-    /// If clients still use the remote registry, or the two sides differ, the command reports this and changes nothing.
+    /// If clients still use the remote registry, or the two sides differ, the command reports this and keeps syncing.
     Finish {
         /// Stop the sync unconditionally, even if the remote registry does not respond.
         #[arg(long)]

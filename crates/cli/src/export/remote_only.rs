@@ -120,6 +120,21 @@ impl RemoteOnlyScan<'_> {
         for it in unread {
             report.add_target_only_item(it.what, &it.why);
         }
+        if is_unsafe {
+            for (_, label) in surplus {
+                report.add_target_only_item(label, "was not found in the source");
+            }
+            return Ok(());
+        }
+        self.prune_all(surplus, ours, report).await
+    }
+
+    async fn prune_all(
+        &mut self,
+        surplus: Vec<(Option<SyncKey>, String)>,
+        ours: &LocalItems,
+        report: &mut Report,
+    ) -> Result<(), Failure> {
         // A list can miss an item, so those with a base are read individually.
         let known = self
             .pass
@@ -129,22 +144,12 @@ impl RemoteOnlyScan<'_> {
             .filter(|(key, it)| !it.own.is_tombstone() && !ours.keys.contains(key));
         let mut labels = BTreeMap::from_iter(known.map(|(key, _)| (key.clone(), None)));
         for (key, label) in surplus {
-            match key.filter(|key| is_pruned_kind(key) && !is_unsafe) {
+            match key.filter(is_pruned_kind) {
                 Some(key) => drop(labels.insert(key, Some(label))),
-                None => report.add_target_only_item(
-                    label,
-                    if is_unsafe {
-                        "was not found in the source"
-                    } else {
-                        ONLY_IN_TARGET
-                    },
-                ),
+                None => report.add_target_only_item(label, ONLY_IN_TARGET),
             }
         }
-        for (key, label) in labels
-            .into_iter()
-            .filter(|(key, _)| is_pruned_kind(key) && !is_unsafe)
-        {
+        for (key, label) in labels.into_iter().filter(|(key, _)| is_pruned_kind(key)) {
             let label = label.unwrap_or_else(|| key.to_string());
             match Box::pin(self.prune(&key)).await {
                 Ok(Finding::Nothing) => {}

@@ -37,8 +37,8 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
         ));
     };
     let (version, command) = match kept {
-        ConflictWinner::Ours => ("this cluster's version", "export"),
-        ConflictWinner::Theirs => ("the remote version", "import"),
+        ConflictWinner::Ours => ("this cluster's version", "export (with --prune for a deletion)"),
+        ConflictWinner::Theirs => ("the remote version", "import (except for a deletion)"),
     };
     context.confirm_write(&format!("keep {version} of undecided items"))?;
     let mut count = 0;

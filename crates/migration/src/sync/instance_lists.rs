@@ -53,42 +53,34 @@ impl InstanceLists {
                 flag.ok_or_else(|| ClientError::Conflict("the service was modified concurrently".to_owned()))?
             }
         };
-        let convert = |FullInstance {
-                           cluster,
-                           ip,
-                           port,
-                           weight,
-                           healthy,
-                           enabled,
-                           metadata,
-                           ..
-                       }| {
-            let at = Endpoint::new(&ip, port, &cluster);
-            let instance = Instance {
-                name: name.clone(),
-                cluster,
-                ip,
-                port,
-                weight: weight.max(0.0),
-                enabled,
-                healthy,
-                metadata,
-            };
-            (
-                at,
-                Snapshot {
-                    read_at,
-                    ..Item::Instance(instance).into()
-                },
-            )
-        };
         let list = Arc::new(
             listed
                 .into_iter()
                 .filter(|it| !it.ephemeral.unwrap_or(is_ephemeral))
-                .map(convert)
+                .map(|it| to_snapshot(it, name.clone(), read_at))
                 .collect(),
         );
         Ok(Arc::clone(&latest.insert((read_at, list)).1))
     }
+}
+
+fn to_snapshot(it: FullInstance, name: ItemName, read_at: Instant) -> (Endpoint, Snapshot) {
+    let at = Endpoint::new(&it.ip, it.port, &it.cluster);
+    let instance = Instance {
+        name,
+        cluster: it.cluster,
+        ip: it.ip,
+        port: it.port,
+        weight: it.weight.max(0.0),
+        enabled: it.enabled,
+        healthy: it.healthy,
+        metadata: it.metadata,
+    };
+    (
+        at,
+        Snapshot {
+            read_at,
+            ..Item::Instance(instance).into()
+        },
+    )
 }

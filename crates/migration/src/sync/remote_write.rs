@@ -7,33 +7,15 @@ use domain::follow::{Field, Fingerprint, ItemBase, ItemWrite, PendingWrite, Sync
 use domain::seeded::{self, Bug};
 use tokio::time::Instant;
 
+use super::base_store::BaseStore;
 use super::comparison::{Comparison, print_of};
 use super::remote::RemoteRegistry;
 use super::snapshot::{Snapshot, item_name};
-use crate::item::{Config, Item};
+use crate::item::Item;
 use crate::remote_writes;
 
 /// An item is read again before a write if its last read is older. Most writes cannot be made conditional.
 const READ_AGE_MAX: Duration = Duration::from_millis(250);
-
-/// Where a command keeps the bases of one registry.
-pub trait BaseStore: Send {
-    /// The error type of the command.
-    type Error: From<ClientError> + Send;
-
-    /// Replaces the base that has the revision of `base`. Returns the new revision, or `None` if the base has changed.
-    fn put(
-        &mut self,
-        key: &SyncKey,
-        base: ItemBase,
-    ) -> impl Future<Output = Result<Option<u64>, Self::Error>> + Send;
-
-    /// Adds remote content that is about to be overwritten to the local history.
-    fn save_overwritten(&mut self, config: Config) -> impl Future<Output = Result<(), Self::Error>> + Send;
-
-    /// Whether content that Nacos has decrypted may be stored.
-    fn stores_plaintext(&self) -> bool;
-}
 
 /// The result of a remote write.
 #[derive(Debug)]

@@ -86,20 +86,22 @@ impl State {
             SyncEdit::Report(report) => return put_sync_task(pending, &task, &report),
             SyncEdit::PutRecords(notes) => return put_sync_records(pending, notes),
             SyncEdit::Copy(copies) => put_mirrored_instances(pending, copies, index)?,
-            SyncEdit::End => {
-                // Since feature level 5, the last-synced state is kept after the sync ends, for later imports
-                // and exports.
-                let notes =
-                    (!Feature::SyncBase.is_enabled_at_level(self.level)).then_some(rows::SYNC_RECORDS);
-                for table in notes.into_iter().chain([rows::MIRRORED_INSTANCES]) {
-                    if pending.naming.has_key_with_prefix(&self.tables, table, &[])? {
-                        return Ok(Outcome::FollowRefused(SyncEditRejection::NotEmpty));
-                    }
-                }
-                pending.write(rows::SYNC_TASK, rows::sync_task_key(), None)?;
-                pending.sync_task = Some(None);
+            SyncEdit::End => return self.end_sync_task(pending),
+        }
+        Ok(Outcome::FollowDone)
+    }
+
+    fn end_sync_task(&self, pending: &mut PendingChanges) -> Result<Outcome, ApplyError> {
+        // Since feature level 5, the last-synced state is kept after the sync ends, for later imports
+        // and exports.
+        let notes = (!Feature::SyncBase.is_enabled_at_level(self.level)).then_some(rows::SYNC_RECORDS);
+        for table in notes.into_iter().chain([rows::MIRRORED_INSTANCES]) {
+            if pending.naming.has_key_with_prefix(&self.tables, table, &[])? {
+                return Ok(Outcome::FollowRefused(SyncEditRejection::NotEmpty));
             }
         }
+        pending.write(rows::SYNC_TASK, rows::sync_task_key(), None)?;
+        pending.sync_task = Some(None);
         Ok(Outcome::FollowDone)
     }
 }
