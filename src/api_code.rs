@@ -53,7 +53,7 @@ pub fn http_status(error: &Error) -> u16 {
         Error::Denied(_) | Error::NeedsApproval => 403,
         Error::Conflict(_) => 409,
         Error::Ai { refusal, .. } => ai_error_code(*refusal).0,
-        Error::CasMismatch | Error::Internal(_) => 500,
+        Error::CasMismatch | Error::CasMismatchWithSecrets | Error::Internal(_) => 500,
         Error::TooLarge(_) => 413,
         Error::Unavailable(_) | Error::Overloaded(_) => 503,
         Error::Indeterminate(_) => 504,
@@ -133,7 +133,9 @@ pub fn to_v2_error(error: &Error) -> CodedError {
         Error::NoNamespace { .. } => (22_001, "namespace not exist"),
         // Nacos reports an existing namespace ID as illegal here, not with code 22002.
         Error::NamespaceTaken { .. } | Error::NamespaceIllegal(_) => (22_000, "illegal namespace"),
-        Error::CasMismatch | Error::Conflict(_) => (20_005, "resource conflict"),
+        Error::CasMismatch | Error::CasMismatchWithSecrets | Error::Conflict(_) => {
+            (20_005, "resource conflict")
+        }
         Error::Gray { code, .. } => (*code, "gray version error"),
         Error::Naming { refusal, .. } => naming_error_code(*refusal),
         Error::Ai { refusal, .. } => {
@@ -261,7 +263,7 @@ pub fn to_grpc_error(error: &Error) -> GrpcError {
         Error::NotFound(_) | Error::NoNamespace { .. } => (404, false),
         Error::Conflict(_) => (409, false),
         Error::Ai { refusal, .. } => (ai_error_code(*refusal).0.into(), false),
-        Error::CasMismatch | Error::Indeterminate(_) => (500, false),
+        Error::CasMismatch | Error::CasMismatchWithSecrets | Error::Indeterminate(_) => (500, false),
         Error::Overloaded(_) => (503, false),
         Error::Unavailable(_) => (503, true),
         Error::Internal(_) => (500, true),

@@ -63,6 +63,14 @@ pub(super) enum ApiVersion {
 /// Parameters that any request may repeat: the list `ids`, and `accessToken`, which some clients send twice.
 const REPEATABLE_PARAMS: [&str; 2] = ["ids", "accessToken"];
 
+/// The parameters that select what a write changes.
+#[rustfmt::skip]
+const TARGET_PARAMS: [&str; 30] = [
+    "dataId", "group", "groupName", "tenant", "namespaceId", "namespace", "customNamespaceId", "tag", "grayName", "beta",
+    "serviceName", "clusterName", "ip", "port", "username", "role", "resource", "action", "id", "name",
+    "mcpId", "mcpName", "agentName", "promptKey", "skillName", "version", "entry", "key", "item", "nid",
+];
+
 /// The parameters of a request.
 #[derive(Debug, Default)]
 pub(super) struct Params<'a> {
@@ -248,6 +256,20 @@ impl<'a> Params<'a> {
             let is_list = plain != name && !REPEATABLE_PARAMS.contains(&plain) && self.get(plain).is_none();
             let is_file = self.files.iter().any(|file| file == name);
             (is_list || is_file || !seen.insert(name)).then_some(plain)
+        })
+    }
+
+    /// The first parameter that selects the target of a request, and has two different values.
+    pub(super) fn first_conflicting_target(&self) -> Option<&str> {
+        let mut first = [None; TARGET_PARAMS.len()];
+        self.pairs.iter().find_map(|(name, value)| {
+            let at = TARGET_PARAMS.iter().position(|it| it == name)?;
+            let is_used = || match &**name {
+                "tenant" => self.get("namespaceId").is_none(),
+                "group" => self.get("groupName").is_none(),
+                _ => true,
+            };
+            (*first[at].get_or_insert(value) != value && is_used()).then_some(&**name)
         })
     }
 

@@ -359,17 +359,21 @@ impl Configs {
         Ok(())
     }
 
-    /// Publishes a config. Returns a warning if its content has a syntax error.
+    /// Publishes a config. Returns any warnings about its content.
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
     pub async fn publish(&self, publication: ValidatedPublish, caller: &Caller) -> Result<Option<String>> {
-        Ok(self
-            .releases
-            .execute(caller, publication.into())
-            .await?
-            .warnings
-            .pop())
+        let (publish, uses_secrets) = (&publication.publish, |key| {
+            self.state.all_versions(key).uses_secrets()
+        });
+        let has_md5 = matches!(publish.precondition, PublishPrecondition::Md5(md5) if md5 != Md5([0; 16]));
+        let needs_hint = has_md5 && !publication.is_copy && uses_secrets(&publish.key);
+        let warnings = match self.releases.execute(caller, publication.into()).await {
+            Err(Error::CasMismatch) if needs_hint => return Err(Error::CasMismatchWithSecrets),
+            released => released?.warnings,
+        };
+        Ok((!warnings.is_empty()).then(|| warnings.join("; ")))
     }
 
     /// The version of a config that a client sees. With `tag`, only the gray version for that tag.
@@ -502,7 +506,7 @@ impl Configs {
         self.state.config_with_author(key).map_err(table_read_error)
     }
 
-    fn authorship(&self, caller: &Caller) -> Authorship {
+    pub(super) fn authorship(&self, caller: &Caller) -> Authorship {
         Authorship {
             now_ms: clock::wall_ms(),
             user: caller.user().to_owned(),

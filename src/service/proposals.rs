@@ -10,11 +10,13 @@ use tokio::sync::Semaphore;
 
 pub use self::scheduled::{ScheduleWaker, run_proposal_cleanup, run_scheduled_publisher};
 pub use self::views::{ApprovalRulesView, ListedProposal};
+use super::access::secrets::SecretAccess;
 use super::access::{Access, AccessRequirement, ApiArea, Identity};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
 use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use super::base::log::ReplicatedLog;
+use super::secret_resolver::SecretResolver;
 use super::syntax::SyntaxChecker;
 use domain::access::Action;
 use domain::config::batch::{BatchStepError, BatchStepOperation, BatchStepPrecondition};
@@ -22,6 +24,7 @@ use domain::model::NamespaceId;
 use domain::proposal::{
     Edit, Proposal, ProposalError, ProposedChange, ProposedRules, RULES_MAX, ScheduledTime,
 };
+use domain::secret::{PinnedVersion, SecretId};
 use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, ReadError, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -47,18 +50,25 @@ pub struct Proposals {
     state: Arc<Reader>,
     access: Arc<Access>,
     checks: SyntaxChecker,
+    resolver: Arc<SecretResolver>,
     schedules: Arc<ScheduleWaker>,
     reviews: Arc<Semaphore>,
 }
 
 impl Proposals {
     /// Creates the proposal service.
-    pub fn new(shared: &SharedDependencies, access: Arc<Access>, schedules: Arc<ScheduleWaker>) -> Proposals {
+    pub fn new(
+        shared: &SharedDependencies,
+        access: Arc<Access>,
+        resolver: Arc<SecretResolver>,
+        schedules: Arc<ScheduleWaker>,
+    ) -> Proposals {
         Proposals {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             access,
             checks: SyntaxChecker::new(shared),
+            resolver,
             schedules,
             reviews: Arc::new(Semaphore::new(REVIEW_CONCURRENCY)),
         }
@@ -119,6 +129,7 @@ impl Proposals {
             (Some(id), _) => Some(self.require_proposal(id).await?),
             (None, _) => None,
         };
+        // Empty for a rotation, whose permission the release pipeline has checked.
         let proposed = change.proposed_changes();
         self.check_edit_permission(caller, &change.edit, &proposed, known.as_ref())?;
         self.check_namespaces_writable(caller, &proposed)?;
@@ -176,11 +187,15 @@ impl Proposals {
                 let is_own = known.is_some_and(|known| known.is_author(caller.user(), people));
                 (if is_own { Action::Read } else { Action::Write }, Action::Read)
             }
+            // The state machine checks the permissions of an approver for the configs that were proposed.
+            Edit::Approve { .. } if known.is_some_and(|it| it.rotation.is_some()) => {
+                (Action::Read, Action::Read)
+            }
             _ => (Action::Write, Action::Write),
         };
         check_change_permissions(&self.access, caller, proposed, of_new)?;
         known.map_or(Ok(()), |known| {
-            check_proposal_permission(&self.access, caller, known, of_known)
+            check_proposal_permission(&self.state, &self.access, caller, known, of_known)
         })
     }
 
@@ -193,7 +208,7 @@ impl Proposals {
             .filter(|it| !it.user.is_empty() && it.user == caller.user());
         let decides = || {
             known.author == caller.user()
-                || check_proposal_permission(&self.access, caller, known, Action::Write).is_ok()
+                || check_proposal_permission(&self.state, &self.access, caller, known, Action::Write).is_ok()
         };
         if own.count() >= COMMENTS_PER_USER_MAX
             || (known.comments.len() >= UNPRIVILEGED_COMMENTS_MAX && !decides())
@@ -311,12 +326,35 @@ impl Proposals {
         if let Some(wanted) = &proposal.rules {
             return self.check_rules(wanted).map(|()| false);
         }
-        let id = proposal.id;
+        let (id, copy) = (proposal.id, proposal.clone());
+        if self
+            .read_storage(move |state| state.is_rotation_outdated(&copy, clock::wall_ms()))
+            .await?
+        {
+            return Err(rejection_error(ProposalError::RotationOutdated));
+        }
+        if let Some(it) = &proposal.rotation {
+            return self
+                .resolver
+                .check_any_member_has_key(&it.secret(), Some(it.version))
+                .await
+                .map(|()| false);
+        }
         for step in self
             .read_storage(move |state| state.proposal_contents(id))
             .await?
         {
             if let BatchStepOperation::Publish(mut publish) = step.change {
+                for it in publish
+                    .secrets
+                    .iter()
+                    .filter(|it| it.version != PinnedVersion::Current)
+                {
+                    let secret = SecretId::new(&publish.key.namespace_id(), &it.name);
+                    self.resolver
+                        .check_any_member_has_key(&secret, it.version.number())
+                        .await?;
+                }
                 let checked = self.checks.check_syntax(&mut publish, false).await;
                 checked.map_err(|error| match error {
                     Error::Invalid(reason) => Error::Invalid(format!(
@@ -399,13 +437,23 @@ impl Proposals {
     }
 }
 
-/// Checks the permission for every resource that a proposal changes.
+/// Checks the permission for every resource that a proposal changes. For a rotation, `w` on the secret is sufficient.
 fn check_proposal_permission(
+    state: &Reader,
     access: &Access,
     caller: &Caller,
     proposal: &Proposal,
     action: Action,
 ) -> Result<()> {
+    if let Some(rotation) = &proposal.rotation {
+        let as_owner = SecretAccess(access).check_write_permission(caller, &rotation.secret());
+        if as_owner.is_ok() || proposal.configs.is_empty() {
+            return as_owner;
+        }
+        if action == Action::Write && proposal.ensure_open_at_revision(None).is_ok() {
+            check_change_permissions(access, caller, &state.rotation_changes(rotation), action)?;
+        }
+    }
     match &proposal.rules {
         Some(_) => access.check_caller_permission(caller, &AccessRequirement::Administrator),
         None => check_change_permissions(access, caller, &proposal.configs, action),
@@ -437,6 +485,7 @@ fn validate_edit(
         edit,
         steps,
         resource,
+        rotation,
     }: &ProposalEdit,
 ) -> Result<()> {
     let (text, takes_texts) = match edit {
@@ -445,7 +494,9 @@ fn validate_edit(
         Edit::Reject { text, .. } | Edit::Comment { text, .. } => (text.len(), false),
         _ => (0, false),
     };
-    if usize::from(!steps.is_empty()) + usize::from(resource.is_some()) != usize::from(takes_texts) {
+    if usize::from(!steps.is_empty()) + usize::from(resource.is_some() || rotation.is_some())
+        != usize::from(takes_texts)
+    {
         return Err(Error::Invalid(
             "a proposal must contain either config changes or approval rules".to_owned(),
         ));

@@ -12,7 +12,9 @@
 //! A dry run takes the same path, but instead of committing it asks the state machine what the outcome would be.
 
 mod model;
+mod rotation;
 mod secret_references;
+mod secret_values;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -33,10 +35,10 @@ use super::secret_resolver::SecretResolver;
 use super::syntax::SyntaxChecker;
 use domain::access::{Action, Resource};
 use domain::config::GrayError;
-use domain::config::batch::{BatchStepError, BatchStepOperation};
+use domain::config::batch::{BatchStepError, BatchStepOperation, implied_gray_removals};
 use domain::model::ConfigKey;
 use domain::proposal::{Edit, ScheduledTime};
-use domain::state::{BATCH_STEPS_MAX, Feature, Outcome, ProposalEdit, Reader};
+use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, Reader};
 use engine::error::{Error, Result};
 
 /// Maximum length of the change message that the config history stores with each change, in characters.
@@ -124,6 +126,12 @@ impl Releases {
             return Ok(released);
         }
         self.check_release_permissions(caller, &release)?;
+        if caller.release_options.proposal.is_some() && self.state.has_feature(Feature::GrayRemoval) {
+            // Reviewers must see everything that is deleted.
+            release.steps.extend(implied_gray_removals(&release.steps, |key| {
+                self.state.all_versions(key)
+            }));
+        }
         let reason = attach_reason(caller, &mut release)?;
         if self.may_involve_secrets(&release) {
             Box::pin(self.pin_secrets(caller, &mut release, &mut released.warnings)).await?;
@@ -131,7 +139,15 @@ impl Releases {
         self.validate_release(caller, &mut release, &mut released.warnings)
             .await?;
         match caller.release_options.proposal {
-            None => released.release = self.commit(caller, release).await?,
+            None => {
+                released.release = self
+                    .commit(
+                        caller,
+                        RejectionContext::from_release(&release),
+                        release.into_command(),
+                    )
+                    .await?
+            }
             Some(proposing) => {
                 if !self.state.has_feature(Feature::AiProposals) {
                     // Older nodes check permissions only per config, not per AI registry entry.
@@ -277,9 +293,12 @@ impl Releases {
     }
 
     /// Commits a release to the Raft log. Returns its ID, if the caller requested it.
-    async fn commit(&self, caller: &Caller, release: Release) -> Result<Option<u64>> {
-        let names = RejectionContext::from_release(&release);
-        let command = release.into_command();
+    async fn commit(
+        &self,
+        caller: &Caller,
+        names: RejectionContext,
+        command: Command,
+    ) -> Result<Option<u64>> {
         let series = caller.release_options.multi_part.as_ref();
         if let Some(id) = series.and_then(|series| series.claimed) {
             Box::pin(self.check_author(caller, id)).await?;
@@ -362,6 +381,7 @@ fn to_proposal_edit(proposing: ProposalOptions, reason: String, release: Release
     ProposalEdit {
         edit,
         steps: release.steps,
+        rotation: None,
         resource: match release.entry_kind {
             ReleaseEntryKind::Resource(put) => Some(put),
             _ => None,
@@ -404,6 +424,7 @@ fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
 
 /// The config and resource names needed to describe a rejection by the state machine. They are copied beforehand,
 /// because proposing the release consumes it.
+#[derive(Default)]
 struct RejectionContext {
     steps: Vec<ConfigKey>,
     resource: String,

@@ -107,6 +107,7 @@ impl SyntaxChecker {
     pub(super) async fn check_secret_value(
         &self,
         publish: &Publish,
+        config: &str,
         name: &str,
         value: &[u8],
     ) -> Result<Option<String>> {
@@ -124,12 +125,8 @@ impl SyntaxChecker {
             // The content is invalid even without the secret's value; the regular syntax check reports that.
             return Ok(None);
         }
-        let (group, data_id, position) = (
-            publish.key.group(),
-            publish.key.data_id(),
-            syntax::without_content_excerpt(&error),
-        );
-        let warning = format!("{group}/{data_id} with the new value: {position}");
+        let position = syntax::without_content_excerpt(&error);
+        let warning = format!("{config} with the new value: {position}");
         match mode {
             Mode::Refuse => Err(Error::Invalid(warning)),
             _ => Ok(Some(warning)),
@@ -179,14 +176,17 @@ impl SyntaxChecker {
 
 /// Describes the first syntax error, which may quote the content.
 async fn find_syntax_error(format: Format, content: Bytes) -> Result<Option<String>> {
-    let permit = CHECK_PERMITS.acquire().await;
-    let checked = tokio::task::spawn_blocking(move || {
-        let _permit = permit;
-        // Contents are UTF-8, because they were created from strings.
-        syntax::check(format, &String::from_utf8_lossy(&content))
-    });
-    let checked = checked
-        .await
-        .map_err(|error| Error::Internal(error.to_string()))?;
+    // Contents are UTF-8, because they were created from strings.
+    let checked = run_parser(move || syntax::check(format, &String::from_utf8_lossy(&content))).await?;
     Ok(checked.err().map(|found| found.to_string()))
+}
+
+/// Parses content on a blocking thread.
+pub(super) async fn run_parser<T: Send + 'static>(parse: impl FnOnce() -> T + Send + 'static) -> Result<T> {
+    let permit = CHECK_PERMITS.acquire().await;
+    let parsed = tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        parse()
+    });
+    parsed.await.map_err(|error| Error::Internal(error.to_string()))
 }

@@ -10,6 +10,7 @@ use super::config::undo::UndoItem;
 use super::release::{Release, ReleaseResult};
 use super::services::Services;
 use domain::model::NamespaceId;
+use domain::secret::Rotation;
 use domain::state::Feature;
 use engine::error::{Error, Result};
 
@@ -57,7 +58,7 @@ impl Services {
         let (services, author) = (Arc::clone(self), caller.clone());
         let planned =
             tokio::task::spawn_blocking(move || services.plan_undo(&author, namespace.as_ref(), target));
-        let (parts, mut undone) = planned
+        let (parts, rotations, mut undone) = planned
             .await
             .map_err(|error| Error::Internal(error.to_string()))??;
         let Some(oldest) = undone.undoes.first().filter(|_| !undone.changes.is_empty()) else {
@@ -67,8 +68,23 @@ impl Services {
         if caller.release_options.reason.is_empty() {
             caller.release_options.reason = format!("undo: release {oldest}");
         }
-        undone.entries = parts.len();
-        undone.released = releases.execute_parts(&caller, parts).await?;
+        undone.entries = parts.len() + rotations.len();
+        let authorship = self.configs.authorship(&caller);
+        for rotation in &rotations {
+            Box::pin(releases.rotate(&caller.with_dry_run(), rotation, authorship.clone())).await?;
+            undone
+                .released
+                .warnings
+                .extend(releases.judge_stored_value(&caller, rotation).await?);
+        }
+        undone
+            .released
+            .merge(releases.execute_parts(&caller, parts).await?);
+        for rotation in &rotations {
+            undone
+                .released
+                .merge(Box::pin(releases.rotate(&caller, rotation, authorship.clone())).await?);
+        }
         Ok(Some(undone))
     }
 
@@ -77,7 +93,7 @@ impl Services {
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         target: UndoTarget,
-    ) -> Result<(Vec<Release>, UndoResult)> {
+    ) -> Result<(Vec<Release>, Vec<Rotation>, UndoResult)> {
         let ids = match target {
             UndoTarget::Ids(ids) => ids,
             UndoTarget::Reason(reason) => {
@@ -90,7 +106,7 @@ impl Services {
         if ids.first().is_none_or(|oldest| *oldest == 0) {
             return Ok(Default::default());
         }
-        let (release, mut changes) = self.configs.plan_undo(caller, namespace, &ids)?;
+        let (release, rotations, mut changes) = self.configs.plan_undo(caller, namespace, &ids)?;
         let mut parts = release.into_parts_for(&caller.release_options);
         for (change, release) in self.ai.resources.plan_undo(caller, namespace, &ids)? {
             changes.push(change);
@@ -101,6 +117,6 @@ impl Services {
             changes,
             ..UndoResult::default()
         };
-        Ok((parts, undone))
+        Ok((parts, rotations, undone))
     }
 }

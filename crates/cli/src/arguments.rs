@@ -14,6 +14,15 @@ pub(crate) mod release_options;
 pub(crate) mod secret;
 pub(crate) mod server;
 pub(crate) mod summary;
+/// Parses the name of a directory, for which no stream can stand.
+fn directory_parser() -> impl clap::builder::TypedValueParser<Value = PathBuf> {
+    use clap::builder::TypedValueParser as _;
+    clap::builder::PathBufValueParser::new().try_map(|path| match path.as_os_str() == "-" {
+        true => Err("a directory is required; write ./- for one with this name"),
+        false => Ok(path),
+    })
+}
+
 #[cfg(test)]
 mod tests;
 mod time;

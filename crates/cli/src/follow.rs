@@ -137,7 +137,7 @@ async fn start_sync(
         .for_each(warn);
     let listed = preview::format_sync_plan(&plan, &registry, more.contains(&("readOnly", "true")));
     let document = |sentence: &str| {
-        Output::json(&json!({"done": true, "message": sentence, "dryRun": remote.dry_run, "plan": plan}))
+        Output::result(json!({"done": null, "message": sentence, "dryRun": remote.dry_run, "plan": plan}))
     };
     if remote.dry_run {
         return Ok(match context.json {

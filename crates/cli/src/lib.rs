@@ -36,6 +36,7 @@ mod release;
 mod secret;
 mod server_selection;
 mod service;
+mod standard_streams;
 mod typo_hints;
 mod users;
 mod watch;
@@ -107,9 +108,9 @@ pub fn run_in_process(words: &[&str], settings: Settings) -> Pin<Box<dyn Future<
             Err(error) => Err(Failure::Failed(error.to_string())),
         };
         match result {
-            Ok(output) => (
+            Ok(mut output) => (
                 output.exit == Exit::Success,
-                String::from_utf8_lossy(&output.text).into_owned(),
+                String::from_utf8_lossy(&output.take_text()).into_owned(),
             ),
             Err(failure) => (false, failure.to_string()),
         }
@@ -167,14 +168,12 @@ fn run(mut command: Command, mut settings: Settings, selection: &ServerSelection
         Command::Cluster(_) => Exit::Unknown,
         _ => Exit::Failed,
     };
-    // A backup streamed to standard output must not be followed by a JSON error, which would be appended to the partial
-    // data.
-    let is_streamed = match &command {
-        Command::Backup(command) => command.file.as_deref() == Some(Path::new("-")),
-        _ => false,
-    };
+    // Data on standard output must not be followed by a JSON error.
+    let is_streamed = standard_streams::writes_data(&mut command);
     let selected = resolve_target_server(&mut command, &mut settings, selection);
-    let result = selected.and_then(|()| runtime.block_on(execute(command, &settings, selection)));
+    let result = selected.and_then(|()| {
+        standard_streams::run(command, |it| runtime.block_on(execute(it, &settings, selection)))
+    });
     // Does not wait for blocking tasks, such as the resolution of a host name.
     runtime.shutdown_background();
     print_result(result, without_output, json && !is_streamed)
@@ -265,7 +264,7 @@ async fn execute(command: Command, settings: &Settings, selection: &ServerSelect
 /// Prints the result of a command, and returns its exit code. `without_output` is the code if the output cannot be
 /// written. With `json`, a failure also prints a JSON document.
 fn print_result(result: CommandResult, without_output: Exit, json: bool) -> ExitCode {
-    let output = result.unwrap_or_else(|failure| Output {
+    let mut output = result.unwrap_or_else(|failure| Output {
         exit: if matches!(failure, Failure::Unknown(_)) {
             Exit::Unknown
         } else {
@@ -273,11 +272,11 @@ fn print_result(result: CommandResult, without_output: Exit, json: bool) -> Exit
         },
         note: Some(format!("rnacos: {failure}")),
         ..match json {
-            true => Output::json(&output::result_json(false, &failure.to_string())),
+            true => Output::result(output::result_json(&failure.to_string())),
             false => Output::default(),
         }
     });
-    let printed = print(&output.text);
+    let printed = print(&output.take_text());
     output.note.into_iter().for_each(print_error);
     match printed {
         Ok(_) => output.exit.into(),

@@ -109,6 +109,17 @@ async fn remove(mut context: Context, id: &str) -> CommandResult {
             there.configs
         ));
     }
+    // Other servers have no secrets.
+    let secrets = context
+        .client
+        .list_secrets(id)
+        .await
+        .map_or(0, |it| it.secrets.len());
+    if secrets > 0 {
+        done.push_str(&format!(
+            "; its secrets ({secrets}) are still served; list them with `rnacos secret ls -n {id}`"
+        ));
+    }
     Ok(Output::success(context.json, done))
 }
 

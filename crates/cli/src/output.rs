@@ -15,6 +15,8 @@ use engine::terminal::print_error;
 #[derive(Debug, Default)]
 pub(crate) struct Output {
     pub(crate) text: Vec<u8>,
+    /// JSON results that follow the text. Their field `done` is derived from `exit`.
+    pub(crate) results: Vec<Value>,
     /// [`Exit::Failed`] if nothing failed but the result is negative, for example because `config diff` found
     /// differences.
     pub(crate) exit: Exit,
@@ -40,8 +42,8 @@ pub(crate) fn warn(warning: impl Display) {
 }
 
 /// The JSON result of a command that prints no data.
-pub(crate) fn result_json(is_done: bool, message: &str) -> Value {
-    let mut result = serde_json::json!({"done": is_done, "message": message});
+pub(crate) fn result_json(message: &str) -> Value {
+    let mut result = serde_json::json!({"done": null, "message": message});
     let warnings = PRINTED_WARNINGS.lock().unwrap_or_else(PoisonError::into_inner);
     if !warnings.is_empty() {
         result["warnings"] = warnings.clone().into();
@@ -61,9 +63,26 @@ impl Output {
     pub(crate) fn success(json: bool, sentence: impl Into<String>) -> Output {
         let sentence = sentence.into();
         if json {
-            return Output::json(&result_json(true, &sentence));
+            return Output::result(result_json(&sentence));
         }
         Output::text(sentence + "\n")
+    }
+
+    /// The output for a [`result_json`].
+    pub(crate) fn result(result: Value) -> Output {
+        Output {
+            results: vec![result],
+            ..Output::default()
+        }
+    }
+
+    /// Takes everything that is printed to standard output.
+    pub(crate) fn take_text(&mut self) -> Vec<u8> {
+        for mut result in self.results.drain(..) {
+            result["done"] = (self.exit == Exit::Success).into();
+            self.text.extend(Output::json(&result).text);
+        }
+        std::mem::take(&mut self.text)
     }
 
     pub(crate) fn json(value: &impl Serialize) -> Output {

@@ -26,7 +26,7 @@ pub(crate) fn release_output(context: &Context, sentence: String, released: &Rel
     if !context.json {
         return Output::success(false, sentence);
     }
-    let mut done = result_json(true, &sentence);
+    let mut done = result_json(&sentence);
     if released.is_dry_run {
         done["dryRun"] = true.into();
     }
@@ -35,7 +35,7 @@ pub(crate) fn release_output(context: &Context, sentence: String, released: &Rel
             done[name] = id.into();
         }
     }
-    Output::json(&done)
+    Output::result(done)
 }
 
 /// Like [`release_output`], for a release of many items. `shown` has one line for each item, followed by the counts.
@@ -45,6 +45,11 @@ pub(crate) fn release_summary(
     released: &ReleaseResult,
     route: &ReleaseOptions,
 ) -> Output {
+    // A command that has nothing to write ends after its own dry run, which the user did not ask for.
+    let released = &ReleaseResult {
+        is_dry_run: route.is_dry_run,
+        ..released.clone()
+    };
     if released.proposal.is_some() || (released.is_dry_run && route.becomes_proposal()) {
         let verb = if released.is_dry_run {
             "would propose the changes"

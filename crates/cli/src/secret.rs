@@ -18,11 +18,20 @@ use engine::secret_keys::generate_key;
 use engine::settings::Settings;
 use engine::terminal::print_error;
 
+/// Maximum amount of pasted input that is discarded after a prompt.
+#[cfg(unix)]
+const PASTE_BYTES_MAX: u64 = 16 << 20;
+
 pub(super) async fn run(command: &SecretCommand, settings: &Settings) -> CommandResult {
+    let open = async |it: &SecretChange| {
+        Context::open(&it.server, settings)?
+            .check_namespaces(&[&it.namespace])
+            .await
+    };
     match command {
         SecretCommand::NewKey { json: true } => Ok(Output::json(&json!({"key": generate_key()}))),
         SecretCommand::NewKey { json: false } => Ok(Output::text(generate_key() + "\n")),
-        SecretCommand::Set(change) => set(Context::open(&change.server, settings)?, change).await,
+        SecretCommand::Set(change) => set(open(change).await?, change).await,
         SecretCommand::Ls { namespace, server } => {
             list(
                 Context::read_only(server, settings)?
@@ -32,7 +41,7 @@ pub(super) async fn run(command: &SecretCommand, settings: &Settings) -> Command
             )
             .await
         }
-        SecretCommand::Rm(change) => remove(Context::open(&change.server, settings)?, change).await,
+        SecretCommand::Rm(change) => remove(open(change).await?, change).await,
     }
 }
 
@@ -71,7 +80,7 @@ async fn set(mut context: Context, change: &SecretChange) -> CommandResult {
     };
     released.warnings.iter().for_each(warn);
     if context.json {
-        let mut result = result_json(true, &message);
+        let mut result = result_json(&message);
         let fields = [
             ("version", version),
             ("release", released.release),
@@ -81,7 +90,7 @@ async fn set(mut context: Context, change: &SecretChange) -> CommandResult {
             result[field] = json!(number);
         }
         (result["configs"], result["dryRun"]) = (configs.into(), options.is_dry_run.into());
-        return Ok(Output::json(&result));
+        return Ok(Output::result(result));
     }
     if let Some(id) = released.release {
         print_error(format!("to revert, run `rnacos config undo --release {id}`"));
@@ -102,12 +111,41 @@ fn read_value(name: &str) -> Result<String, Failure> {
     };
     // Prompt twice: the input is not echoed, so a mistyped value would reach all applications unnoticed.
     let value = prompt(format!("Value of secret {name}: "))?;
-    match value == prompt("Repeat the value: ".to_owned())? {
+    let repeated = prompt("Repeat the value: ".to_owned());
+    let has_more = discard_pending_input()
+        .map_err(|error| Failure::Failed(format!("failed to read the value: {error}")))?;
+    match value == repeated? && !has_more {
         true => Ok(value),
         false => Err(Failure::Failed(
-            "nothing was changed: the values differ".to_owned(),
+            "nothing was changed: the values differ; for a value with several lines, add `< FILE`".to_owned(),
         )),
     }
+}
+
+/// Consumes the rest of a pasted value, which the shell would otherwise run and record. Returns whether there was any.
+#[cfg(unix)]
+fn discard_pending_input() -> io::Result<bool> {
+    use std::io::Read as _;
+
+    use rustix::termios;
+
+    let (terminal, mut rest) = (io::stdin(), Vec::new());
+    let original = termios::tcgetattr(&terminal)?;
+    let mut polling = original.clone();
+    polling.local_modes -= termios::LocalModes::ICANON | termios::LocalModes::ECHO;
+    // A read returns nothing after 0.3 s without input.
+    polling.special_codes[termios::SpecialCodeIndex::VMIN] = 0;
+    polling.special_codes[termios::SpecialCodeIndex::VTIME] = 3;
+    termios::tcsetattr(&terminal, termios::OptionalActions::Now, &polling)?;
+    let read = terminal.lock().take(PASTE_BYTES_MAX).read_to_end(&mut rest);
+    termios::tcsetattr(&terminal, termios::OptionalActions::Flush, &original)?;
+    read.map(|_| rest.iter().any(u8::is_ascii_graphic))
+}
+
+/// Only Unix terminals can be polled without unsafe code.
+#[cfg(not(unix))]
+fn discard_pending_input() -> io::Result<bool> {
+    Ok(false)
 }
 
 async fn remove(mut context: Context, change: &SecretChange) -> CommandResult {
@@ -146,6 +184,7 @@ fn table_row(secret: &ListedSecret) -> [String; 6] {
         .configs
         .iter()
         .filter_map(|config| version(config.version))
+        .chain(secret.pinned_versions.iter().filter_map(|it| version(*it)))
         .chain(released);
     let keys: BTreeSet<_> = needed.map(|version| version.key.as_str()).collect();
     let configs = secret.configs.iter().map(|config| {
@@ -166,7 +205,9 @@ fn table_row(secret: &ListedSecret) -> [String; 6] {
         released
             .map(|version| format_age(clock::wall_ms() - version.created_ms))
             .unwrap_or_default(),
-        released.map(|version| version.user.clone()).unwrap_or_default(),
+        released
+            .map(|version| version.user.replace(char::is_whitespace, "-"))
+            .unwrap_or_default(),
         Vec::from_iter(keys).join(","),
         configs.chain(hidden).collect::<Vec<_>>().join(","),
     ];

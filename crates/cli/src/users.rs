@@ -128,11 +128,11 @@ fn run(
                 })
                 .for_each(warn);
             if json {
-                let mut done = result_json(true, &lines.join("\n"));
+                let mut done = result_json(&lines.join("\n"));
                 if let Some(password) = created {
                     done["password"] = password.into();
                 }
-                return Ok(Output::json(&done));
+                return Ok(Output::result(done));
             }
             lines.extend(created.map(|password| format!("password: {password}")));
             let text: String = lines.iter().map(|line| format!("{line}\n")).collect();

@@ -149,6 +149,10 @@ pub struct Proposal {
     /// Size of the content retained after the proposal finished, in bytes; 0 if there is none.
     #[serde(skip_serializing_if = "is_default")]
     pub kept_bytes: u64,
+    /// Set if the proposal rotates a secret. It then has no content, and changes the configs that use the secret when it
+    /// is published. Requires feature level 6.
+    #[serde(skip_serializing_if = "is_default")]
+    pub rotation: Option<crate::secret::Rotation>,
 }
 
 /// The approval rules that a proposal would set. Relaxing rules requires the approvals that the existing rules demand.
@@ -347,6 +351,11 @@ pub enum ProposalError {
          proposals` lists them"
     )]
     TooManyOpen,
+    /// The proposal is a rotation that must not take effect.
+    #[error(
+        "the rotation is outdated, because the secret or the configs that use it have changed: set the secret again"
+    )]
+    RotationOutdated,
 }
 
 type Result<T> = std::result::Result<T, ProposalError>;

@@ -3,8 +3,11 @@
 //! A secret is a list of immutable versions. A config pins one version of each secret that it refers to, so a new value
 //! reaches applications only through a release. This crate handles only ciphertext, and never has an encryption key.
 
+mod escape;
 pub mod listing;
+pub mod place;
 pub mod reference;
+mod rotation;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -12,6 +15,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+pub use self::escape::Escape;
+pub use self::rotation::Rotation;
+use crate::config::Authorship;
 use crate::model::{ConfigKey, NamespaceId, SecretPins};
 
 // These limits are part of the Raft log format, as are those in `state.rs`.
@@ -120,6 +126,8 @@ pub struct Secret {
     /// The released version, which a config pins when it adds a reference to the secret. Newer versions await approval
     /// or their scheduled time, or were reverted.
     pub released: u64,
+    /// The newest version whose release was undone; 0 below feature level 6.
+    pub reverted: u64,
 }
 
 impl Secret {
@@ -173,6 +181,11 @@ impl Secrets {
     ) -> impl Iterator<Item = (&'a SecretId, &'a Arc<Secret>)> {
         let from_first = self.by_id.range(SecretId::new(namespace, "")..);
         from_first.take_while(move |(id, _)| id.namespace == *namespace)
+    }
+
+    /// The namespaces that have secrets.
+    pub fn namespaces(&self) -> BTreeSet<&NamespaceId> {
+        self.by_id.keys().map(|id| &id.namespace).collect()
     }
 
     /// Number of secrets in all namespaces.
@@ -286,6 +299,8 @@ pub enum SecretEdit {
     Remove,
     /// Only records in the audit log that this config was exported with the secret's value.
     Export(ConfigKey),
+    /// Pins a version in all configs that use the secret. Requires feature level 6.
+    Release(Rotation, Authorship),
 }
 
 /// Reason why the state machine rejects an operation on a secret, or a reference to one.
@@ -305,6 +320,9 @@ pub enum SecretError {
         "the limit of {VERSIONS_MAX} versions is reached; publish or withdraw the open proposals that pin them"
     )]
     TooManyVersions,
+    /// See [`Rotation::is_superseded`].
+    #[error("the secret has been rotated again in the meantime")]
+    Superseded,
 }
 
 /// The authenticated identity of a config listener, used to check its permissions for secrets.

@@ -56,6 +56,11 @@ pub enum Error {
     /// Compare-and-set failed, because the content differs from the expected one.
     #[error("Cas publish fail, server md5 may have changed.")]
     CasMismatch,
+    /// Compare-and-set failed for a config with secrets, whose stored MD5 differs from the one that SDKs receive.
+    #[error(
+        "Cas publish fail, server md5 may have changed. The config uses secrets: send the MD5 of the content with its references"
+    )]
+    CasMismatchWithSecrets,
     /// The request conflicts with the stored state. Nothing was changed.
     #[error("{0}")]
     Conflict(String),

@@ -263,6 +263,7 @@ fn arbitrary_secret_command(input: &mut FuzzInput<'_>) -> Command {
         0 => SecretEdit::Put(version),
         1 => SecretEdit::Copy(Secret {
             released: version.number,
+            reverted: version.number / 2,
             versions: vec![version],
         }),
         _ => SecretEdit::Remove,

@@ -10,8 +10,9 @@
 use bytes::Bytes;
 use domain::model::{NamespaceId, SecretPins};
 use domain::secret::reference::{self, PREFIX};
-use domain::secret::{SecretId, is_valid_name};
+use domain::secret::{Escape, SecretId, is_valid_name, place};
 use domain::state::{decode_secret, encode_secret};
+use domain::syntax::Format;
 use engine::secret_keys::KeyRing;
 
 /// Runs each parser on the input.
@@ -43,6 +44,10 @@ fn check_references(content: &[u8]) {
     let expected: Vec<Option<&str>> = after_prefixes
         .map(|rest| {
             let name = &rest[..rest.iter().position(|byte| *byte == b'}')?];
+            let name = ["|json", "|properties", "|xml"]
+                .iter()
+                .find_map(|it| name.strip_suffix(it.as_bytes()))
+                .unwrap_or(name);
             std::str::from_utf8(name).ok().filter(|name| is_valid_name(name))
         })
         .collect();
@@ -58,6 +63,16 @@ fn check_references(content: &[u8]) {
         reference::names(content).is_ok(),
         expected.iter().all(Option::is_some)
     );
+    let text = String::from_utf8_lossy(content);
+    for format in Format::ALL {
+        for (_, place) in place::find_all(format, &text).into_iter().take(4) {
+            let _must_not_panic = place.judge(format, &text);
+        }
+    }
+    assert!(reference::replace(content, |_| Some(b"\0\"")).len() <= reference::resolved_len(content, |_| 2));
+    if found.iter().any(|it| it.escape != Escape::None) {
+        return;
+    }
     let own_text = |name: &str| {
         found
             .iter()

@@ -448,6 +448,9 @@ pub struct ProposalEdit {
     /// The change of a prompt or a skill that is proposed instead. Level 4.
     #[prost(message, optional, tag = "3")]
     pub resource: ::core::option::Option<ResourcePut>,
+    /// The rotation that is proposed instead, as JSON. Level 6.
+    #[prost(string, optional, tag = "4")]
+    pub rotation: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// An operation on a distributed lock; see crates/domain/src/lock.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1426,7 +1429,7 @@ pub struct SecretEdit {
     #[prost(string, tag = "2")]
     pub name: ::prost::alloc::string::String,
     /// Exactly one is set. A node stops applying entries if the kind is unknown.
-    #[prost(oneof = "secret_edit::Edit", tags = "3, 4, 5, 6")]
+    #[prost(oneof = "secret_edit::Edit", tags = "3, 4, 5, 6, 7")]
     pub edit: ::core::option::Option<secret_edit::Edit>,
 }
 /// Nested message and enum types in `SecretEdit`.
@@ -1446,7 +1449,23 @@ pub mod secret_edit {
         /// Records in the audit log that this config was exported with the value of the secret.
         #[prost(message, tag = "6")]
         Export(super::ConfigKey),
+        /// Pins a version in all configs that use the secret. Level 6.
+        #[prost(message, tag = "7")]
+        Release(super::SecretRelease),
     }
+}
+/// A rotation, or its undo. The configs are found when the command is applied.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SecretRelease {
+    /// The version to release.
+    #[prost(uint64, tag = "1")]
+    pub version: u64,
+    /// For an undo: the version that must be released now.
+    #[prost(uint64, optional, tag = "2")]
+    pub replaces: ::core::option::Option<u64>,
+    /// Author, time and reason.
+    #[prost(message, optional, tag = "3")]
+    pub origin: ::core::option::Option<Origin>,
 }
 /// A secret. This is also the row of the secrets table.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1457,6 +1476,9 @@ pub struct Secret {
     /// The version that a new reference pins.
     #[prost(uint64, tag = "2")]
     pub released: u64,
+    /// The newest version whose release was undone. Level 6.
+    #[prost(uint64, tag = "3")]
+    pub reverted: u64,
 }
 /// An encrypted value of a secret.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -400,9 +400,12 @@ fn count_client_request(services: &Services, route: &'static Route, request: &Re
 
 fn parse_params<'a>(route: &Route, request: &'a Request) -> Result<Params<'a>> {
     let params = request.params()?.with_api_version(route.dialect.version());
-    if route.rejects_ambiguous_params()
-        && let Some(name) = params.first_ambiguous_param()
-    {
+    let ambiguous = match request.method {
+        _ if route.rejects_ambiguous_params() => params.first_ambiguous_param(),
+        http::Method::GET => None,
+        _ => params.first_conflicting_target(),
+    };
+    if let Some(name) = ambiguous {
         let text = format!(
             "Param '{}' is illegal, it must be a single string value.",
             truncate_input(name)

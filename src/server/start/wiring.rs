@@ -77,9 +77,7 @@ pub(crate) fn build_services(
     let access = Arc::new(Access::new(&shared, settings.access.clone(), company));
     let clients = Arc::new(Clients::new(&shared));
     let registry = build_registry(from, &shared);
-    let schedules = Arc::clone(&observers.schedules);
-    let proposals = Arc::new(Proposals::new(&shared, Arc::clone(&access), schedules));
-    let configs = build_configs(from, &shared, &access, &proposals);
+    let (configs, proposals) = build_configs(from, &shared, &access);
     let ai = build_ai_registry(from, &shared, &configs, &registry);
     let follower = SyncDependencies {
         follow: Arc::new(RegistrySync::new(&shared, Arc::clone(&observers.sync_changes))),
@@ -120,8 +118,7 @@ fn build_configs(
     from: &ServiceBuildContext<'_>,
     shared: &SharedDependencies,
     access: &Arc<Access>,
-    proposals: &Arc<Proposals>,
-) -> Arc<Configs> {
+) -> (Arc<Configs>, Arc<Proposals>) {
     let (keys, push) = (Arc::clone(&from.ports.secret_keys), &from.observers.config_push);
     let resolver = Arc::new(SecretResolver::new(
         shared,
@@ -129,18 +126,28 @@ fn build_configs(
         Arc::clone(access),
         Arc::clone(push),
     ));
+    let schedules = Arc::clone(&from.observers.schedules);
+    let proposals = Arc::new(Proposals::new(
+        shared,
+        Arc::clone(access),
+        Arc::clone(&resolver),
+        schedules,
+    ));
     let releases = Arc::new(Releases::new(
         shared,
         Arc::clone(access),
-        Arc::clone(proposals),
+        Arc::clone(&proposals),
         resolver,
     ));
-    Arc::new(Configs::new(
-        shared,
-        Arc::clone(push),
-        releases,
-        from.settings.config,
-    ))
+    (
+        Arc::new(Configs::new(
+            shared,
+            Arc::clone(push),
+            releases,
+            from.settings.config,
+        )),
+        proposals,
+    )
 }
 
 fn build_operational_services(

@@ -117,12 +117,19 @@ impl Access {
         match command {
             LocalCommand::Grant { resource, .. } => {
                 let last = resource.splitn(3, ':').nth(2).unwrap_or_default();
+                if last == "secret"
+                    || (last.starts_with("secret/") && resource.split(':').nth(1) != Some("*"))
+                {
+                    return Some(format!(
+                        "{WARNING_PREFIX}this permission matches no secret; use NAMESPACE:*:secret/NAME"
+                    ));
+                }
                 if let Some((kind, _)) = last.split_once('/')
                     && !kind.contains('*')
                     && domain::access::Kind::parse(kind).is_none()
                 {
                     return Some(format!(
-                        "{WARNING_PREFIX}unknown resource type {kind}; use config, naming, lock or ai"
+                        "{WARNING_PREFIX}unknown resource type {kind}; use config, naming, lock, ai or secret"
                     ));
                 }
                 let id = resource.split(':').next().filter(|id| !id.contains('*'))?;

@@ -96,6 +96,11 @@ impl Notices {
             is_problem: true,
             is_node_specific: true,
         }));
+        notices.extend(self.resolver.blocked_rotations().into_iter().map(|id| Notice {
+            message: format!("the rotation scheduled as proposal {id} is outdated or has failed"),
+            is_problem: false,
+            is_node_specific: false,
+        }));
         notices.extend(self.gauges.oversized_services());
         let shares = self.gauges.usage();
         let sentences = self
@@ -230,6 +235,11 @@ impl Notices {
             &names::UNRESOLVABLE_CONFIGS,
             &[],
             self.resolver.unresolvable_versions().len() as u64,
+        );
+        page.add_integer(
+            &names::BLOCKED_ROTATIONS,
+            &[],
+            self.resolver.blocked_rotations().len() as u64,
         );
         let in_use: Vec<(ActiveCertificate, String)> = self
             .tls

@@ -1,36 +1,33 @@
 //! Sets, lists, removes and exports secrets. A new value reaches applications through an ordinary release.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::Serialize;
 
-use super::{Configs, PublishRequest, RawConfigName};
+use super::Configs;
 use crate::service::access::CallerPermissions;
 use crate::service::access::secrets::SecretAccess;
 use crate::service::base::caller::Caller;
 use crate::service::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use crate::service::clients::ClientMetricsRequest;
 use crate::service::peer_queries::SecretListenerPermissionQuery;
-use crate::service::release::{Release, ReleaseResult, ValidatedPublish};
+use crate::service::release::{Release, ReleaseResult};
 use crate::service::secret_resolver::check_resolved_size;
 use domain::access::{Action, Kind, Resource};
-use domain::config::batch::BatchStepPrecondition;
-use domain::config::{Query, SelectedVersion, VersionSelector};
+use domain::config::batch::BatchStepOperation;
+use domain::config::{Query, SelectedVersion};
 use domain::model::{ConfigKey, NamespaceId};
 use domain::secret::listing::{ListedSecret, SecretList, SecretUser};
 use domain::secret::{
-    NAME_LENGTH_MAX, PinRequest, PinnedVersion, Secret, SecretEdit, SecretError, SecretId, SecretVersion,
-    VALUE_BYTES_MAX, is_valid_name, reference,
+    NAME_LENGTH_MAX, Rotation, Secret, SecretEdit, SecretError, SecretId, SecretVersion, VALUE_BYTES_MAX,
+    is_valid_name, reference,
 };
 use domain::state::{Command, Feature, Outcome, encode_secret};
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Maximum number of release attempts for one secret rotation, if the configs that use the secret are modified
-/// concurrently.
-const ROTATION_ATTEMPTS_MAX: usize = 10;
 /// Maximum number of configs listed in the warnings about a secret.
 const CONFIGS_IN_WARNING_MAX: usize = 5;
 
@@ -125,9 +122,7 @@ impl SecretStore<'_> {
         let mut result = SecretRelease {
             version: None,
             configs: users.len(),
-            released: self
-                .pin(&caller.with_dry_run(), id, &users, PinnedVersion::Current)
-                .await?,
+            released: self.release_version(&caller.with_dry_run(), id, 0).await?,
         };
         if !caller.release_options.is_dry_run {
             let version = SecretVersion {
@@ -140,11 +135,7 @@ impl SecretStore<'_> {
             (result.version, result.released) =
                 (Some(number), self.release_version(&caller, id, number).await?);
         }
-        // Other warnings of the release are about the stored content, which the caller may not be allowed to read.
-        result
-            .released
-            .warnings
-            .retain(|_| caller.release_options.proposal.is_some());
+        warnings.dedup();
         result.released.warnings.extend(warnings);
         Ok(result)
     }
@@ -153,7 +144,10 @@ impl SecretStore<'_> {
         check_name(id)?;
         SecretAccess(&self.0.releases.access).check_write_permission(caller, id)?;
         self.0.log.require_feature(Feature::Secrets, "secrets")?;
-        self.0.namespaces.get(id.namespace.as_public_str())?;
+        // The secrets of a deleted namespace are still served, so they can still be rotated.
+        if self.get(id).is_err() && !self.0.state.config_namespaces().contains(&id.namespace) {
+            self.0.namespaces.get(id.namespace.as_public_str())?;
+        }
         self.0.log.check_namespace_writable(caller, &id.namespace)?;
         match value.len() {
             0 => Err(Error::Invalid(
@@ -207,12 +201,20 @@ impl SecretStore<'_> {
             let pinned = secret.and_then(|secret| secret.version(user.pins().get(name)?));
             pinned.map_or(value.len(), |version| version.value.plaintext_len())
         })?;
-        let publication = self.republication(caller, id, user, PinnedVersion::Current);
-        self.0
-            .releases
-            .syntax
-            .check_secret_value(&publication.publish, &id.name, value.as_bytes())
-            .await
+        let releases = &self.0.releases;
+        let (step, config) = (
+            Rotation::new(id, 0, None, 0).step(user, &self.0.authorship(caller)),
+            releases.visible_name(caller, user.key()),
+        );
+        if let BatchStepOperation::Publish(publish) = step.change
+            && let Some(warning) = releases
+                .syntax
+                .check_secret_value(&publish, &config, &id.name, value.as_bytes())
+                .await?
+        {
+            return Ok(Some(warning));
+        }
+        releases.judge_value(caller, &id.name, value, user).await
     }
 
     /// Warnings for a secret that no config uses: a requested proposal is skipped, or configs contain a reference to
@@ -246,79 +248,25 @@ impl SecretStore<'_> {
         Ok(not_proposed.into_iter().chain(literal).collect())
     }
 
-    /// Releases version `number` of a secret to all configs that use an older version, including those that start to
-    /// use the secret in the meantime.
+    /// Releases a new version of a secret to all configs that use it.
     async fn release_version(self, caller: &Caller, id: &SecretId, number: u64) -> Result<ReleaseResult> {
-        // A proposal publishes the secret version that was reviewed, even after a later rotation.
-        let version = match caller.release_options.proposal {
-            Some(_) => PinnedVersion::Exact(number),
-            None => PinnedVersion::AtLeast(number),
+        let (state, authorship) = (&self.0.state, self.0.authorship(caller));
+        let rotation = Rotation::new(id, number, None, authorship.history_max);
+        let mut nothing = ReleaseResult {
+            is_dry_run: caller.release_options.is_dry_run,
+            ..ReleaseResult::default()
         };
-        let mut released = ReleaseResult::default();
-        for _ in 0..ROTATION_ATTEMPTS_MAX {
-            let mut users = self.0.state.versions_using_secret(id);
-            users.retain(|user| user.pins().get(&id.name) < Some(number));
-            if users.is_empty() || released.proposal.is_some() {
-                return Ok(released);
-            }
-            match self.pin(caller, id, &users, version).await {
-                Ok(part) => released.merge(part),
-                Err(Error::Conflict(_)) if caller.release_options.proposal.is_none() => {}
-                Err(error) => return Err(error),
-            }
+        // The version of an unused secret is released when it is stored.
+        if state.rotation_changes(&rotation).is_empty() && (number == 0 || self.get(id)?.released == number) {
+            return Ok(nothing);
         }
-        Err(Error::Conflict(format!(
-            "version {number} of secret {} was stored, but its configs keep changing; set the secret again",
-            id.name
-        )))
-    }
-
-    async fn pin(
-        self,
-        caller: &Caller,
-        id: &SecretId,
-        users: &[SelectedVersion],
-        version: PinnedVersion,
-    ) -> Result<ReleaseResult> {
-        let mut release = Release::for_rotation();
-        for user in users {
-            release.publish(
-                self.republication(caller, id, user, version),
-                BatchStepPrecondition::Content(user.md5()),
-            );
-        }
-        self.0
-            .releases
-            .execute_parts(caller, release.into_parts_for(&caller.release_options))
-            .await
-    }
-
-    /// Builds a request that republishes a config version and changes only the pinned version of one secret.
-    fn republication(
-        self,
-        caller: &Caller,
-        id: &SecretId,
-        user: &SelectedVersion,
-        version: PinnedVersion,
-    ) -> ValidatedPublish {
-        let (key, content) = (user.key(), String::from_utf8_lossy(user.content()));
-        let request =
-            PublishRequest::with_attributes(RawConfigName::from_key(key), content, user.attributes());
-        let mut publication = self.0.build_publication(key.clone(), request, caller);
-        if let SelectedVersion::Gray(gray) = user {
-            publication.publish.version = VersionSelector::Gray {
-                name: gray.name.clone(),
-                rule: gray.rule.clone(),
-            };
-        }
-        let select = |name: &str, _| {
-            if name == id.name {
-                version
-            } else {
-                PinnedVersion::Current
+        match Box::pin(self.0.releases.rotate(caller, &rotation, authorship)).await {
+            Err(Error::Conflict(_)) if rotation.is_superseded(&state.secrets()) => {
+                nothing.warnings.push(SecretError::Superseded.to_string());
+                Ok(nothing)
             }
-        };
-        publication.with_secrets(PinRequest::for_pins(user.pins(), select))
+            released => released,
+        }
     }
 
     /// Removes a secret with all its versions.
@@ -410,7 +358,12 @@ impl SecretStore<'_> {
         let visible = permissions.visibility_filter(Kind::Secret, Some(namespace))?;
         let visible_configs = permissions.visibility_filter_or_empty(Kind::Config);
         let (secrets, versions) = (state.secrets(), state.versions_with_secrets());
-        let mut users = BTreeMap::<&str, Vec<_>>::new();
+        let mut users = BTreeMap::<&str, (Vec<_>, BTreeSet<_>)>::new();
+        let mut open = state.proposals().map_err(table_read_error)?;
+        open.retain(|it| {
+            it.phase == domain::proposal::ProposalStatus::Open
+                && !it.rotation.as_ref().is_some_and(|it| it.is_superseded(&secrets))
+        });
         for version in versions
             .iter()
             .filter(|version| version.key().namespace() == namespace.as_str())
@@ -424,17 +377,24 @@ impl SecretStore<'_> {
                         gray_name: version.gray_name().to_owned(),
                         version: number,
                     });
-                users.entry(name).or_default().push(user);
+                users.entry(name).or_default().extend([(user, number)]);
             }
         }
         let listed = secrets.in_namespace(namespace);
         let listed =
             listed.filter(|(id, _)| visible.is_visible(&Resource::secret(namespace.as_str(), &id.name)));
-        let listed = listed
-            .map(|(id, secret)| ListedSecret::new(id, secret, users.remove(&*id.name).unwrap_or_default()));
+        let listed = listed.map(|(id, secret)| {
+            let (users, mut pinned) = users.remove(&*id.name).unwrap_or_default();
+            pinned.extend(
+                open.iter()
+                    .flat_map(|it| it.secret_versions(id))
+                    .filter(|it| *it > 0),
+            );
+            ListedSecret::new(id, secret, users, pinned)
+        });
         let mut warnings = permissions
             .require_administrator()
-            .map(|()| self.0.releases.resolver.problems())
+            .map(|()| self.operator_warnings(namespace))
             .unwrap_or_default();
         if state.has_secrets() && SecretAccess(&self.0.releases.access).uses_stored_token_key() {
             warnings.push(
@@ -447,6 +407,18 @@ impl SecretStore<'_> {
             has_key: !self.0.releases.resolver.fingerprints().is_empty(),
             warnings,
         })
+    }
+
+    fn operator_warnings(self, listed: &NamespaceId) -> Vec<String> {
+        let (secrets, mut warnings) = (self.0.state.secrets(), self.0.releases.resolver.problems());
+        let unlisted = secrets
+            .namespaces()
+            .into_iter()
+            .filter(|id| *id != listed && self.0.namespaces.get(id.as_public_str()).is_err());
+        warnings.extend(unlisted.map(|id| {
+            format!("namespace {id} is not listed, but still has secrets; see `rnacos secret ls -n {id}`")
+        }));
+        warnings
     }
 
     fn permissions(self, caller: &Caller) -> CallerPermissions {

@@ -1,12 +1,15 @@
 //! Plans the undo of a release: a new release that restores its configs' contents, attributes and gray versions, and
 //! reverts its removals.
 
+mod rotations;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use serde::Serialize;
 
+use self::rotations::RotatedSecrets;
 use super::{Configs, PublishRequest, RawConfigName};
 use crate::service::base::caller::Caller;
 use crate::service::base::error_mapping::table_read_error;
@@ -16,11 +19,12 @@ use domain::ai::owner::ai_config_owner;
 use domain::ai::{JsonObject, mcp};
 use domain::config::batch::{BatchStepError, BatchStepPrecondition};
 use domain::config::{
-    ConfigHistoryRow, Entry, HistoryId, Operation, VersionSelector, message_contains_reason,
+    ConfigHistoryRow, Entry, HistoryId, Operation, SelectedVersion, VersionSelector, message_contains_reason,
 };
 use domain::kinds::StoredKind;
-use domain::model::{ConfigKey, NamespaceId, PageRequest, ServiceKey};
-use domain::secret::{PinRequest, PinnedVersion};
+use domain::model::{Attributes, ConfigKey, NamespaceId, PageRequest, ServiceKey};
+use domain::secret::{PinRequest, PinnedVersion, Rotation};
+use domain::state::Feature;
 use engine::error::{Error, Result};
 
 /// Maximum gap between releases with the same reason and author that count as one release, in milliseconds. Scripts
@@ -36,7 +40,7 @@ pub(in crate::service) type ReleasesByLogIndex = BTreeMap<u64, (u64, i64, String
 #[serde(rename_all = "camelCase")]
 pub struct UndoItem {
     pub(in crate::service) namespace_id: String,
-    /// Group of the config, or `prompt` or `skill`.
+    /// Group of the config, or `prompt`, `skill` or `secret`.
     pub(in crate::service) group_name: String,
     pub(in crate::service) data_id: String,
     /// Name of the gray version; empty for the stable version.
@@ -74,6 +78,9 @@ struct VersionChanges {
     newest: HistoryId,
 }
 
+/// By config and gray name.
+type ChangesByVersion = BTreeMap<(ConfigKey, String), VersionChanges>;
+
 impl Configs {
     /// The release that reverts the config changes of these releases, in one namespace or in all. Blocks the thread.
     pub(in crate::service) fn plan_undo(
@@ -81,8 +88,9 @@ impl Configs {
         caller: &Caller,
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
-    ) -> Result<(Release, Vec<UndoItem>)> {
-        let mut all = self.collect_version_changes(namespace, ids)?;
+    ) -> Result<(Release, Vec<Rotation>, Vec<UndoItem>)> {
+        let (mut all, rotated) = self.collect_version_changes(namespace, ids)?;
+        let kept_grays = self.protect_gray_versions(&mut all);
         all.retain(|_, changed| {
             let first = changed.first.as_ref();
             first.is_some_and(|first| changed.is_superseded || !self.matches_state_before_change(first))
@@ -120,7 +128,52 @@ impl Configs {
                 action,
             });
         }
-        Ok((release, changes))
+        for gray in kept_grays {
+            release.keep(&gray, self.authorship(caller));
+        }
+        Ok((
+            release,
+            self.plan_rotation_undo(caller, rotated, &mut changes)?,
+            changes,
+        ))
+    }
+
+    /// Undoing a creation deletes the config, which would delete its gray versions. A newer gray version therefore blocks
+    /// the undo. Returns the older ones, which must be kept.
+    fn protect_gray_versions(&self, all: &mut ChangesByVersion) -> Vec<SelectedVersion> {
+        let is_creation = |it: &VersionChanges| {
+            !it.is_superseded
+                && it
+                    .first
+                    .as_ref()
+                    .is_some_and(|it| it.operation == Operation::Insert)
+        };
+        let created = all
+            .iter()
+            .filter(|((key, name), it)| name.is_empty() && is_creation(it) && self.state.get(key).is_some());
+        let (created, mut kept) = (Vec::from_iter(created.map(|(it, _)| it.clone())), Vec::new());
+        for stable in created
+            .into_iter()
+            .filter(|_| self.state.has_feature(Feature::GrayRemoval))
+        {
+            let mut grays = Vec::from_iter(self.state.all_versions(&stable.0).iter().skip(1));
+            let changes = |gray: &SelectedVersion| all.get(&(stable.0.clone(), gray.gray_name().to_owned()));
+            if grays
+                .iter()
+                .filter_map(changes)
+                .any(|it| it.is_superseded || it.next.is_some())
+            {
+                all.entry(stable).and_modify(|it| it.is_superseded = true);
+                continue;
+            }
+            grays.retain(|gray| {
+                changes(gray)
+                    .and_then(|it| it.first.as_ref())
+                    .is_none_or(|it| self.matches_state_before_change(it))
+            });
+            kept.extend(grays);
+        }
+        kept
     }
 
     /// The MCP server or agent that all these changes belong to, if the caller has permission to revert changes to it.
@@ -233,20 +286,31 @@ impl Configs {
         &self,
         namespace: Option<&NamespaceId>,
         ids: &BTreeSet<u64>,
-    ) -> Result<BTreeMap<(ConfigKey, String), VersionChanges>> {
+    ) -> Result<(ChangesByVersion, RotatedSecrets)> {
+        let (mut results, mut rotated) = (BTreeMap::new(), RotatedSecrets::new());
         let (mut found, mut newest) = (BTreeMap::new(), BTreeMap::new());
         let read = self.state.for_each_history_row(namespace, |row| {
             if ids.first().is_none_or(|oldest| row.id.log_index() < *oldest) {
                 return ControlFlow::Break(());
             }
             let version = (row.key.clone(), row.version.gray_name().to_owned());
+            // Rows are read newest first, and each has the state from before its change.
+            let before = (row.md5, row.attributes.secret_versions.clone());
+            let after = results
+                .insert(version.clone(), before)
+                .or_else(|| self.current_version(&row).map(|it| (it.md5(), it.pins().clone())));
+            let rotations = rotations::rotated_by(&row, after);
             let changed = found.entry(version).or_insert(VersionChanges {
                 first: None,
                 next: None,
                 is_superseded: false,
                 newest: *newest.entry(row.key.clone()).or_insert(row.id),
             });
-            if ids.contains(&row.release) {
+            if !rotations.is_empty() {
+                if ids.contains(&row.release) {
+                    rotations::merge(&mut rotated, rotations);
+                }
+            } else if ids.contains(&row.release) {
                 if let Some(next) = changed.next.take() {
                     // Later changes do not block the undo if they were themselves reverted.
                     changed.is_superseded =
@@ -259,7 +323,14 @@ impl Configs {
             ControlFlow::Continue(())
         });
         read.map_err(table_read_error)?;
-        Ok(found)
+        Ok((found, rotated))
+    }
+
+    fn current_version(&self, row: &ConfigHistoryRow) -> Option<SelectedVersion> {
+        self.state
+            .all_versions(&row.key)
+            .iter()
+            .find(|it| it.gray_name() == row.version.gray_name())
     }
 
     /// Whether a history row records a publish that changed nothing. `next` is the following row of its
@@ -269,20 +340,36 @@ impl Configs {
             (next.md5, &next.attributes, &next.version) == (row.md5, &row.attributes, &row.version)
         };
         row.operation == Operation::Update
-            && next.map_or_else(|| self.matches_state_before_change(row), is_same)
+            && next.map_or_else(
+                || {
+                    self.matches_state_before_change(row)
+                        && self
+                            .current_version(row)
+                            .is_some_and(|it| *it.pins() == row.attributes.secret_versions)
+                },
+                is_same,
+            )
     }
 
-    /// Whether a config version is currently the same as before this change.
+    /// Whether a config version is currently the same as before this change, apart from rotations.
     fn matches_state_before_change(&self, change: &ConfigHistoryRow) -> bool {
-        let (key, before) = (&change.key, (change.md5, &change.attributes));
+        let unpinned = |it: &Attributes| Attributes {
+            secret_versions: it
+                .secret_versions
+                .names()
+                .map(|name| (name.to_owned(), 0))
+                .collect(),
+            ..it.clone()
+        };
+        let (key, before) = (&change.key, (change.md5, unpinned(&change.attributes)));
         let is_same = match &change.version {
             VersionSelector::Formal => self
                 .state
                 .get(key)
-                .map(|now| (now.md5, &now.attributes) == before),
+                .map(|now| (now.md5, unpinned(&now.attributes)) == before),
             VersionSelector::Gray { name, rule } => {
                 let now = self.state.gray_version(key, name);
-                now.map(|now| (now.md5, &now.attributes) == before && now.rule == *rule)
+                now.map(|now| (now.md5, unpinned(&now.attributes)) == before && now.rule == *rule)
             }
         };
         match change.operation {
@@ -331,20 +418,13 @@ impl Configs {
             caller,
         );
         publication.publish.version = change.version.clone();
-        // Restore the previous secret version only if the config still uses that secret. Other secrets may have been
-        // rotated since.
-        let current = self
-            .state
-            .all_versions(key)
-            .iter()
-            .find(|now| now.gray_name() == change.version.gray_name());
-        let secrets = PinRequest::for_pins(&change.attributes.secret_versions, |name, before| match current
-            .as_ref()
-            .and_then(|now| now.pins().get(name))
-        {
-            None => PinnedVersion::CurrentOrReleased,
-            Some(now) if now == before => PinnedVersion::Current,
-            Some(_) => PinnedVersion::Exact(before),
+        // The old password is usually revoked, so the content returns with the current one.
+        let current = self.current_version(change);
+        let secrets = PinRequest::for_pins(&change.attributes.secret_versions, |name, _| {
+            match current.as_ref().and_then(|now| now.pins().get(name)) {
+                None => PinnedVersion::CurrentOrReleased,
+                Some(_) => PinnedVersion::Current,
+            }
         });
         release.publish(publication.with_secrets(secrets), expected);
         Ok(if now.is_some() {

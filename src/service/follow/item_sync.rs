@@ -11,8 +11,8 @@ use super::worker::SyncWorker;
 use super::{SyncKey, SyncSide};
 use client::Client;
 use domain::follow::{
-    Field, Fingerprint, Hold, ItemBase, ItemWrite, KnownBases, LOCAL_ONLY_REASON, MAPPING_GROUP, MergeMode,
-    MergeRules, Sides, SyncGuard, merge_application_lists,
+    Decision, Field, Fingerprint, Hold, ItemBase, ItemWrite, KnownBases, LOCAL_ONLY_REASON, MAPPING_GROUP,
+    MergeMode, MergeRules, Sides, SyncGuard, merge_application_lists,
 };
 use engine::clock;
 use migration::item::{Config, Item};
@@ -91,6 +91,21 @@ impl SyncWorker {
             },
             can_defer: self.services.follow.has_registry_bases(),
             now_ms: clock::wall_ms(),
+        }
+    }
+
+    /// A local gray version makes the remote deletion of its config a conflict, which the config wins.
+    pub(super) fn protect_gray_versions(&self, key: &SyncKey, decision: &mut Decision) {
+        if let (SyncKey::Config(key), Some(ItemWrite::Delete)) = (key, &decision.writes.local)
+            && !self.task.is_read_only
+            && self.services.follow.has_registry_bases()
+            && !self.services.configs.gray_versions(key).as_slice().is_empty()
+        {
+            decision.writes = Sides {
+                local: None,
+                remote: Some(ItemWrite::Create),
+            };
+            decision.conflicts.remote = true;
         }
     }
 
@@ -195,6 +210,7 @@ impl SyncWorker {
             ));
         }
         let mut item = Comparison::new(key.clone(), items, bases, self.merge_rules(key, bases));
+        self.protect_gray_versions(key, &mut item.decision);
         let mut done = Attempt {
             remote: item.items.remote.as_ref().map(|it| it.print.clone()),
             difference: item.difference(),

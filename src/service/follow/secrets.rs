@@ -69,7 +69,14 @@ impl SyncWorker {
         {
             return Ok(vec![format!("secrets in {namespace}: {error}")]);
         }
-        Ok(Vec::new())
+        let unreadable = self.services.configs.releases.resolver.unresolvable_versions();
+        let unreadable = unreadable
+            .iter()
+            .filter(|it| it.key().namespace() == namespace.as_str());
+        let reason = "this cluster cannot decrypt its secrets; copy the key file of the primary site";
+        Ok(unreadable
+            .map(|it| format!("config {}: {reason}", config_path(it.key())))
+            .collect())
     }
 
     async fn copy_changed_secrets(&self, client: &mut Client, namespace: &NamespaceId) -> Result<()> {
@@ -94,6 +101,11 @@ impl SyncWorker {
             .await?;
         let secret = decode_secret(row.into())
             .map_err(|error| SyncError::Transient(format!("secret {id}: {error}")))?;
+        // Older members of this cluster would not store the field, and a replica has no pending rotations.
+        let secret = Secret {
+            reverted: 0,
+            ..secret
+        };
         let store = self.services.configs.secrets();
         if !store.get(id).is_ok_and(|local| *local == secret) {
             store.copy(id, secret).await?;

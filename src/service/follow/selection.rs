@@ -84,11 +84,13 @@ impl SyncWorker {
 
     /// What would be written if the lists were current.
     pub(super) fn predict(&self, it: &Listed) -> Decision {
-        decide(
+        let mut decision = decide(
             it.prints.map(Option::as_ref),
             &it.bases,
             self.merge_rules(&it.key, &it.bases),
-        )
+        );
+        self.protect_gray_versions(&it.key, &mut decision);
+        decision
     }
 
     /// Syncs the listed items that have changed. `confirmed` is as for [`RemovalGuard::decide_removals`]. Returns the

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::{Proposals, check_proposal_permission};
-use crate::service::access::{AccessRequirement, Identity};
+use super::{Proposals, check_change_permissions, check_proposal_permission};
+use crate::service::access::{Access, AccessRequirement, Identity};
 use crate::service::base::caller::Caller;
 use domain::access::Action;
 use domain::model::{ConfigKey, NamespaceId};
@@ -64,7 +64,7 @@ impl Proposals {
                 None => state.proposals()?,
             };
             found.retain(|proposal| {
-                check_proposal_permission(&access, &caller, proposal, Action::Read).is_ok()
+                check_proposal_permission(state, &access, &caller, proposal, Action::Read).is_ok()
             });
             let now_ms = clock::wall_ms();
             let all = state.proposal_views(found, now_ms)?.into_iter().rev();
@@ -74,9 +74,18 @@ impl Proposals {
                 Ok(ListedProposal {
                     is_changed_by_others: is_changed.transpose()?,
                     warnings: warnings.transpose()?.unwrap_or_default(),
-                    can_publish: check_proposal_permission(&access, &caller, &shown.proposal, Action::Write)
-                        .is_ok(),
-                    shown,
+                    can_publish: check_proposal_permission(
+                        state,
+                        &access,
+                        &caller,
+                        &shown.proposal,
+                        Action::Write,
+                    )
+                    .is_ok(),
+                    shown: ProposalView {
+                        proposal: as_visible(state, &access, &caller, shown.proposal),
+                        ..shown
+                    },
                 })
             });
             listed.collect()
@@ -105,7 +114,8 @@ impl Proposals {
     pub async fn proposed_contents(&self, caller: &Caller, id: u64) -> Result<Vec<ProposedContent>> {
         let turn = Arc::clone(&self.reviews).acquire_owned().await;
         let proposal = self.require_proposal(id).await?;
-        check_proposal_permission(&self.access, caller, &proposal, Action::Read)?;
+        check_proposal_permission(&self.state, &self.access, caller, &proposal, Action::Read)?;
+        let proposal = as_visible(&self.state, &self.access, caller, proposal);
         self.read_storage(move |state| {
             let _turn = turn;
             state.contents_for_review(&proposal)
@@ -168,6 +178,19 @@ impl Proposals {
     pub fn can_bypass_approval(&self, who: &Identity) -> bool {
         matches!(who, Identity::User(name) if self.state.access_directory().has_role(name, EMERGENCY_ROLE))
     }
+}
+
+/// A rotation shows the configs that it would change now, as far as the caller may read them.
+fn as_visible(state: &Reader, access: &Access, caller: &Caller, mut proposal: Proposal) -> Proposal {
+    if let Some(rotation) = &proposal.rotation {
+        if proposal.ensure_open_at_revision(None).is_ok() {
+            proposal.configs = state.rotation_changes(rotation);
+        }
+        proposal.configs.retain(|it| {
+            check_change_permissions(access, caller, std::slice::from_ref(it), Action::Read).is_ok()
+        });
+    }
+    proposal
 }
 
 /// Whether any user other than `user` has changed the contents or the schedule of a proposal since it was opened. True

@@ -5,9 +5,11 @@ use std::collections::BTreeMap;
 use crate::service::base::release_options::ReleaseOptions;
 use domain::ai::resource::AiResourceWrite;
 use domain::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
-use domain::config::{ConfigId, ImportedChange, Publish, PublishPrecondition, Removal};
+use domain::config::{
+    Authorship, ConfigId, ImportedChange, Publish, PublishPrecondition, Removal, SelectedVersion,
+};
 use domain::model::{Md5, NamespaceId};
-use domain::secret::PinRequest;
+use domain::secret::{PinRequest, PinnedVersion};
 use domain::state::{BATCH_STEPS_MAX, Command};
 
 /// Maximum total size of the contents in one part of a large release, in bytes. A log entry is limited to 12 MiB.
@@ -154,14 +156,6 @@ impl Release {
         }
     }
 
-    /// Starts a release that pins a new version of a secret in the configs that use it.
-    pub(in crate::service) fn for_rotation() -> Release {
-        Release {
-            is_rotation: true,
-            ..Release::default()
-        }
-    }
-
     /// Adds a config publish to the release. `expected` replaces the precondition of the request (`casMd5`).
     pub fn publish(&mut self, publication: ValidatedPublish, expected: BatchStepPrecondition) {
         if publication.references != References::Detect {
@@ -179,6 +173,13 @@ impl Release {
     /// `expected` requires it.
     pub fn remove(&mut self, removal: Removal, expected: BatchStepPrecondition) {
         self.steps.push(BatchStep::remove(removal, expected));
+    }
+
+    /// Keeps a gray version although the release deletes its stable version.
+    pub(in crate::service) fn keep(&mut self, gray: &SelectedVersion, authorship: Authorship) {
+        self.references.insert(self.steps.len(), References::Planned);
+        let secrets = PinRequest::for_pins(gray.pins(), |_, _| PinnedVersion::Current);
+        self.steps.push(BatchStep::republish(gray, secrets, authorship));
     }
 
     /// Whether the release changes nothing.

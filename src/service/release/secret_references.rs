@@ -7,14 +7,15 @@ use memchr::memmem;
 
 use super::{References, Release, Releases, config_display_name};
 use crate::service::access::secrets::SecretAccess;
-use crate::service::base::caller::Caller;
+use crate::service::base::caller::{Caller, Identity};
+use crate::service::base::error_mapping::table_read_error;
 use crate::service::peer_queries::SecretListenerPermissionQuery;
 use crate::service::secret_resolver::check_resolved_size;
 use domain::config::batch::{BatchStepOperation, StoredConfigVersions};
 use domain::config::{Publish, SelectedVersion, VersionSelector};
 use domain::kinds::StoredKind;
 use domain::secret::{
-    PinRequest, PinnedVersion, SECRETS_PER_CONFIG_MAX, SecretId, VALUE_BYTES_MAX, reference,
+    Escape, PinRequest, PinnedVersion, SECRETS_PER_CONFIG_MAX, SecretId, VALUE_BYTES_MAX, reference,
 };
 use domain::state::Feature;
 use engine::error::{Error, Result};
@@ -52,11 +53,16 @@ impl Releases {
             );
             if references != Some(&References::Planned) && !publish.is_encrypted_by_client() {
                 publish.secrets = self
-                    .detect_references(caller, publish, &stored, references.is_some())
+                    .detect_references(caller, publish, &stored, references.is_some(), warnings)
                     .await?;
                 self.check_no_secret_value_in_content(caller, publish, &stored)?;
             } else {
-                self.check_pin_requests(caller, publish, &publish.secrets, &stored)?;
+                self.check_pin_requests(caller, publish, &publish.secrets, &stored)
+                    .await?;
+            }
+            if caller.identity != Identity::RegistrySync && !release.is_rotation {
+                warnings.extend(removed_references(publish, &stored));
+                warnings.extend(self.check_new_references(caller, publish, &stored).await?);
             }
             if !caller.release_options.is_forced && may_expose_secret_to_new_listeners(publish, &stored) {
                 self.resolver
@@ -74,6 +80,7 @@ impl Releases {
         publish: &Publish,
         stored: &StoredConfigVersions,
         is_required: bool,
+        warnings: &mut Vec<String>,
     ) -> Result<Vec<PinRequest>> {
         if !reference::is_in(&publish.content) {
             return Ok(Vec::new());
@@ -97,28 +104,26 @@ impl Releases {
             || self.state.secrets().in_namespace(&namespace).next().is_some();
         let changes_only_attributes =
             current.is_some_and(|now| publish.attributes(Some(now.attributes())) != *now.attributes());
+        let literal = |reason: &dyn std::fmt::Display| {
+            format!(
+                "{}: references to secrets stay literal text: {reason}",
+                config_display_name(&publish.key)
+            )
+        };
         if !resolves || (was_literal && changes_only_attributes) {
+            warnings.extend(
+                (!resolves && self.state.has_secrets())
+                    .then(|| literal(&format!("namespace {namespace} has no secrets"))),
+            );
             return Ok(Vec::new());
         }
-        let requests =
-            reference::names(&publish.content).map_err(|invalid| Error::Invalid(invalid.to_string()));
-        let requests = requests.and_then(|names| {
-            let request = |name: &str| PinRequest {
-                name: name.to_owned(),
-                version: if stored.pins_secret(name) {
-                    PinnedVersion::Current
-                } else {
-                    PinnedVersion::CurrentOrReleased
-                },
-            };
-            let requests: Vec<_> = names.into_iter().map(request).collect();
-            self.check_pin_requests(caller, publish, &requests, stored)
-                .map(|()| requests)
-        });
-        match requests {
+        match self.request_pins(caller, publish, stored).await {
             // Content whose references were literal text can always be published again, because applications may
             // resolve such references on their own.
-            Err(_) if was_literal => Ok(Vec::new()),
+            Err(error) if was_literal => {
+                warnings.push(literal(&error));
+                Ok(Vec::new())
+            }
             Err(Error::Invalid(reason)) => Err(Error::Invalid(format!(
                 "{}: {reason}",
                 config_display_name(&publish.key)
@@ -127,9 +132,59 @@ impl Releases {
         }
     }
 
+    async fn request_pins(
+        &self,
+        caller: &Caller,
+        publish: &Publish,
+        stored: &StoredConfigVersions,
+    ) -> Result<Vec<PinRequest>> {
+        let names =
+            reference::names(&publish.content).map_err(|invalid| Error::Invalid(invalid.to_string()))?;
+        let request = |name: &str| PinRequest {
+            name: name.to_owned(),
+            version: if stored.pins_secret(name) {
+                PinnedVersion::Current
+            } else {
+                PinnedVersion::CurrentOrReleased
+            },
+        };
+        let requests: Vec<_> = names.into_iter().map(request).collect();
+        self.check_pin_requests(caller, publish, &requests, stored)
+            .await?;
+        Ok(requests)
+    }
+
+    /// Whether a publish restores exactly the version that the caller has replaced or deleted last, with its reference.
+    async fn restores_own_removal(
+        &self,
+        caller: &Caller,
+        publish: &Publish,
+        request: &PinRequest,
+    ) -> Result<bool> {
+        let (state, key) = (std::sync::Arc::clone(&self.state), publish.key.clone());
+        // One release writes at most a row for the stable version and for each of ten gray versions.
+        let page = tokio::task::spawn_blocking(move || {
+            state.history(&key, domain::model::PageRequest { number: 1, size: 11 })
+        })
+        .await;
+        let rows = page
+            .map_err(|error| Error::Internal(error.to_string()))?
+            .map_err(table_read_error)?
+            .items;
+        let newest = rows
+            .iter()
+            .find(|it| it.version.gray_name() == publish.version.gray_name());
+        Ok(request.version == PinnedVersion::CurrentOrReleased
+            && !caller.user().is_empty()
+            && newest.is_some_and(|it| {
+                (&*it.user, &it.content, &it.version) == (caller.user(), &publish.content, &publish.version)
+                    && it.attributes.secret_versions.get(&request.name).is_some()
+            }))
+    }
+
     /// Checks the caller's permissions, the number of secrets, the resolved content size, and that the secrets exist.
     /// The state machine checks their existence again.
-    fn check_pin_requests(
+    async fn check_pin_requests(
         &self,
         caller: &Caller,
         publish: &Publish,
@@ -140,6 +195,10 @@ impl Releases {
             return Ok(());
         }
         self.log.require_feature(Feature::Secrets, "secrets")?;
+        if reference::find_all(&publish.content).any(|it| it.escape != Escape::None) {
+            self.log
+                .require_feature(Feature::SecretEscapes, "escapes in references")?;
+        }
         if requests.len() > SECRETS_PER_CONFIG_MAX {
             return Err(Error::Invalid(format!(
                 "a config can refer to at most {SECRETS_PER_CONFIG_MAX} secrets"
@@ -156,7 +215,16 @@ impl Releases {
             .filter(|request| request.version != PinnedVersion::Current)
         {
             let id = SecretId::new(&namespace, &request.name);
-            SecretAccess(&self.access).check_write_permission(caller, &id)?;
+            if let Err(denied) = SecretAccess(&self.access).check_write_permission(caller, &id)
+                && !self.restores_own_removal(caller, publish, request).await?
+            {
+                return Err(denied);
+            }
+            if caller.identity != Identity::RegistrySync {
+                self.resolver
+                    .check_any_member_has_key(&id, request.version.number())
+                    .await?;
+            }
             if secrets.get(&id).is_none() {
                 return Err(Error::Invalid(format!(
                     "secret {} does not exist in namespace {namespace}; create it with `rnacos secret set`",
@@ -164,6 +232,17 @@ impl Releases {
                 )));
             }
         }
+        self.check_size_with_values(caller, publish, requests, stored)
+    }
+
+    fn check_size_with_values(
+        &self,
+        caller: &Caller,
+        publish: &Publish,
+        requests: &[PinRequest],
+        stored: &StoredConfigVersions,
+    ) -> Result<()> {
+        let (secrets, namespace) = (self.state.secrets(), publish.key.namespace_id());
         check_resolved_size(&publish.content, |name| {
             let (id, access) = (SecretId::new(&namespace, name), SecretAccess(&self.access));
             // Assume the maximum size: the actual size would reveal the length of the secret's value to a caller
@@ -245,4 +324,23 @@ fn may_expose_secret_to_new_listeners(publish: &Publish, stored: &StoredConfigVe
             .all(|version| version.pins().get(&request.name).is_none())
     };
     publish.secrets.iter().any(is_new)
+}
+
+/// A warning if a publish drops references, as a rollback to a version with a revoked password does.
+fn removed_references(publish: &Publish, stored: &StoredConfigVersions) -> Option<String> {
+    let old = stored
+        .iter()
+        .find(|it| it.gray_name() == publish.version.gray_name())?;
+    let names = Vec::from_iter(
+        old.pins()
+            .names()
+            .filter(|name| publish.secrets.iter().all(|it| it.name != *name)),
+    )
+    .join(", ");
+    (!names.is_empty()).then(|| {
+        format!(
+            "{} no longer refers to secret {names}, so applications do not get its current value",
+            config_display_name(&publish.key)
+        )
+    })
 }

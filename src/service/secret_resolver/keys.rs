@@ -68,6 +68,52 @@ impl SecretResolver {
             .ok_or_else(|| Error::Internal(format!("failed to encrypt secret {id}")))
     }
 
+    /// Checks that some member can decrypt a version of a secret, by default the released one. The state machine checks
+    /// that it exists.
+    pub(in crate::service) async fn check_any_member_has_key(
+        &self,
+        id: &SecretId,
+        number: Option<u64>,
+    ) -> Result<()> {
+        let secrets = self.state.secrets();
+        let version = secrets
+            .get(id)
+            .and_then(|it| it.version(number.unwrap_or(it.released)));
+        let Some((number, key)) = version
+            .map(|it| (it.number, it.value.key))
+            .filter(|(_, key)| !self.keys.get().contains(*key))
+        else {
+            return Ok(());
+        };
+        let members = self
+            .peers
+            .query::<Vec<KeyFingerprint>>(&PeerQuery::SecretKeys {})
+            .await;
+        if members
+            .iter()
+            .flat_map(|(_, keys)| keys)
+            .any(|keys| keys.contains(&key))
+        {
+            return Ok(());
+        }
+        let text = format!(
+            "no responding node can decrypt version {number} of secret {id}: add key {key} to RNACOS_SECRETS_KEY_FILE, or set the secret again"
+        );
+        Err(if members.iter().all(|(_, keys)| keys.is_some()) {
+            Error::Invalid(text)
+        } else {
+            Error::Unavailable(text)
+        })
+    }
+
+    /// The IDs of the scheduled rotations that are outdated or have failed.
+    pub(in crate::service) fn blocked_rotations(&self) -> Vec<u64> {
+        self.state
+            .blocked_rotations(engine::clock::wall_ms())
+            .inspect_err(|error| tracing::debug!(%error, "failed to read the scheduled rotations"))
+            .unwrap_or_default()
+    }
+
     /// The encryption keys of the secret versions that configs pin.
     fn required_keys(&self) -> BTreeSet<KeyFingerprint> {
         let (versions, secrets) = (self.state.versions_with_secrets(), self.state.secrets());

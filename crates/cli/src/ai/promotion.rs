@@ -84,24 +84,7 @@ impl Promotion {
                     .await?;
             plan.skipped.extend(left.iter().map(ToString::to_string));
         }
-        let all = context
-            .client
-            .request_v3(http::Method::GET, "/v3/console/rnacos/namespaces", &[])
-            .await;
-        // The environment-specific keys are only used for a hint, so errors such as a missing login are
-        // ignored.
-        let all = all.ok().flatten().unwrap_or_default();
-        let target = NamespaceId::new(to);
-        let settings = all
-            .as_array()
-            .into_iter()
-            .flatten()
-            .find(|one| one["namespaceId"] == target.as_public_str());
-        let keys = settings
-            .and_then(|one| one["mayDiffer"].as_array())
-            .into_iter()
-            .flatten();
-        plan.replaced_keys = keys.filter_map(|key| key.as_str()).map(str::to_owned).collect();
+        plan.replaced_keys = environment_specific_keys(context, [from, to]).await?;
         Ok(plan)
     }
 
@@ -279,4 +262,32 @@ fn has_same_version_content(copy: &ExportedAiVersion, other: &[u8]) -> bool {
     copy.content == other
         || (copy.kind == Kind::Skill
             && skills().is_some_and(|(own, other)| own.has_same_contents_and_modes(&other)))
+}
+
+/// The keys that either namespace marks as environment-specific.
+async fn environment_specific_keys(context: &mut Context, ids: [&str; 2]) -> Result<Vec<String>, Failure> {
+    let all = match context
+        .client
+        .request_v3(http::Method::GET, "/v3/console/rnacos/namespaces", &[])
+        .await
+    {
+        Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
+        Err(ClientError::NotAllowed(_)) => {
+            return Ok(vec!["unknown, because you may not read them".to_owned()]);
+        }
+        // Other servers have no such keys.
+        all => all.ok().flatten().unwrap_or_default(),
+    };
+    let both = all.as_array().into_iter().flatten().filter(|it| {
+        ids.iter()
+            .any(|id| it["namespaceId"] == NamespaceId::new(id).as_public_str())
+    });
+    let keys = both
+        .filter_map(|it| it["mayDiffer"].as_array())
+        .flatten()
+        .filter_map(|it| it.as_str());
+    Ok(std::collections::BTreeSet::from_iter(keys)
+        .into_iter()
+        .map(str::to_owned)
+        .collect())
 }

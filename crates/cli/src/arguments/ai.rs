@@ -174,7 +174,7 @@ pub(crate) enum SkillCommand {
         /// Name of the skill.
         name: String,
         /// Parent directory; the skill is written to its own subdirectory.
-        #[arg(default_value = ".", value_hint = ValueHint::DirPath)]
+        #[arg(default_value = ".", value_hint = ValueHint::DirPath, value_parser = super::directory_parser())]
         dir: PathBuf,
         /// Version to get [default: the latest].
         #[arg(long, value_name = "VERSION")]
@@ -203,7 +203,7 @@ pub(crate) enum SkillCommand {
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct SkillPushCommand {
     /// Directory that contains SKILL.md, or a parent directory with one subdirectory per skill.
-    #[arg(value_hint = ValueHint::DirPath)]
+    #[arg(value_hint = ValueHint::DirPath, value_parser = super::directory_parser())]
     pub(crate) dir: PathBuf,
     /// Version number [default: the one in SKILL.md, or else the next one].
     #[arg(long, value_name = "VERSION")]

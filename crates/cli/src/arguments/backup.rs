@@ -32,7 +32,7 @@ pub(crate) struct BackupCommand {
 pub(crate) enum BackupFileCommand {
     /// Verify that a backup is complete and intact, and show its contents.
     Verify {
-        /// Backup file.
+        /// Backup file; `-` for standard input.
         #[arg(value_hint = ValueHint::FilePath)]
         file: PathBuf,
         /// Print JSON.
@@ -41,7 +41,7 @@ pub(crate) enum BackupFileCommand {
     },
     /// List the configs in a backup.
     Ls {
-        /// Backup file.
+        /// Backup file; `-` for standard input.
         #[arg(value_hint = ValueHint::FilePath)]
         file: PathBuf,
         /// Print JSON.
@@ -50,7 +50,7 @@ pub(crate) enum BackupFileCommand {
     },
     /// Print a config from a backup.
     Cat {
-        /// Backup file.
+        /// Backup file; `-` for standard input.
         #[arg(value_hint = ValueHint::FilePath)]
         file: PathBuf,
         #[command(flatten)]
@@ -63,7 +63,7 @@ pub(crate) enum BackupFileCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct RestoreCommand {
-    /// Backup file.
+    /// Backup file; `-` for standard input.
     #[arg(value_hint = ValueHint::FilePath)]
     pub(crate) file: PathBuf,
     /// Publish the configs of this namespace to a running server, instead of creating a data directory.

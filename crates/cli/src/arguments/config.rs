@@ -265,7 +265,7 @@ pub(crate) enum ConfigCommand {
     /// Download the configs of a namespace to a directory, as GROUP/DATA_ID files.
     Pull {
         /// Target directory, for example in a Git repository.
-        #[arg(value_hint = ValueHint::DirPath)]
+        #[arg(value_hint = ValueHint::DirPath, value_parser = super::directory_parser())]
         dir: PathBuf,
         #[command(flatten)]
         options: DirectoryOptions,
@@ -273,7 +273,7 @@ pub(crate) enum ConfigCommand {
     /// Publish the configs in a directory written by `pull`, skipping those that are unchanged.
     Push {
         /// Source directory.
-        #[arg(value_hint = ValueHint::DirPath)]
+        #[arg(value_hint = ValueHint::DirPath, value_parser = super::directory_parser())]
         dir: PathBuf,
         /// Reason for the change, recorded in the history.
         #[arg(short, long, value_name = "TEXT")]

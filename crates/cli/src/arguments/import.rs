@@ -60,7 +60,7 @@ pub(crate) enum ImportCommand {
     },
     /// Import configs from a zip file exported by the Nacos, r-nacos or rnacos console.
     Zip {
-        /// Zip file to import.
+        /// Zip file to import; `-` for standard input.
         #[arg(value_hint = ValueHint::FilePath)]
         file: PathBuf,
         /// ID of the target namespace.
@@ -85,7 +85,7 @@ pub(crate) enum ImportCommand {
 pub(crate) enum ExportCommand {
     /// Export the configs of a namespace to a zip file that the Nacos, r-nacos and rnacos consoles can import.
     Zip {
-        /// Output file.
+        /// Output file; `-` for standard output.
         #[arg(value_hint = ValueHint::FilePath)]
         file: PathBuf,
         /// ID of the namespace.

@@ -166,6 +166,7 @@ pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> Comm
     let arrived =
         delivery::wait_for_listeners(context, config_key(name), &file.text, seconds, &before).await?;
     output.text.extend_from_slice(&arrived.text);
+    output.results.extend(arrived.results);
     output.exit = arrived.exit;
     Ok(output)
 }
@@ -208,18 +209,28 @@ pub(super) async fn rollback(
     put(&mut context, name, &new, how).await
 }
 
-/// Returns the content and attributes that the stable version had before the latest change. For a deleted config, this
-/// is its last content.
+/// Returns the content and attributes that the stable version had before the latest change other than a rotation. For a
+/// deleted config, this is its last content.
 async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(String, Attributes), Failure> {
     let history = context.client.fetch_config_history(config_key(name)).await?;
-    // If the latest change recreated the config, the previous content is stored with the preceding deletion.
-    for change in history.iter().filter(|change| !change.is_variant).take(2) {
-        if let Some(version) = context
+    let mut after = context
+        .client
+        .get_config(config_key(name))
+        .await?
+        .map(|it| (it.content, it.attributes));
+    for change in history.iter().filter(|change| !change.is_variant) {
+        // If a change has recreated the config, the previous content is stored with the preceding deletion.
+        let before = context
             .client
             .content_before_change(config_key(name), change)
-            .await?
-        {
-            return Ok(version);
+            .await?;
+        let is_rotation = before.as_ref().zip(after.as_ref()).is_some_and(|(old, new)| {
+            let [old_pins, new_pins] = [old, new].map(|it| &it.1.secret_versions);
+            old.0 == new.0 && old_pins != new_pins && old_pins.names().eq(new_pins.names())
+        });
+        match before {
+            Some(version) if !is_rotation => return Ok(version),
+            _ => after = before,
         }
     }
     super::get_existing_config(context, name).await?;
@@ -361,7 +372,9 @@ async fn unchanged_hint(
         // A reference that was published before its secret was created stays unresolved until the config is published
         // again.
         let list = context.client.list_secrets(&name.place.namespace).await;
-        return (!list.is_ok_and(|list| !list.secrets.is_empty())).then_some("");
+        let may_resolve =
+            matches!(list, Err(ClientError::NotAllowed(_))) || list.is_ok_and(|it| !it.secrets.is_empty());
+        return (!may_resolve).then_some("");
     }
     Some(match new.secret_versions == *pins {
         true => "",

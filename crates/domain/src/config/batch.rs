@@ -11,6 +11,9 @@ use super::{
 use crate::model::{ConfigKey, Md5};
 use crate::secret::{PinRequest, SecretError, Secrets};
 
+/// Maximum number of stable and gray versions that one log entry changes. Each needs a history ID.
+pub const VERSIONS_PER_ENTRY_MAX: usize = 4_096;
+
 /// One config change of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BatchStep {
@@ -54,6 +57,9 @@ pub enum BatchStepError {
     /// The content refers to a secret that does not exist.
     #[error(transparent)]
     Secret(#[from] SecretError),
+    /// The batch exceeds [`VERSIONS_PER_ENTRY_MAX`].
+    #[error("one release can change at most {VERSIONS_PER_ENTRY_MAX} stable and gray versions")]
+    TooLarge,
 }
 
 /// The stable version and the gray versions of one config.
@@ -110,6 +116,42 @@ impl BatchStep {
             change: BatchStepOperation::Publish(Box::new(publish)),
             expected,
         }
+    }
+
+    /// Creates a batch step that publishes a stored version again, with these secret versions.
+    pub fn republish(
+        stored: &SelectedVersion,
+        secrets: Vec<PinRequest>,
+        authorship: Authorship,
+    ) -> BatchStep {
+        let (attributes, text) = (stored.attributes(), |it: &Option<Box<str>>| {
+            it.as_deref().map(str::to_owned)
+        });
+        let publish = Publish {
+            key: stored.key().clone(),
+            content: stored.content().clone(),
+            md5: stored.md5(),
+            kind: attributes.kind,
+            app_name: None,
+            tags: None,
+            description: text(&attributes.description),
+            purpose: text(&attributes.purpose),
+            effect: text(&attributes.effect),
+            schema: text(&attributes.schema),
+            encrypted_data_key: attributes.encrypted_data_key.to_string(),
+            secrets,
+            precondition: super::PublishPrecondition::None,
+            version: match stored {
+                SelectedVersion::Formal(_) => VersionSelector::Formal,
+                SelectedVersion::Gray(gray) => VersionSelector::Gray {
+                    name: gray.name.clone(),
+                    rule: gray.rule.clone(),
+                },
+            },
+            imported_history: Vec::new(),
+            authorship,
+        };
+        BatchStep::publish(publish, BatchStepPrecondition::Content(stored.md5()))
     }
 
     /// Creates a batch step that removes a config version.
@@ -204,6 +246,43 @@ impl BatchStep {
     }
 }
 
+/// The removals of the gray versions whose stable version a batch deletes, except those that the batch names itself.
+pub fn implied_gray_removals(
+    steps: &[BatchStep],
+    stored: impl Fn(&ConfigKey) -> StoredConfigVersions,
+) -> Vec<BatchStep> {
+    let last: HashMap<_, _> = steps
+        .iter()
+        .enumerate()
+        .map(|(at, it)| ((it.key(), it.gray_name()), at))
+        .collect();
+    let mut implied = Vec::new();
+    for (at, step) in steps.iter().enumerate() {
+        if let BatchStepOperation::Remove(removal) = &step.change
+            && last.get(&(&removal.key, None)) == Some(&at)
+            && let StoredConfigVersions {
+                formal: Some(_),
+                grays,
+            } = stored(&removal.key)
+        {
+            let unnamed = grays
+                .as_slice()
+                .iter()
+                .filter(|it| !last.contains_key(&(&removal.key, Some(&*it.name))));
+            implied.extend(unnamed.map(|it| {
+                BatchStep::remove(
+                    Removal {
+                        gray_name: Some(it.name.to_string()),
+                        ..removal.clone()
+                    },
+                    BatchStepPrecondition::Content(it.md5),
+                )
+            }));
+        }
+    }
+    implied
+}
+
 /// Computes the results of all steps of a config batch in order. Each step sees the results of the previous ones.
 /// `stored` returns the current versions of a config, and `numbers` returns the config and history IDs for the step at
 /// a given position.
@@ -216,6 +295,9 @@ pub fn evaluate_batch<'a>(
     stored: impl Fn(&ConfigKey) -> StoredConfigVersions,
     numbers: impl Fn(usize) -> ConfigAndHistoryIds,
 ) -> Result<Vec<ValidatedBatchStep<'a>>, (usize, BatchStepError)> {
+    if steps.len() > VERSIONS_PER_ENTRY_MAX {
+        return Err((0, BatchStepError::TooLarge));
+    }
     let mut seen: HashMap<&ConfigKey, StoredConfigVersions> = HashMap::new();
     let mut decided = Vec::with_capacity(steps.len());
     for (position, step) in steps.iter().enumerate() {

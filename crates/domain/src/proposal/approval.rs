@@ -3,8 +3,8 @@
 //! From feature level 4, an account that was deleted and recreated with the same name counts as a different account.
 //! The reported status of external accounts is also considered.
 
-use super::{Proposal, Rules};
-use crate::access::{ADMINISTRATOR_ROLE, Action, Directory, User};
+use super::{Proposal, ProposedChange, Rules};
+use crate::access::{ADMINISTRATOR_ROLE, Action, Directory, Resource, User};
 use crate::model::NamespaceId;
 
 /// Time after a login for which the roles of an external account stay valid for later checks, in
@@ -71,13 +71,29 @@ impl Proposal {
         };
         // Only accounts that are older than the proposal can approve it.
         let counts = |user: &&String| {
-            people.is_same_account(user, None, self.id) && self.user_may_still_publish(user, people)
+            people.is_same_account(user, None, self.id) && self.user_may_still_publish(user, people, false)
         };
         let given = self.approvals.iter().filter(counts).count();
         Approvals {
             needed: asked + u32::from(asked > 0 && !self.is_edited_only_by_users(people)),
             given: u32::try_from(given).unwrap_or(u32::MAX),
         }
+    }
+
+    /// Whether the proposal is approved for its own configs, but not for one of these.
+    pub fn misses_approvals_for(
+        &self,
+        changes: Vec<ProposedChange>,
+        rules: &Rules,
+        people: ApprovalContext<'_>,
+    ) -> bool {
+        let is_approved = |it: &Proposal| it.current_approvals(rules, people).meets_required_count();
+        let mut single = self.clone();
+        is_approved(self)
+            && changes.into_iter().any(|change| {
+                single.configs = vec![change];
+                !is_approved(&single)
+            })
     }
 
     /// Whether all editors are users. Otherwise one additional approval is required: an API token or an
@@ -99,33 +115,34 @@ impl Proposal {
         let guarded = self.schedule.as_ref().filter(|schedule| schedule.time.is_guarded);
         guarded.is_none_or(|schedule| {
             people.is_same_account(&schedule.user, schedule.account, self.revision)
-                && self.user_may_still_publish(&schedule.user, people)
+                && self.user_may_still_publish(&schedule.user, people, true)
         })
     }
 
     /// Whether the calling user or API token has write permission for every config, prompt, skill or rule that the
     /// proposal changes.
     pub fn has_publish_permission(&self, name: &str, people: ApprovalContext<'_>) -> bool {
-        self.user_may_publish(name, people, |_| true)
+        self.user_may_publish(name, people, false, |_| true)
     }
 
     /// Whether a user who approved or scheduled the proposal earlier still has permission to publish it. That user must
     /// have been logged in after this revision was created, so the revision time counts as a login for the expiry of
     /// external roles. Below feature level 4, the revision time and individual logins were not stored, so roles never
     /// expire for such a revision.
-    fn user_may_still_publish(&self, name: &str, people: ApprovalContext<'_>) -> bool {
-        self.user_may_publish(name, people, |login_ms| {
+    fn user_may_still_publish(&self, name: &str, people: ApprovalContext<'_>, accepts_owner: bool) -> bool {
+        self.user_may_publish(name, people, accepts_owner, |login_ms| {
             let seen_ms = login_ms.max(self.revised_ms);
             self.revised_ms == 0 || people.now_ms.saturating_sub(seen_ms) <= EXTERNAL_ROLES_TTL_MS
         })
     }
 
     /// Returns whether a user may publish the proposal. `is_recent` returns whether the roles from an external login
-    /// are still valid.
+    /// are still valid. With `accepts_owner`, the permission for a rotated secret is sufficient.
     fn user_may_publish(
         &self,
         name: &str,
         people: ApprovalContext<'_>,
+        accepts_owner: bool,
         is_recent: impl Fn(i64) -> bool,
     ) -> bool {
         let directory = people.directory;
@@ -141,6 +158,21 @@ impl Proposal {
             (None, Some(token)) if people.now_ms < token.expires_ms => vec![&token.role],
             (None, _) => return false,
         };
+        if let Some(id) = self
+            .rotation
+            .as_ref()
+            .filter(|_| accepts_owner)
+            .map(|it| it.secret())
+        {
+            let is_owner = directory.permits_action(
+                roles.iter().copied(),
+                &Resource::secret(id.namespace.as_str(), &id.name),
+                Action::Write,
+            );
+            if is_owner || self.configs.is_empty() {
+                return is_owner;
+            }
+        }
         match &self.rules {
             Some(_) => roles.contains(&ADMINISTRATOR_ROLE),
             None => self.configs.iter().all(|one| {

@@ -191,6 +191,11 @@ impl ProposedChange {
         live.map(|live| live.md5) == Md5::from_hex(&self.old_md5) && self.base_attributes_match(live)
     }
 
+    /// Whether the change deletes a stable version.
+    pub fn deletes_config(&self) -> bool {
+        self.new_md5.is_empty() && self.gray_name.is_empty() && self.resource_revision.is_none()
+    }
+
     /// Whether this proposed change builds on an earlier one: both have the same base version, or this one is
     /// based on the other's content.
     pub fn depends_on_change(&self, earlier: &ProposedChange) -> bool {
@@ -204,11 +209,32 @@ impl ProposedChange {
 }
 
 impl Proposal {
+    /// The versions of a secret that the proposal pins; 0 stands for whichever is current.
+    pub fn secret_versions(&self, id: &SecretId) -> Vec<u64> {
+        match &self.rotation {
+            Some(it) => Vec::from_iter((it.secret() == *id).then_some(it.version)),
+            None => self
+                .configs
+                .iter()
+                .filter_map(|it| it.secret_version(id))
+                .collect(),
+        }
+    }
+
     /// Whether the proposal has a target in common with any of these changes.
     pub fn has_common_target(&self, others: &[ProposedChange]) -> bool {
         self.configs
             .iter()
             .any(|own| others.iter().any(|other| own.has_same_target(other)))
+    }
+
+    /// The changes that other scheduled proposals can build on. A rotation changes no content, so it has none.
+    pub fn scheduled_contents(&self) -> &[ProposedChange] {
+        if self.schedule.is_some() && self.rotation.is_none() {
+            &self.configs
+        } else {
+            &[]
+        }
     }
 
     /// Whether both proposals are scheduled, and this one is published first.

@@ -27,6 +27,7 @@ type Author = (Arc<str>, u64);
 struct ProposalSummary {
     author: Author,
     is_open: bool,
+    is_timed_rotation: bool,
     due_ms: Option<i64>,
     kept_bytes: u64,
 }
@@ -42,6 +43,8 @@ impl ProposalIndex {
         let known = ProposalSummary {
             author: (proposal.author.as_str().into(), account.unwrap_or_default()),
             is_open: proposal.phase == ProposalStatus::Open,
+            is_timed_rotation: proposal.rotation.is_some()
+                && (proposal.schedule.is_some() || !proposal.error.is_empty()),
             due_ms: proposal.scheduled_time_ms(),
             kept_bytes: proposal.kept_bytes,
         };
@@ -59,6 +62,14 @@ impl ProposalIndex {
         let mut timed: Vec<_> = timed.collect();
         timed.sort_unstable();
         timed
+    }
+
+    /// The open rotations that are scheduled, or have failed at their scheduled time.
+    pub fn timed_rotations(&self) -> impl Iterator<Item = u64> {
+        self.0
+            .iter()
+            .filter(|(_, it)| it.is_open && it.is_timed_rotation)
+            .map(|(id, _)| *id)
     }
 
     /// Checks that an author can open another proposal. `account` is `None` below feature level 4.

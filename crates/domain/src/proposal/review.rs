@@ -57,6 +57,9 @@ pub enum Warning {
          if that change is not published"
     )]
     DependsOn(u64),
+    /// The proposal with this ID was written without this change, and is published later.
+    #[error("proposal {0} is scheduled to change the same config later, and will replace this change")]
+    ReplacedBy(u64),
 }
 
 /// Proposed content, together with the currently published content.
@@ -119,9 +122,16 @@ impl ProposedContent {
         let format = publish
             .filter(is_plain)
             .and_then(|publish| Format::for_config(publish.kind, &proposed.data_id));
-        let checked = format
-            .zip(content.as_deref())
-            .map(|(format, text)| syntax::check(format, text));
+        let checked =
+            format
+                .zip(content.as_deref())
+                .map(|(format, text)| match proposed.secret_versions.is_empty() {
+                    true => syntax::check(format, text),
+                    false => syntax::check(
+                        format,
+                        &lossy_text(&crate::secret::reference::replace(text.as_bytes(), |_| None)),
+                    ),
+                });
         ProposedContent {
             syntax_error: checked.and_then(Result::err).map(|error| error.to_string()),
             content,

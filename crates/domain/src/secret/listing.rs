@@ -1,5 +1,7 @@
 //! Secrets as the API lists them.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::{Secret, SecretId, SecretVersion};
@@ -32,6 +34,9 @@ pub struct ListedSecret {
     pub configs: Vec<SecretUser>,
     /// Number of config versions that use the secret but that the user may not read.
     pub hidden_configs: usize,
+    /// The versions that any config or open proposal pins. Their encryption keys must not be retired.
+    #[serde(default)]
+    pub pinned_versions: BTreeSet<u64>,
 }
 
 /// A version of a secret, without its value.
@@ -66,7 +71,12 @@ pub struct SecretUser {
 
 impl ListedSecret {
     /// `users` has `None` for each config version that the caller may not see.
-    pub fn new(id: &SecretId, secret: &Secret, users: Vec<Option<SecretUser>>) -> ListedSecret {
+    pub fn new(
+        id: &SecretId,
+        secret: &Secret,
+        users: Vec<Option<SecretUser>>,
+        pinned_versions: BTreeSet<u64>,
+    ) -> ListedSecret {
         let list_version = |version: &SecretVersion| ListedSecretVersion {
             version: version.number,
             created_ms: version.created_ms,
@@ -76,6 +86,7 @@ impl ListedSecret {
         ListedSecret {
             name: id.name.clone(),
             version: secret.released,
+            pinned_versions,
             versions: secret.versions.iter().map(list_version).collect(),
             hidden_configs: users.iter().filter(|user| user.is_none()).count(),
             configs: users.into_iter().flatten().collect(),

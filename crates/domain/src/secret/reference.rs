@@ -6,9 +6,9 @@ use std::sync::LazyLock;
 
 use memchr::memmem::Finder;
 
-use super::{NAME_LENGTH_MAX, is_name_byte};
+use super::{Escape, NAME_LENGTH_MAX, is_name_byte};
 
-/// The start of a secret reference. The secret name and `}` follow.
+/// The start of a secret reference. The secret name, an optional escape and `}` follow.
 pub const PREFIX: &str = "${rnacos.secret.";
 
 /// The text that replaces secret references for the syntax check. It is valid in every supported format, both inside
@@ -22,13 +22,17 @@ static PREFIX_FINDER: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(P
 pub struct Reference<'a> {
     /// Name of the secret.
     pub name: &'a str,
+    /// How the value is written.
+    pub escape: Escape,
     /// Position of the entire reference, in bytes.
     pub range: Range<usize>,
 }
 
 /// [`PREFIX`] without a valid name and a closing brace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("invalid secret reference in line {line}: expected ${{rnacos.secret.NAME}}, without a default value")]
+#[error(
+    "invalid secret reference in line {line}: expected ${{rnacos.secret.NAME}}, without a default value; `|json`, `|properties` or `|xml` may follow the name"
+)]
 pub struct InvalidReference {
     /// Line number, starting at 1.
     pub line: usize,
@@ -67,17 +71,21 @@ fn parse_at(content: &[u8], start: usize) -> Option<Reference<'_>> {
         .take(NAME_LENGTH_MAX + 1)
         .position(|byte| !is_name_byte(*byte))?;
     let (name, rest) = rest.split_at(length);
-    (length > 0 && rest.first() == Some(&b'}')).then_some(Reference {
+    let escape = Escape::ALL
+        .into_iter()
+        .find(|it| rest.starts_with(it.suffix().as_bytes()))?;
+    (length > 0).then_some(Reference {
+        escape,
         name: std::str::from_utf8(name).ok()?,
-        range: start..start + PREFIX.len() + length + 1,
+        range: start..start + PREFIX.len() + length + escape.suffix().len(),
     })
 }
 
-/// The size of the content after each secret reference is replaced by a value of `value_len` bytes.
+/// The maximum size of the content after each secret reference is replaced by a value of `value_len` bytes.
 pub fn resolved_len(content: &[u8], value_len: impl Fn(&str) -> usize) -> usize {
     let references = find_all(content);
     references.fold(content.len(), |size, found| {
-        size - found.range.len() + value_len(found.name)
+        size - found.range.len() + found.escape.len_max(value_len(found.name))
     })
 }
 
@@ -88,11 +96,17 @@ pub fn replace<'v>(content: &[u8], value: impl Fn(&str) -> Option<&'v [u8]>) -> 
     // The buffer must not grow, because a reallocation would leave a copy of the secret values in freed memory.
     let mut resolved = Vec::with_capacity(resolved_len(content, length));
     let mut copied = 0;
-    for Reference { name, range } in find_all(content) {
+    for Reference { name, escape, range } in find_all(content) {
         resolved.extend_from_slice(content.get(copied..range.start).unwrap_or_default());
-        let end = resolved.len() + length(name);
-        resolved.extend_from_slice(value(name).unwrap_or(PLACEHOLDER));
-        resolved.resize(end, b' ');
+        match value(name) {
+            Some(value) => escape.append(value, &mut resolved),
+            None => resolved.extend(
+                PLACEHOLDER
+                    .iter()
+                    .chain(std::iter::repeat(&b' '))
+                    .take(range.len()),
+            ),
+        }
         copied = range.end;
     }
     resolved.extend_from_slice(content.get(copied..).unwrap_or_default());

@@ -284,8 +284,13 @@ impl State {
         let index = entry.index();
         let (operation, outcome) = match Envelope::decode(&entry.payload) {
             Ok(envelope) => {
-                if let Ok(Command::TrimHistory { .. } | Command::TrimAudit { .. } | Command::Secret(_)) =
-                    envelope.command
+                if let Ok(
+                    Command::TrimHistory { .. }
+                    | Command::TrimAudit { .. }
+                    | Command::Secret(_)
+                    | Command::Proposal(_)
+                    | Command::RaiseFeatureLevel(_),
+                ) = envelope.command
                 {
                     // These commands scan the tables, which must contain all changes applied before them.
                     let next = PendingChanges::new(&self.tables, pending.digest);
@@ -336,6 +341,9 @@ impl State {
             }
             Ok(Command::SyncWrite(write)) => {
                 self.execute_sync_write(pending, *write, envelope.author, index)?
+            }
+            Ok(Command::Secret(edit)) => {
+                self.execute_secret_command(pending, edit, envelope.author, index)?
             }
             Ok(command) => self.execute_if_approved(pending, command, envelope.author, index)?,
             Err(CommandError::Malformed(_)) => Outcome::Refused(InvalidCommand::Malformed),
@@ -432,6 +440,9 @@ impl State {
                 publish.authorship.now_ms += seeded::publish_time_skew_ms();
                 self.publish_config(pending, &publish, index)
             }
+            Command::ConfigRemove(removal) if Feature::GrayRemoval.is_enabled_at_level(self.level) => {
+                self.remove_with_gray_versions(pending, [removal], index)
+            }
             Command::ConfigRemove(removal) => {
                 let removed = self.remove_config(pending, &removal, index, 0)?;
                 Ok(Outcome::ConfigsRemoved(removed.into()))
@@ -441,7 +452,7 @@ impl State {
             }
             Command::Resource(put) => self.put_resource(pending, *put, index),
             Command::Secret(edit) => self.apply_secret_edit(pending, edit.0, edit.1),
-            Command::ConfigBatch(steps) => self.apply_config_batch(pending, &steps, index),
+            Command::ConfigBatch(steps) => self.apply_config_batch(pending, steps, index),
             // These commands need the author, so they are dispatched before this function is called.
             Command::Proposal(_) | Command::SyncWrite(_) => Ok(Outcome::Refused(InvalidCommand::Malformed)),
             Command::NamespaceCreate(wanted) => {
@@ -573,20 +584,22 @@ impl State {
         authorship: &Authorship,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let mut count = 0;
-        for (position, (key, id)) in configs.into_iter().enumerate() {
-            if self
-                .current_config_versions(pending, &key)
+        let selected = configs.into_iter().enumerate().filter(|(_, (key, id))| {
+            self.current_config_versions(pending, key)
                 .formal
-                .is_none_or(|entry| entry.id != id)
-            {
-                continue;
-            }
-            let removal = Removal {
-                key,
-                gray_name: None,
-                authorship: authorship.clone(),
-            };
+                .is_some_and(|it| it.id == *id)
+        });
+        let removal = |key| Removal {
+            key,
+            gray_name: None,
+            authorship: authorship.clone(),
+        };
+        let removals = Vec::from_iter(selected.map(|(position, (key, _))| (position, removal(key))));
+        if Feature::GrayRemoval.is_enabled_at_level(self.level) {
+            return self.remove_with_gray_versions(pending, removals.into_iter().map(|it| it.1), index);
+        }
+        let mut count = 0;
+        for (position, removal) in removals {
             count += u32::from(self.remove_config(pending, &removal, index, position as u64)?);
         }
         Ok(Outcome::ConfigsRemoved(count))
@@ -766,6 +779,7 @@ impl State {
         if level > self.level {
             if (self.level + 1..=level).contains(&Feature::RegistryBases.level()) {
                 pending.carry_over_bases(index)?;
+                self.convert_proposed_rotations(pending)?;
             }
             pending.digest -= Digest::of_feature_level(self.level);
             pending.digest += Digest::of_feature_level(level);

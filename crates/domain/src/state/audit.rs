@@ -381,7 +381,9 @@ fn describe_secret_edit(id: &SecretId, edit: &SecretEdit) -> (Action, String) {
         ..Resource::secret(id.namespace.as_str(), &id.name)
     };
     match edit {
-        SecretEdit::Put(_) | SecretEdit::Copy(_) => (Action::SecretSet, secret.to_string()),
+        SecretEdit::Put(_) | SecretEdit::Copy(_) | SecretEdit::Release(..) => {
+            (Action::SecretSet, secret.to_string())
+        }
         SecretEdit::Remove => (Action::SecretDelete, secret.to_string()),
         SecretEdit::Export(key) => (
             Action::SecretExport,

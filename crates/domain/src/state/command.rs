@@ -276,6 +276,10 @@ impl Command {
         match (author, self) {
             (_, Command::SyncWrite(_)) => Feature::RegistryBases.level(),
             (_, Command::Follow(edit)) if edit.requires_feature_level_6() => Feature::RegistryBases.level(),
+            (_, Command::Secret(edit)) if matches!(edit.1, SecretEdit::Release(..)) => {
+                Feature::RotationIntents.level()
+            }
+            (_, Command::Proposal(edit)) if edit.rotation.is_some() => Feature::RotationIntents.level(),
             _ if self.uses_secrets() => Feature::Secrets.level(),
             (
                 _,
@@ -360,7 +364,9 @@ impl Command {
             Command::SyncWrite(write) => write.1.changed_namespaces(),
             Command::NamespaceDelete(id) => vec![id.clone()],
             Command::Secret(edit) => match &**edit {
-                (id, SecretEdit::Put(_) | SecretEdit::Copy(_)) => vec![id.namespace.clone()],
+                (id, SecretEdit::Put(_) | SecretEdit::Copy(_) | SecretEdit::Release(..)) => {
+                    vec![id.namespace.clone()]
+                }
                 (_, SecretEdit::Remove | SecretEdit::Export(_)) => Vec::new(),
             },
             Command::Naming(

@@ -64,6 +64,9 @@ features! {
     LocalAdministrators = 5, "Additional local administrators";
     Secrets = 5, "Secrets, and references to them in configs";
     RegistryBases = 6, "A sync base for each registry, with attributes, pending writes and undecided items";
+    RotationIntents = 6, "A rotation finds its configs when it takes effect";
+    SecretEscapes = 6, "The escapes `json`, `properties` and `xml` in references to secrets";
+    GrayRemoval = 6, "Deleting a config deletes its gray versions";
 }
 
 impl Feature {

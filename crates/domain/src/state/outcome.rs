@@ -266,21 +266,23 @@ const SYNC_REJECTIONS: [follow::SyncEditRejection; 3] = [
     follow::SyncEditRejection::NoTask,
     follow::SyncEditRejection::NotEmpty,
 ];
-const BATCH_STEP_REJECTIONS: [BatchStepError; 6] = [
+const BATCH_STEP_REJECTIONS: [BatchStepError; 7] = [
     BatchStepError::PreconditionFailed,
     BatchStepError::Gray(GrayError::TooMany),
     BatchStepError::Gray(GrayError::RuleFormat),
     BatchStepError::Gray(GrayError::RuleVersion),
     BatchStepError::Gray(GrayError::RuleKind),
     BatchStepError::Secret(SecretError::Missing),
+    BatchStepError::TooLarge,
 ];
-const SECRET_ERRORS: [SecretError; 4] = [
+const SECRET_ERRORS: [SecretError; 5] = [
     SecretError::Missing,
     SecretError::InUse,
     SecretError::TooMany,
     SecretError::TooManyVersions,
+    SecretError::Superseded,
 ];
-const PROPOSAL_REJECTIONS: [ProposalError; 12] = [
+const PROPOSAL_REJECTIONS: [ProposalError; 13] = [
     ProposalError::Missing,
     ProposalError::Ended,
     ProposalError::Superseded,
@@ -293,6 +295,7 @@ const PROPOSAL_REJECTIONS: [ProposalError; 12] = [
     ProposalError::NoWritePermission,
     ProposalError::TooManyOwn,
     ProposalError::TooManyOpen,
+    ProposalError::RotationOutdated,
 ];
 const INVALID_COMMANDS: [InvalidCommand; 3] = [
     InvalidCommand::Malformed,

@@ -123,6 +123,17 @@ impl SimulatedLog {
         Ok(outcome.try_recv()??)
     }
 
+    /// Rebuilds the state from the tables, as a restart does.
+    ///
+    /// # Errors
+    /// The tables cannot be read.
+    pub fn reload(&mut self) -> anyhow::Result<()> {
+        self.state.reload()?;
+        let index = self.state.last_applied().id.index;
+        (self.on_change)(vec![Event::Reloaded { index }]);
+        Ok(())
+    }
+
     fn apply(&mut self, kind: EntryKind, payload: Bytes) -> anyhow::Result<()> {
         let last = self.state.last_applied();
         let id = EntryId {

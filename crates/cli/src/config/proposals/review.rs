@@ -43,6 +43,14 @@ impl Review {
                 "once approved, the proposal is published automatically at {at} UTC\n"
             ));
         }
+        if let Some(version) = proposal["rotation"]["version"].as_u64() {
+            let secret = ["namespaceId", "name"]
+                .map(|part| escaped_field(&proposal["rotation"], part))
+                .join("/");
+            text.push_str(&format!(
+                "releases version {version} of secret {secret} to all configs that use it\n"
+            ));
+        }
         if proposal["rules"].is_object() {
             text.push_str(&render_rules(proposal));
         }

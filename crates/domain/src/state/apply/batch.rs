@@ -3,20 +3,42 @@
 use raft::Index;
 
 use super::{ApplyError, PendingChanges, allocate_ids};
-use crate::config::batch::{self, BatchStep, ValidatedBatchStep};
-use crate::state::State;
+use crate::config::Removal;
+use crate::config::batch::{self, BatchStep, BatchStepPrecondition, ValidatedBatchStep};
 use crate::state::outcome::Outcome;
+use crate::state::{Feature, State};
 
 impl State {
+    /// Removes config versions. A stable version is removed with its gray versions.
+    pub(super) fn remove_with_gray_versions(
+        &mut self,
+        pending: &mut PendingChanges,
+        removals: impl IntoIterator<Item = Removal>,
+        index: Index,
+    ) -> Result<Outcome, ApplyError> {
+        let steps = removals
+            .into_iter()
+            .map(|it| BatchStep::remove(it, BatchStepPrecondition::Any));
+        Ok(match self.apply_config_batch(pending, steps.collect(), index)? {
+            Outcome::ConfigsChanged(count) => Outcome::ConfigsRemoved(count),
+            rejection => rejection,
+        })
+    }
+
     /// Executes all batch steps or none. Nothing is written until every step has been validated.
     pub(super) fn apply_config_batch(
         &mut self,
         pending: &mut PendingChanges,
-        steps: &[BatchStep],
+        mut steps: Vec<BatchStep>,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
+        if Feature::GrayRemoval.is_enabled_at_level(self.level) {
+            steps.extend(batch::implied_gray_removals(&steps, |key| {
+                self.current_config_versions(pending, key)
+            }));
+        }
         let decided = batch::evaluate_batch(
-            steps,
+            &steps,
             &self.secrets,
             |key| self.current_config_versions(pending, key),
             |position| allocate_ids(index, position as u64),

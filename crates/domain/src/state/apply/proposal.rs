@@ -14,6 +14,7 @@ use crate::proposal::{
     Actor, ApprovalContext, EMERGENCY_ROLE, Edit, Proposal, ProposalError, ProposalStatus, ProposedChange,
     ProposedRules, PublishedVersion, Rules,
 };
+use crate::secret::Rotation;
 use crate::state::command::{Author, AuthorType, Command, ProposalEdit};
 use crate::state::outcome::Outcome;
 use crate::state::row_codec::proposal as rows;
@@ -142,7 +143,7 @@ impl State {
                 .unwrap_or_default(),
             now_ms: author.now_ms,
         };
-        let mut configs = edit.proposed_changes();
+        let mut configs = self.reader.proposed_changes(&edit);
         if Feature::ProposalChecks.is_enabled_at_level(self.level) && edit.resource.is_none() {
             for one in &mut configs {
                 one.old_attributes = self.attributes_md5(pending, one);
@@ -152,6 +153,7 @@ impl State {
             edit,
             steps,
             resource,
+            rotation,
         } = edit;
         let texts = rows::encode_contents(&steps, resource.as_deref());
         let Edit::Open {
@@ -160,7 +162,7 @@ impl State {
         else {
             return match edit {
                 Edit::SetRules(wanted) => self.set_rules(pending, &wanted),
-                edit => self.update_existing_proposal(pending, edit, (configs, texts), who, index),
+                edit => self.update_existing_proposal(pending, edit, (configs, texts, rotation), who, index),
             };
         };
         if let Err(rejection) = self.proposals.check_open_proposal_limit(who.name, account) {
@@ -171,7 +173,7 @@ impl State {
             let present = self.rules.for_namespace(&NamespaceId::new(&wanted.namespace_id));
             proposal.old_rules = present.to_vec();
         }
-        proposal.rules = rules;
+        (proposal.rules, proposal.rotation) = (rules, rotation);
         proposal.revise(index.0, time, who);
         pending.write(rows::PROPOSAL_CONTENTS, rows::key(proposal.id), Some(texts))?;
         self.write_proposal(pending, &proposal)?;
@@ -200,7 +202,7 @@ impl State {
         &mut self,
         pending: &mut PendingChanges,
         edit: Edit,
-        (configs, texts): (Vec<ProposedChange>, Bytes),
+        (configs, texts, rotation): (Vec<ProposedChange>, Bytes, Option<Rotation>),
         who: Actor<'_>,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
@@ -215,7 +217,7 @@ impl State {
         let has_texts = !configs.is_empty();
         // Save the scheduled changes before the edit, because later proposals are based on them. Revising a proposal
         // requires only read permission, so a revision must not affect those later proposals.
-        let timed_configs = due_ms.map(|_| proposal.configs.clone()).unwrap_or_default();
+        let timed_configs = proposal.scheduled_contents().to_vec();
         let changed = match edit {
             Edit::Publish { revision, is_due, .. } => {
                 match self.publish_proposal(pending, &mut proposal, revision, is_due, who, index)? {
@@ -234,8 +236,7 @@ impl State {
                 time,
                 ..
             } => proposal.ensure_open_at_revision(Some(revision)).map(|()| {
-                proposal.reason = reason;
-                proposal.configs = configs;
+                (proposal.reason, proposal.configs, proposal.rotation) = (reason, configs, rotation);
                 proposal.add_editor(who);
                 proposal.revise(index.0, time, who);
             }),
@@ -265,7 +266,7 @@ impl State {
         Ok(Outcome::ProposalDone(id))
     }
 
-    fn write_proposal(
+    pub(super) fn write_proposal(
         &mut self,
         pending: &mut PendingChanges,
         proposal: &Proposal,
@@ -341,7 +342,7 @@ impl State {
                 continue;
             };
             let (is_published, mut is_changed) = (earlier.phase == ProposalStatus::Published, false);
-            if !is_published && later.revision < earlier.id {
+            if later.rotation.is_some() || (!is_published && later.revision < earlier.id) {
                 continue;
             }
             for before in &earlier.configs {
@@ -388,6 +389,9 @@ impl State {
             .unwrap_or_default();
         let outcome = match &proposal.rules {
             Some(wanted) => self.set_rules(pending, wanted)?,
+            None if proposal.rotation.is_some() => {
+                self.publish_rotation(pending, proposal, is_due, who, index)?
+            }
             None if proposal.changes_ai_resource() => {
                 let author = Author {
                     now_ms: who.now_ms,
@@ -411,11 +415,47 @@ impl State {
                 self.publish_proposed_configs(pending, proposal, rows::read_contents(texts)?, who, index)?
             }
         };
-        if matches!(outcome, Outcome::BatchRefused { .. } | Outcome::ResourceRefused) {
+        if matches!(
+            outcome,
+            Outcome::BatchRefused { .. } | Outcome::ResourceRefused | Outcome::ProposalRefused(_)
+        ) {
             return Ok(Some(outcome));
         }
         proposal.finish(ProposalStatus::Published, who);
         Ok(None)
+    }
+
+    fn publish_rotation(
+        &mut self,
+        pending: &mut PendingChanges,
+        proposal: &mut Proposal,
+        is_due: bool,
+        who: Actor<'_>,
+        index: Index,
+    ) -> Result<Outcome, ApplyError> {
+        let (Some(rotation), false) = (
+            proposal.rotation.clone(),
+            self.reader.is_rotation_outdated(proposal, who.now_ms)?,
+        ) else {
+            return Ok(Outcome::ProposalRefused(ProposalError::RotationOutdated));
+        };
+        let mut steps = self.reader.rotation_steps(&rotation, &Authorship::default());
+        proposal.configs = steps.iter().map(ProposedChange::from_batch_step).collect();
+        if is_due
+            && !self.with_approval_context(pending, who.now_ms, |it| {
+                proposal.is_scheduling_user_authorized(it)
+            })
+        {
+            return Ok(Outcome::ProposalRefused(ProposalError::NotAllowed));
+        }
+        for step in &mut steps {
+            add_proposal_details_to_step(step, proposal, who);
+        }
+        let outcome = self.apply_config_batch(pending, steps, index)?;
+        if let Outcome::ConfigsChanged(_) = outcome {
+            self.set_released_version(pending, rotation.secret(), rotation.version)?;
+        }
+        Ok(outcome)
     }
 
     fn publish_proposed_configs(
@@ -427,7 +467,9 @@ impl State {
         index: Index,
     ) -> Result<Outcome, ApplyError> {
         for (position, (step, proposed)) in (0..).zip(steps.iter_mut().zip(&proposal.configs)) {
-            if !proposed.base_attributes_match(self.current_version(pending, proposed).as_ref()) {
+            if !proposed.base_attributes_match(self.current_version(pending, proposed).as_ref())
+                || self.reader.deletes_newer_gray_version(proposal, proposed)
+            {
                 let reason = BatchStepError::PreconditionFailed;
                 return Ok(Outcome::BatchRefused { position, reason });
             }
@@ -437,7 +479,7 @@ impl State {
             }
             add_proposal_details_to_step(step, proposal, who);
         }
-        self.apply_config_batch(pending, &steps, index)
+        self.apply_config_batch(pending, steps, index)
     }
 
     /// Checks that the proposal has enough approvals from other users who are still eligible, and that the user who

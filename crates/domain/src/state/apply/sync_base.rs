@@ -28,7 +28,18 @@ impl State {
             .map_or(0, |(_, base)| base.revision);
         let is_changed = self.fingerprint(pending, &guard)? != guard.expected
             && !seeded::is_enabled(Bug::SyncUnconditional);
-        if is_changed || revision != guard.base.revision {
+        // Only a replica deletes gray versions along with a config.
+        let has_grays = |key| {
+            !self
+                .current_config_versions(pending, key)
+                .grays
+                .as_slice()
+                .is_empty()
+        };
+        let deletes_gray_version = matches!(&guard.key, SyncKey::Config(key) if has_grays(key))
+            && guard.base.synced.is_none()
+            && guard.registry != RegistryId::CURRENT_SYNC_TASK;
+        if is_changed || deletes_gray_version || revision != guard.base.revision {
             return Ok(Outcome::CasMismatch);
         }
         let registered = match &command {

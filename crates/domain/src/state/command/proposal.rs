@@ -16,6 +16,8 @@ pub struct ProposalEdit {
     pub steps: Vec<BatchStep>,
     /// The proposed change to a prompt or a skill, instead of config changes. Requires feature level 4.
     pub resource: Option<Box<AiResourceWrite>>,
+    /// The proposed rotation, instead of config changes. Requires feature level 6.
+    pub rotation: Option<crate::secret::Rotation>,
 }
 
 impl From<Edit> for ProposalEdit {
@@ -25,6 +27,7 @@ impl From<Edit> for ProposalEdit {
             edit,
             steps: Vec::new(),
             resource: None,
+            rotation: None,
         }
     }
 }
@@ -86,6 +89,10 @@ pub(super) fn to_wire(edit: &ProposalEdit) -> wire::ProposalEdit {
         edit: serde_json::to_string(&edit.edit).unwrap_or_default(),
         changes: Some(batch::to_wire(&edit.steps)),
         resource: edit.resource.as_deref().map(resource::to_wire),
+        rotation: edit
+            .rotation
+            .as_ref()
+            .and_then(|it| serde_json::to_string(it).ok()),
     }
 }
 
@@ -95,5 +102,11 @@ pub(super) fn from_wire(edit: wire::ProposalEdit) -> Result<ProposalEdit, Comman
             .map_err(|_cause| CommandError::Malformed("unknown proposal operation"))?,
         steps: batch::from_wire(edit.changes.unwrap_or_default())?,
         resource: edit.resource.map(resource::from_wire).transpose()?.map(Box::new),
+        rotation: edit
+            .rotation
+            .as_deref()
+            .map(serde_json::from_str)
+            .transpose()
+            .map_err(|_cause| CommandError::Malformed("invalid rotation"))?,
     })
 }

@@ -5,10 +5,13 @@ use prost::Message;
 use proto::command as wire;
 use wire::secret_edit::Edit;
 
-use super::{CommandError, key_from_wire, key_to_wire, namespace_from_wire};
+use super::{
+    CommandError, authorship_from_wire, authorship_to_wire, key_from_wire, key_to_wire, namespace_from_wire,
+};
 use crate::secret::{
-    AUTH_TAG_BYTES, EncryptedValue, KeyFingerprint, PinRequest, PinnedVersion, SECRETS_PER_CONFIG_MAX,
-    Secret, SecretEdit, SecretId, SecretVersion, VALUE_BYTES_MAX, VERSIONS_MAX, is_valid_name,
+    AUTH_TAG_BYTES, EncryptedValue, KeyFingerprint, PinRequest, PinnedVersion, Rotation,
+    SECRETS_PER_CONFIG_MAX, Secret, SecretEdit, SecretId, SecretVersion, VALUE_BYTES_MAX, VERSIONS_MAX,
+    is_valid_name,
 };
 
 const INVALID_SECRET: CommandError = CommandError::Malformed("invalid secret");
@@ -22,6 +25,11 @@ pub(super) fn to_wire(id: &SecretId, edit: &SecretEdit) -> wire::SecretEdit {
             SecretEdit::Copy(secret) => Edit::Copy(secret_to_wire(secret)),
             SecretEdit::Remove => Edit::Remove(true),
             SecretEdit::Export(key) => Edit::Export(key_to_wire(key)),
+            SecretEdit::Release(it, authorship) => Edit::Release(wire::SecretRelease {
+                version: it.version,
+                replaces: it.replaces,
+                origin: Some(authorship_to_wire(authorship)),
+            }),
         }),
     }
 }
@@ -31,6 +39,14 @@ pub(super) fn from_wire(edit: wire::SecretEdit) -> Result<(SecretId, SecretEdit)
     let edit = match edit.edit.ok_or(CommandError::Kind)? {
         Edit::Put(version) => SecretEdit::Put(version_from_wire(version)?),
         Edit::Copy(secret) => SecretEdit::Copy(secret_from_wire(secret)?),
+        Edit::Release(it) if it.version == 0 => return Err(INVALID_SECRET),
+        Edit::Release(it) => {
+            let authorship = authorship_from_wire(it.origin)?;
+            SecretEdit::Release(
+                Rotation::new(&id, it.version, it.replaces, authorship.history_max),
+                authorship,
+            )
+        }
         Edit::Remove(_) => SecretEdit::Remove,
         Edit::Export(key) => SecretEdit::Export(key_from_wire(Some(key))?),
     };
@@ -56,6 +72,7 @@ fn secret_to_wire(secret: &Secret) -> wire::Secret {
     wire::Secret {
         versions: secret.versions.iter().map(version_to_wire).collect(),
         released: secret.released,
+        reverted: secret.reverted,
     }
 }
 
@@ -67,6 +84,7 @@ fn secret_from_wire(secret: wire::Secret) -> Result<Secret, CommandError> {
             .map(version_from_wire)
             .collect::<Result<_, _>>()?,
         released: secret.released,
+        reverted: secret.reverted,
     };
     let is_valid = secret.versions.len() <= VERSIONS_MAX
         && secret

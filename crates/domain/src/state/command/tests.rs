@@ -121,6 +121,7 @@ fn secret_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
     let secret = Secret {
         versions: vec![version.clone()],
         released: 3,
+        reverted: 0,
     };
     let edit = |edit| Command::Secret(Box::new((SecretId::new(&NamespaceId::new("dev"), "db"), edit)));
     let pins = [
@@ -192,7 +193,22 @@ fn level_6_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
     };
     let put = Command::ConfigPut(Box::new(Publish::new(key.clone(), "x", Authorship::default())));
     let edit = |edit| Command::Follow(Box::new(edit));
+    let secret = SecretId::new(&key.namespace_id(), "db");
+    let rotation = crate::secret::Rotation::new(&secret, 2, Some(3), 0);
+    let open = crate::proposal::Edit::Open {
+        reason: "r".into(),
+        rules: None,
+        time: None,
+        subject: None,
+    };
+    let proposal = ProposalEdit {
+        rotation: Some(rotation.clone()),
+        ..open.into()
+    };
+    let release = SecretEdit::Release(rotation, Authorship::default());
     vec![
+        ("level-6-rotation", Command::Secret(Box::new((secret, release)))),
+        ("level-6-proposed-rotation", Command::Proposal(Box::new(proposal))),
         ("level-6-put-bases", edit(SyncEdit::PutBases(id, updates))),
         ("level-6-put-registry", edit(SyncEdit::PutRegistry(registry))),
         ("level-6-remove-registry", edit(SyncEdit::RemoveRegistry(id))),

@@ -90,7 +90,8 @@ impl Reader {
             let (mut approvals, mut is_outdated) = (Approvals::for_finished_proposal(&proposal), false);
             if proposal.phase == ProposalStatus::Open {
                 approvals = proposal.current_approvals(&rules, self.approval_context(&directory, now_ms));
-                for one in &proposal.configs {
+                is_outdated = self.is_rotation_outdated(&proposal, now_ms)?;
+                for one in proposal.configs.iter().filter(|_| proposal.rotation.is_none()) {
                     is_outdated = is_outdated || self.is_change_outdated(&proposal, one, &timed)?;
                 }
                 is_outdated |= proposal.rules.as_ref().is_some_and(|wanted| {
@@ -151,12 +152,60 @@ impl Reader {
                 .map_or(0, |resource| resource.revision);
             return Ok(one.resource_revision != Some(revision));
         }
+        if self.deletes_newer_gray_version(proposal, one) || self.keeps_removed_reference(proposal, one)? {
+            return Ok(true);
+        }
         let live = self.current_version(one);
         let is_awaited = |(_, before): (u64, &ProposedChange)| before.base_version_matches(live.as_ref());
         Ok(!one.base_version_matches(live.as_ref())
             && !self
                 .earlier_scheduled_changes(proposal, one, timed)
                 .any(is_awaited))
+    }
+
+    /// Whether a proposed deletion would also delete a gray version that was started after the proposal.
+    pub(in crate::state) fn deletes_newer_gray_version(
+        &self,
+        proposal: &Proposal,
+        one: &ProposedChange,
+    ) -> bool {
+        let is_named = |name: &str| {
+            proposal
+                .configs
+                .iter()
+                .any(|it| it.gray_name == name && it.key() == one.key())
+        };
+        let first_id = crate::state::first_id_for_log_index(raft::Index(proposal.id));
+        one.deletes_config()
+            && self.has_feature(Feature::GrayRemoval)
+            && self.get(&one.key()).is_some()
+            && self
+                .gray_versions(&one.key())
+                .as_slice()
+                .iter()
+                .any(|it| it.id.0 > first_id && !is_named(&it.name))
+    }
+
+    /// Whether a proposed change relies on a reference to a secret that the config no longer has.
+    fn keeps_removed_reference(&self, proposal: &Proposal, one: &ProposedChange) -> Result<bool, ReadError> {
+        let stored = self.all_versions(&one.key());
+        if one.secret_versions.names().all(|name| stored.pins_secret(name)) {
+            return Ok(false);
+        }
+        let steps = self.proposal_contents(proposal.id)?;
+        let mut requests = steps
+            .iter()
+            .filter(|it| *it.key() == one.key())
+            .flat_map(BatchStep::pin_requests);
+        Ok(requests
+            .any(|it| it.version == crate::secret::PinnedVersion::Current && !stored.pins_secret(&it.name)))
+    }
+
+    /// The configs, prompt or skill that an edit proposes to change.
+    pub fn proposed_changes(&self, edit: &ProposalEdit) -> Vec<ProposedChange> {
+        edit.rotation
+            .as_ref()
+            .map_or_else(|| edit.proposed_changes(), |it| self.rotation_changes(it))
     }
 
     /// Returns the earlier scheduled changes that a change builds on, with their proposal IDs, earliest
@@ -167,11 +216,16 @@ impl Reader {
         one: &'a ProposedChange,
         timed: &'a [Proposal],
     ) -> impl Iterator<Item = (u64, &'a ProposedChange)> + use<'a> {
-        let has_checks = self.has_feature(Feature::ProposalChecks);
+        let has_checks = self.has_feature(Feature::ProposalChecks) && proposal.rotation.is_none();
         let before = timed
             .iter()
             .filter(move |other| has_checks && other.is_scheduled_earlier(proposal));
-        let changes = before.flat_map(|other| other.configs.iter().map(move |change| (other.id, change)));
+        let changes = before.flat_map(|other| {
+            other
+                .scheduled_contents()
+                .iter()
+                .map(move |change| (other.id, change))
+        });
         changes.filter(move |(_, change)| one.depends_on_change(change))
     }
 
@@ -185,6 +239,24 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn contents_for_review(&self, proposal: &Proposal) -> Result<Vec<ProposedContent>, ReadError> {
+        if let Some(rotation) = &proposal.rotation {
+            let review = |one: &ProposedChange| {
+                let stored = self
+                    .all_versions(&one.key())
+                    .iter()
+                    .find(|it| it.gray_name() == one.gray_name)?;
+                let (step, live) = (
+                    rotation.step(&stored, &Default::default()),
+                    self.current_version(one),
+                );
+                Some(ProposedContent::from_config_change(
+                    one,
+                    step_publish_request(&step),
+                    live.as_ref(),
+                ))
+            };
+            return Ok(proposal.configs.iter().map_while(review).collect());
+        }
         let Some(row) = self
             .tables
             .get(rows::PROPOSAL_CONTENTS, &rows::key(proposal.id))?
@@ -292,8 +364,21 @@ impl Reader {
                 warnings.push(Warning::PermissionsExpire);
             }
             let timed = self.scheduled_proposals()?;
-            let earlier = proposal
-                .configs
+            let own = proposal.scheduled_contents();
+            let is_replaced_by = |later: &&Proposal| {
+                proposal.id != later.id
+                    && proposal.is_scheduled_earlier(later)
+                    && later.revision < proposal.revision
+                    && !own.is_empty()
+                    && proposal.has_common_target(later.scheduled_contents())
+            };
+            warnings.extend(
+                timed
+                    .iter()
+                    .filter(is_replaced_by)
+                    .map(|it| Warning::ReplacedBy(it.id)),
+            );
+            let earlier = own
                 .iter()
                 .filter_map(|one| self.earlier_scheduled_changes(proposal, one, &timed).last());
             let ids: BTreeSet<_> = earlier.map(|(id, _)| id).collect();
@@ -310,7 +395,7 @@ impl Reader {
         let (directory, index, configs) = (
             self.access_directory(),
             self.applied_index().0 + 1,
-            change.proposed_changes(),
+            self.proposed_changes(&change),
         );
         let who = Actor {
             name: &author.user,
@@ -344,6 +429,7 @@ impl Reader {
             ),
             _ => return Ok(Vec::new()),
         };
+        proposal.rotation = change.rotation;
         proposal.add_editor(who);
         proposal.revise(index, time, who);
         let shown = self.proposal_views(vec![proposal], author.now_ms)?;

@@ -52,19 +52,27 @@ impl Reader {
             )
             .err()
         };
+        let implied = |steps| match self.has_feature(crate::state::Feature::GrayRemoval) {
+            true => batch::implied_gray_removals(steps, |key| self.all_versions(key)),
+            false => Vec::new(),
+        };
         match command {
             Command::ConfigPut(publish) => {
                 let step = BatchStep::publish((**publish).clone(), BatchStepPrecondition::Any);
                 decide(&[step]).map(|(_, reason)| match reason {
                     BatchStepError::Gray(error) => Outcome::GrayRefused(error),
                     BatchStepError::Secret(error) => Outcome::SecretRefused(error),
-                    BatchStepError::PreconditionFailed => Outcome::CasMismatch,
+                    BatchStepError::PreconditionFailed | BatchStepError::TooLarge => Outcome::CasMismatch,
                 })
             }
-            Command::ConfigBatch(steps) => decide(steps).map(|(position, reason)| Outcome::BatchRefused {
-                position: u32::try_from(position).unwrap_or(u32::MAX),
-                reason,
-            }),
+            Command::ConfigBatch(steps) => {
+                decide(&[&steps[..], &implied(steps)].concat()).map(|(position, reason)| {
+                    Outcome::BatchRefused {
+                        position: u32::try_from(position).unwrap_or(u32::MAX),
+                        reason,
+                    }
+                })
+            }
             _ => None,
         }
     }

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{ReadError, Reader};
-use crate::config::SelectedVersion;
-use crate::proposal::ProposalStatus;
-use crate::secret::{SecretId, Secrets};
+use crate::config::batch::BatchStep;
+use crate::config::{Authorship, SelectedVersion};
+use crate::proposal::{Proposal, ProposalStatus, ProposedChange};
+use crate::secret::{Rotation, SecretError, SecretId, Secrets};
 
 impl Reader {
     /// All secrets, from memory. A change of a secret is visible before any config that pins it.
@@ -37,6 +38,94 @@ impl Reader {
         versions
     }
 
+    /// Checks that a rotation can take effect.
+    ///
+    /// # Errors
+    /// A newer one has taken effect, or the version no longer exists.
+    pub fn check_rotation(&self, rotation: &Rotation) -> Result<(), SecretError> {
+        let secrets = self.secrets();
+        match secrets
+            .get(&rotation.secret())
+            .and_then(|it| it.version(rotation.version))
+        {
+            _ if rotation.is_superseded(&secrets) => Err(SecretError::Superseded),
+            None if rotation.version != 0 => Err(SecretError::Missing),
+            _ => Ok(()),
+        }
+    }
+
+    /// The changes that a rotation would make now.
+    pub fn rotation_steps(&self, rotation: &Rotation, authorship: &Authorship) -> Vec<BatchStep> {
+        let mut users = self.versions_using_secret(&rotation.secret());
+        users.retain(|it| it.pins().get(&rotation.name) != Some(rotation.version));
+        users.iter().map(|it| rotation.step(it, authorship)).collect()
+    }
+
+    /// Like [`Reader::rotation_steps`], without the contents.
+    pub fn rotation_changes(&self, rotation: &Rotation) -> Vec<ProposedChange> {
+        self.rotation_steps(rotation, &Authorship::default())
+            .iter()
+            .map(ProposedChange::from_batch_step)
+            .collect()
+    }
+
+    /// The rotation that an open proposal stores as copies of configs, as feature level 5 does.
+    pub(in crate::state) fn copied_rotation(
+        &self,
+        proposal: &Proposal,
+    ) -> Result<Option<Rotation>, ReadError> {
+        let pins = proposal
+            .configs
+            .iter()
+            .any(|it| it.secret_versions.iter().any(|(_, version)| version > 0));
+        if proposal.phase != ProposalStatus::Open || proposal.rotation.is_some() || !pins {
+            return Ok(None);
+        }
+        Ok(Rotation::from_copies(
+            &self.proposal_contents(proposal.id)?,
+            proposal.opened_ms,
+            &self.secrets(),
+        ))
+    }
+
+    /// Whether a proposal is a rotation that must not take effect.
+    ///
+    /// # Errors
+    /// The proposal cannot be read.
+    pub fn is_rotation_outdated(&self, proposal: &Proposal, now_ms: i64) -> Result<bool, ReadError> {
+        if let Some(rotation) = &proposal.rotation {
+            let (rules, directory) = (self.approval_rules(), self.access_directory());
+            let people = self.approval_context(&directory, now_ms);
+            return Ok(self.check_rotation(rotation).is_err()
+                || proposal.misses_approvals_for(self.rotation_changes(rotation), &rules, people));
+        }
+        Ok(self.copied_rotation(proposal)?.is_some_and(|rotation| {
+            let is_copied = |it: &ProposedChange| proposal.has_common_target(std::slice::from_ref(it));
+            rotation.is_superseded(&self.secrets())
+                || proposal
+                    .configs
+                    .iter()
+                    .any(|it| it.old_md5 != it.new_md5 || it.after != 0)
+                || !self.rotation_changes(&rotation).iter().all(is_copied)
+        }))
+    }
+
+    /// The IDs of the scheduled rotations that are outdated or have failed.
+    ///
+    /// # Errors
+    /// The proposals cannot be read.
+    pub fn blocked_rotations(&self, now_ms: i64) -> Result<Vec<u64>, ReadError> {
+        let mut found = Vec::new();
+        for id in self.proposal_index().timed_rotations() {
+            if let Some(it) = self.proposal(id)?
+                && (!it.error.is_empty() || self.is_rotation_outdated(&it, now_ms)?)
+            {
+                found.push(id);
+            }
+        }
+        Ok(found)
+    }
+
     /// Whether a config, a gray version or an open proposal refers to a secret.
     ///
     /// # Errors
@@ -64,9 +153,6 @@ impl Reader {
             .proposals()?
             .into_iter()
             .filter(|proposal| proposal.phase == ProposalStatus::Open);
-        Ok(open
-            .flat_map(|proposal| proposal.configs)
-            .filter_map(|change| change.secret_version(id))
-            .collect())
+        Ok(open.flat_map(|proposal| proposal.secret_versions(id)).collect())
     }
 }

@@ -1,0 +1,105 @@
+//! A rotation as its intent: "release this version of this secret". It holds no content, so it cannot revert any.
+
+use serde::{Deserialize, Serialize};
+
+use super::{PinRequest, PinnedVersion, SecretId, Secrets};
+use crate::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
+use crate::config::{Authorship, SelectedVersion};
+use crate::model::NamespaceId;
+
+/// The release of one version of a secret to all configs that use it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct Rotation {
+    /// Namespace of the secret; `public` for the default one.
+    pub namespace_id: String,
+    /// Name of the secret.
+    pub name: String,
+    /// The version to release; 0 in the dry run for a new value.
+    pub version: u64,
+    /// For an undo: the version that it reverts.
+    pub replaces: Option<u64>,
+    /// Number of history rows to keep for each config.
+    pub history_max: u32,
+}
+
+impl Rotation {
+    /// Describes a rotation or, with `replaces`, its undo.
+    pub fn new(id: &SecretId, version: u64, replaces: Option<u64>, history_max: u32) -> Rotation {
+        Rotation {
+            namespace_id: id.namespace.as_public_str().to_owned(),
+            name: id.name.clone(),
+            version,
+            replaces,
+            history_max,
+        }
+    }
+
+    /// Recognizes a proposal of feature level 5, which stores a rotation as copies of its configs.
+    pub fn from_copies(steps: &[BatchStep], opened_ms: i64, secrets: &Secrets) -> Option<Rotation> {
+        let mut all = steps.iter().map(|step| {
+            let BatchStepOperation::Publish(publish) = &step.change else {
+                return None;
+            };
+            let mut pinned = publish
+                .secrets
+                .iter()
+                .filter(|it| it.version != PinnedVersion::Current);
+            let (request, keeps_content) = (
+                pinned.next()?,
+                step.expected == BatchStepPrecondition::Content(publish.md5),
+            );
+            let version = request
+                .version
+                .number()
+                .filter(|_| keeps_content && pinned.next().is_none())?;
+            let id = SecretId::new(&publish.key.namespace_id(), &request.name);
+            Some(Rotation::new(&id, version, None, publish.authorship.history_max))
+        });
+        let mut rotation = all
+            .next()?
+            .filter(|first| all.all(|it| it.as_ref() == Some(first)))?;
+        // Only an undo proposes a version that is already older than the released one.
+        let secret = secrets.get(&rotation.secret())?;
+        let released = secret.version(secret.released)?;
+        rotation.replaces = (rotation.version < released.number && released.created_ms < opened_ms)
+            .then_some(released.number);
+        Some(rotation)
+    }
+
+    /// The rotated secret.
+    pub fn secret(&self) -> SecretId {
+        SecretId::new(&NamespaceId::new(&self.namespace_id), &self.name)
+    }
+
+    /// Whether a newer rotation has taken effect.
+    pub fn is_superseded(&self, secrets: &Secrets) -> bool {
+        secrets
+            .get(&self.secret())
+            .is_some_and(|secret| match self.replaces {
+                Some(replaced) => replaced != secret.released,
+                None => {
+                    self.version != 0 && (self.version < secret.released || self.version <= secret.reverted)
+                }
+            })
+    }
+
+    /// The change of one config version.
+    pub fn step(&self, user: &SelectedVersion, authorship: &Authorship) -> BatchStep {
+        let secrets = PinRequest::for_pins(user.pins(), |name, _| {
+            match name == self.name && self.version != 0 {
+                true => PinnedVersion::Exact(self.version),
+                false => PinnedVersion::Current,
+            }
+        });
+        BatchStep::republish(
+            user,
+            secrets,
+            Authorship {
+                history_max: self.history_max,
+                ..authorship.clone()
+            },
+        )
+    }
+}
