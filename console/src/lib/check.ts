@@ -3,6 +3,7 @@
 import { parse as parseToml } from 'smol-toml';
 import { type Document, isScalar, parseAllDocuments, visit } from 'yaml';
 import type { SyntaxIssue } from './checker';
+import { reindentJson, reindentYaml } from './reindent';
 
 const lineAt = (text: string, offset: number): number => text.slice(0, offset).split('\n').length;
 
@@ -67,8 +68,19 @@ export function formatted(type: string, text: string): string | null {
   if (findSyntaxIssue(type, text) !== null) return null;
   // Formatting would drop the comments.
   if (type === 'json' && withoutComments(text) !== text) return null;
-  if (type === 'json') return `${JSON.stringify(JSON.parse(text), null, 2)}\n`;
+  if (type === 'json') return reindentJson(text);
   if (type !== 'yaml') return null;
-  // Long lines stay whole, so that a search for an address finds it.
-  return parse(text).map(document => document.toString({ lineWidth: 0 })).join('');
+  // Indentation has a meaning, so unusual constructs can change with it.
+  const result = reindentYaml(text);
+  return outline(result) === outline(text) ? result : null;
+}
+
+/** The scalars and errors of a text, with their nesting. */
+function outline(text: string): string {
+  const found: unknown[] = [];
+  for (const document of parse(text)) {
+    found.push(document.errors.length);
+    visit(document, { Node: (key, node, path) => void found.push(key, path.length, isScalar(node) && node.source) });
+  }
+  return JSON.stringify(found);
 }

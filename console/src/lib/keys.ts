@@ -1,7 +1,7 @@
 // Texts of configs as keys with values, so that two environments are compared by what applications read.
 
 import { parse as parseToml } from 'smol-toml';
-import { type Document, parseAllDocuments } from 'yaml';
+import { type Document, isAlias, isMap, isScalar, isSeq, parseAllDocuments } from 'yaml';
 
 /** Larger texts are compared as a whole. */
 const CHARACTERS_MAX = 200_000;
@@ -19,28 +19,61 @@ export const formatOf = (type: string | null, dataId: string): string => (type &
 
 export interface Entry {
   value: string;
-  /** Number of its document, from 0. */
-  document: number;
-  /** The path within the document. */
-  path: (string | number)[];
+  /** The value as it is written. Parsers disagree on what `010` and `"010"` mean, so only equal text is an equal value. */
+  source: string;
 }
+
+/** The key for a name in a document, counted from 0. */
+export const keyIn = (document: number, name: string): string => (document > 0 ? `${name} (${document + 1})` : name);
+
+export const documentOf = (key: string): number => Number(/ \((\d+)\)$/.exec(key)?.[1] ?? 1) - 1;
 
 const shown = (value: unknown): string =>
   typeof value === 'string' ? value : value instanceof Date ? value.toISOString() : typeof value === 'bigint' || typeof value === 'number' ? String(value) : JSON.stringify(value);
 
-function flatten(value: unknown, name: string, entry: Omit<Entry, 'value'>, into: Map<string, Entry>): void {
-  const isList = Array.isArray(value);
+function flattenToml(value: unknown, name: string, into: Map<string, Entry>): void {
   if (value === null || typeof value !== 'object' || value instanceof Date || Object.keys(value).length === 0) {
-    into.set(entry.document > 0 ? `${name} (${entry.document + 1})` : name, { ...entry, value: shown(value) });
+    into.set(name, { value: shown(value), source: `${typeof value} ${shown(value)}` });
     return;
   }
-  for (const [part, inner] of Object.entries(value)) {
-    flatten(inner, isList ? `${name}[${part}]` : name ? `${name}.${part}` : part, { ...entry, path: [...entry.path, isList ? Number(part) : part] }, into);
-  }
+  for (const [part, inner] of Object.entries(value)) flattenToml(inner, Array.isArray(value) ? `${name}[${part}]` : childName(name, part), into);
 }
 
-/** JSON uses this parser too, which preserves large numbers and reports value positions. */
-export const documentsOf = (text: string): Document[] => [...parseAllDocuments(text, { logLevel: 'silent', uniqueKeys: false, prettyErrors: false, intAsBigInt: true })];
+export const childName = (name: string, key: unknown): string => (name ? `${name}.` : '') + String(isScalar(key) ? key.value : key);
+
+/** Aliases can multiply a small text. */
+const NODES_MAX = 200_000;
+
+function flattenYaml(text: string, document: Document, add: (name: string, entry: Entry) => void): void {
+  let count = 0;
+  const resolved = (node: unknown): unknown => {
+    count += isAlias(node) ? 100 : 1;
+    const found = isAlias(node) ? node.resolve(document) : node;
+    if (count > NODES_MAX || found === undefined) throw new Error('invalid aliases');
+    return found;
+  };
+  const childrenOf = (node: unknown): [unknown, unknown][] => {
+    if (isSeq(node)) return node.items.toReversed().flatMap(one => childrenOf(resolved(one)));
+    const pairs = isMap(node) ? node.items.map(({ key, value }): [unknown, unknown] => [isScalar(key) ? key.value : key, value]) : [];
+    return [...new Map([...pairs.flatMap(([key, value]) => (key === '<<' ? childrenOf(resolved(value)) : [])), ...pairs.filter(([key]) => key !== '<<')])];
+  };
+  const walk = (node: unknown, name: string): void => {
+    if (isMap(node) && node.items.length > 0) for (const [key, value] of childrenOf(node)) walk(resolved(value), childName(name, key));
+    else if (isSeq(node) && node.items.length > 0) node.items.forEach((one, at) => walk(resolved(one), `${name}[${at}]`));
+    else if (isScalar(node)) {
+      const [value, raw] = [String(node.source), text.slice(node.range![0], node.range![1])];
+      // The indentation of a value with several lines depends on its place.
+      if (name || raw) add(name, { value, source: (node.tag ?? '') + (raw.includes('\n') ? raw[0] + value : raw) });
+    } else if (name) {
+      const value = isMap(node) ? '{}' : isSeq(node) ? '[]' : '';
+      add(name, { value, source: value });
+    }
+  };
+  walk(document.contents, '');
+}
+
+/** JSON uses this parser too, because it reports positions. It converts no scalar. */
+export const documentsOf = (text: string): Document[] => [...parseAllDocuments(text, { logLevel: 'silent', uniqueKeys: false, prettyErrors: false, schema: 'failsafe' })];
 
 /** A line of properties with those that continue it. Comments and empty lines have no key. */
 export interface Property {
@@ -54,11 +87,13 @@ const HEAD = /^[ \t]*((?:\\.|[^\s\\:=])+)[ \t]*[=:]?[ \t]*/;
 
 export function propertiesOf(text: string): Property[] {
   const all: Property[] = [];
-  let goesOn = false;
+  let [goesOn, document] = [false, 0];
   for (const line of text.split('\n')) {
     const [head, key] = goesOn || /^\s*[#!]/.test(line) ? [] : (HEAD.exec(line) ?? []);
+    // Spring Boot's separator of documents.
+    if (!goesOn && /^[#!]---\s*$/.test(line)) document += 1;
     if (goesOn) all.at(-1)!.text += `\n${line}`;
-    else all.push({ text: line, key, head });
+    else all.push({ text: line, key: key && keyIn(document, key), head });
     goesOn = all.at(-1)!.key !== undefined && /(?<!\\)(\\\\)*\\\r?$/.test(line);
   }
   return all;
@@ -71,16 +106,14 @@ export function entriesOf(type: string, text: string): Map<string, Entry> | null
   try {
     if (type === 'properties') {
       for (const { text: line, key, head = '' } of propertiesOf(text)) {
-        if (key !== undefined) entries.set(key, { value: line.slice(head.length).replace(/\\\r?\n[ \t]*|\r$/g, ''), document: 0, path: [key] });
+        const source = line.slice(head.length).replace(/\r$/gm, '');
+        if (key !== undefined) entries.set(key, { value: source.replace(/\\\n[ \t]*/g, ''), source });
       }
-    } else if (type === 'toml') flatten(parseToml(text), '', { document: 0, path: [] }, entries);
+    } else if (type === 'toml') flattenToml(parseToml(text, { integersAsBigInt: true }), '', entries);
     else if (type === 'yaml' || type === 'json') {
       const documents = documentsOf(text);
       if (documents.length === 0 || documents.some(one => one.errors.length > 0)) return null;
-      documents.forEach((one, document) => {
-        const value: unknown = one.toJS({ maxAliasCount: 100 });
-        if (value !== null) flatten(value, '', { document, path: [] }, entries);
-      });
+      documents.forEach((one, at) => flattenYaml(text, one, (name, entry) => entries.set(keyIn(at, name), entry)));
     } else return null;
     return entries.has('') ? null : entries;
   } catch {

@@ -12,9 +12,9 @@ test.each([
   ['the key is spelled otherwise', 'a.yaml', 'db.url: test\nnew: 1\n', 'db:\n  url: prod\n', 'db.url: prod\nnew: 1\n'],
   ['it stands in a second document', 'a.yaml', 'a: 2\nb: 1\n---\ndb.url: test\n', 'a: 1\n---\ndb.url: prod\n', 'a: 2\nb: 1\n---\ndb.url: prod\n'],
   ['only the last digit of a long number differs', 'a.json', '{"db":{"url":"test"},"n":9007199254740993}', '{"db":{"url":"prod"},"n":9007199254740992}', '{"db":{"url":"prod"},"n":9007199254740993}'],
-  ['JSON gets a key', 'a.json', '{\n  "new": 1\n}\n', '{"db":{"url":"prod"}}', '{\n  "new": 1,\n  "db": {\n    "url": "prod"\n  }\n}\n'],
+  ['JSON gets a key', 'a.json', '{\n  "new": 1\n}\n', '{"db":{"url":"prod"}}', '{\n  "new": 1,\n  "db": {"url":"prod"}\n}\n'],
   ['the texts are TOML', 'a.toml', 'new = 1\n[db]\nurl = "test" # where\n', "[db]\nurl = 'prod'\n", "new = 1\n[db]\nurl = 'prod' # where\n"],
-  ['the texts are properties', 'a.properties', 'a = 1\\\n  2\nnew=2\ndb.url=test', '# x\r\na : 0\r\nold=1\r\ndb.url=prod\r\n', '# x\r\na : 1\\\n  2\r\ndb.url=prod\r\nnew=2\r\n'],
+  ['the texts are properties', 'a.properties', 'a = 1\\\n  2\nnew=2\ndb.url=test', '# x\r\na : 0\r\nold=1\r\ndb.url=prod\r\n', 'a = 1\\\n  2\nnew=2\ndb.url=prod'],
 ])('a key that may differ keeps its value: %s', (_, dataId, source, target, wanted) => {
   const { text, kept } = bring(dataId, source, target);
   expect([text, kept.length]).toEqual([wanted, 1]);
@@ -22,8 +22,8 @@ test.each([
 
 test('lists of different lengths keep their items', () => {
   const keys = ['hosts[0]', 'hosts[1]', 'hosts[2]'];
-  expect(bring('a.yaml', 'hosts:\n  - t\nnew: 1\n', 'hosts: [a, b, c]\n', keys).text).toBe('hosts:\n  - a\n  - b\n  - c\nnew: 1\n');
-  expect(bring('a.yaml', 'hosts:\n  - a\n  - b\n  - c\nnew: 1\n', 'hosts: [p]\n', keys).text).toBe('hosts:\n  - p\nnew: 1\n');
+  expect(bring('a.yaml', 'hosts:\n  - t\nnew: 1\n', 'hosts: [a, b, c]\n', keys).text).toBe('hosts: [a, b, c]\nnew: 1\n');
+  expect(bring('a.yaml', 'hosts:\n  - a\n  - b\n  - c\nnew: 1\n', 'hosts: [p]\n', keys).text).toBe('hosts: [p]\nnew: 1\n');
 });
 
 test('content without environment-specific keys is promoted unchanged', () => {
@@ -35,4 +35,24 @@ test('content without environment-specific keys is promoted unchanged', () => {
 test('promotion returns no content if a value cannot be preserved', () => {
   const cases = [['a.yaml', 'db: [', 'db.url: prod'], ['a.yaml', 'db: off', 'db:\n  url: prod'], ['a.xml', '<db><url>test</url></db>', '<db><url>prod</url></db>']] as const;
   for (const [dataId, source, target] of cases) expect(bring(dataId, source, target), source).toEqual({ text: null, kept: ['db.url'], copied: [] });
+});
+
+const routes = (stage: string, ...ids: string[]) => `routes:\n${ids.map(id => `  - id: ${id}\n    uri: ${id}-${id === 'new' ? 'test' : stage}\n`).join('')}`;
+
+test('list items are matched by identity, and a marked position that moves is reported', () => {
+  const [source, target] = [routes('test', 'new', 'pay', 'order'), routes('prod', 'order', 'pay')];
+  expect(bring('a.yaml', source, target, ['routes[*].uri'])).toMatchObject({ text: routes('prod', 'new', 'pay', 'order'), copied: ['routes[0].uri'] });
+  expect(bring('a.yaml', source, target, ['routes[0].uri', 'routes[1].uri']).text).toBeNull();
+  expect(bring('a.yaml', routes('test', 'order', 'renamed'), target, ['routes[*].uri']).text).toBeNull();
+});
+
+test('documents are matched by their profile', () => {
+  const text = (stage: string, ...profiles: string[]) => profiles.map(one => `spring.config.activate.on-profile: ${one}\ndb.url: ${one}-${stage}\n`).join('---\n');
+  expect(bring('a.yaml', text('test', 'b', 'a'), text('prod', 'a', 'b')).text).toBe(text('prod', 'b', 'a'));
+  expect(bring('a.yaml', text('test', 'c', 'a'), text('prod', 'a', 'b')).text).toBeNull();
+});
+
+test('a value that is shared through an anchor changes no other key', () => {
+  expect(bring('a.yaml', 'db:\n  url: &u test\nother: *u\n', 'db:\n  url: &u prod\nother: *u\n').text).toBeNull();
+  expect(bring('a.yaml', 'base: &b {url: test}\ndb: {<<: *b}\n', 'base: &b {url: prod}\ndb: {<<: *b}\n').text).toBeNull();
 });

@@ -28,6 +28,8 @@ export interface Proposal {
   configs: Proposed[];
   /** Set if it changes rules instead of configs. */
   rules: { namespaceId: string; rules: Rule[] } | null;
+  /** Set if it releases a version of a secret. `configs` then has only those that this user may read. */
+  rotation?: { namespaceId: string; name: string; version: number };
   /** The rules that there were when it was opened. */
   oldRules: Rule[];
   /** Users who wrote a part of it. They cannot approve it. */
@@ -148,9 +150,10 @@ export const waitingFor = (all: readonly Proposal[], user: string | null, read: 
   all.filter(one => (one.phase === 'rejected' ? one.author === user && one.endedBy !== user && !isEmergencyPublished(one) && nowMs - one.endedMs < TOLD_MS && !read.includes(one.id) && !successorOf(one, all) : waitsFor(one, user)));
 
 /** The distinct names that a proposal changes. Backing configs use the name of their MCP server or agent. */
-export function namesOf({ configs }: Proposal): string[] {
+export function namesOf({ configs, rotation }: Proposal): string[] {
+  if (rotation && configs.length === 0) return [rotation.name];
   const once = new Map(configs.map(one => [JSON.stringify([one.namespaceId, one.subject ?? [one.groupName, one.dataId]]), one]));
   return [...once.values()].map(one => one.subject ?? one.dataId);
 }
 
-export const namespacesOf = ({ configs, rules }: Proposal): string[] => (rules ? [rules.namespaceId] : [...new Set(configs.map(one => one.namespaceId))]);
+export const namespacesOf = ({ configs, rules, rotation }: Proposal): string[] => [...new Set([rules, rotation, ...configs].flatMap(one => one?.namespaceId ?? []))];

@@ -3,9 +3,9 @@
 import type { Attributes } from '../api';
 import type { AttributeChange } from './release';
 
-export const REFERENCE = /\$\{rnacos\.secret\.([\w.-]{1,128})\}/g;
+export const REFERENCE = /\$\{rnacos\.secret\.([\w.-]{1,128})(?:\|(?:json|properties|xml))?\}/g;
 
-export const referenceTo = (name: string): string => `\${rnacos.secret.${name}}`;
+export const referenceTo = (name: string, escape?: string): string => `\${rnacos.secret.${name}${escape ? `|${escape}` : ''}}`;
 
 export const referencedNames = (content: string): string[] => [...content.matchAll(REFERENCE)].map(found => found[1]!);
 

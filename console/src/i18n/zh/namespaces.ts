@@ -13,7 +13,7 @@ export const namespaces: Record<string, string> = {
   '{{count}} configs are identical in all selected namespaces.': '{{count}} 个配置在各处都相同。',
   'Clear selection': '取消选择',
   'Promote {{count}} configs from {{from}} to {{to}}?': '将 {{from}} 的 {{count}} 个配置发布到 {{to}}？',
-  'These keys are environment-specific, but new configs get the values from {{from}}:': '以下配置项为环境专属，但新建的配置会沿用 {{from}} 的值：',
+  'These keys are environment-specific, but new configs and list items get the values from {{from}}:': '以下配置项为环境专属，但新建的配置和列表项会沿用 {{from}} 的值：',
   'These configs are skipped because their environment-specific keys cannot be preserved:': '以下配置无法保留环境专属配置项，因此不会发布：',
   'Publish anyway, with the values from {{from}}': '仍然发布，并使用 {{from}} 的值',
   '{{count}} configs are unchanged and will be skipped.': '{{count}} 个配置不会有变化，已跳过。',
@@ -106,4 +106,7 @@ export const namespaces: Record<string, string> = {
   'The namespace {{name}} has the ID “{{id}}”, and its clients do not see what is on this page.': '命名空间 {{name}} 的 ID 是“{{id}}”，其客户端看不到本页的内容。',
   'Only clients that use exactly this ID see what is on this page.': '只有使用此 ID 的客户端才能看到本页的内容。',
   'Open in {{id}}': '在 {{id}} 中打开',
+  'All other values in {{to}} are overwritten.': '{{to}} 中的其他值都会被覆盖。',
+  'These environment-specific keys match nothing here:': '以下环境专属配置项在这些配置中没有匹配项：',
+  'List items are matched by their id or name. Mark a key for all items, as in routes[*].uri.': '列表项按 id 或 name 匹配。请为所有列表项标记该键，例如 routes[*].uri。',
 };

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { normalizeLineEndings, restoreLineEndings } from '../ends';
 import { referenceTo } from '../references';
 import { masked, withMasks } from '../secrets';
-import { passwordsIn, suggestName } from './convert';
+import { passwordsIn, suggestName, unescaped } from './convert';
 
 const REFERENCE = referenceTo('db-password');
 
@@ -44,4 +44,10 @@ test('equal passwords are converted together, and no key reveals a password', ()
 test('the suggested name is valid and unused', () => {
   expect(suggestName('shop:a.yaml', 'db.password', [])).toBe('shop-a-db.password');
   expect(suggestName('shop.yaml', 'token', ['shop-token', 'shop-token-2'])).toBe('shop-token-3');
+});
+
+test('a password with escapes is stored as applications read it', () => {
+  const found = CASES.map(([type, content]) => unescaped(content, type, passwordsIn(content, type)[0]!));
+  expect(found.flatMap(one => (one ? [`${one.escape} ${one.value}`] : []))).toEqual(['json hu"sh\n', 'json hush$&', 'properties hu:sh', 'xml hu&sh']);
+  expect(passwordsIn(`password: "${referenceTo('db', 'json')}"`, 'yaml')).toEqual([]);
 });

@@ -3,7 +3,7 @@
 import { type Span, secretsIn } from '../secrets';
 
 export interface Password {
-  /** Exactly the characters that the reference replaces, with their escapes, because the server inserts a value unchanged. */
+  /** Exactly the characters that the reference replaces, with their escapes. */
   value: string;
   /** The last word before its first occurrence. */
   key: string;
@@ -28,6 +28,24 @@ export function passwordsIn(content: string, type: string): Password[] {
     previous = span;
   }
   return [...byValue.values()];
+}
+
+const ENTITIES: Partial<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
+const CONTROLS: Partial<Record<string, string>> = { n: '\n', r: '\r', t: '\t', f: '\f' };
+
+/** For a password with escapes: what applications read, and the escape with which the reference writes it. */
+export function unescaped(content: string, type: string, { value, spans }: Password): { value: string; escape: string } | null {
+  const before = spans.map(({ from }) => content.slice(0, from));
+  const result = (escape: string, plain: string) => (plain === value ? null : { value: plain, escape });
+  if (type === 'properties') {
+    return result(type, value.replace(/\\(?:u([\da-fA-F]{4})|\r?\n[ \t]*|(.))/g, (_, code?: string, char: string = '') => (code ? String.fromCharCode(parseInt(code, 16)) : (CONTROLS[char] ?? char))));
+  }
+  if (type === 'xml' && /^([^&\n\t]|&(amp|lt|gt|quot|apos);)*$/.test(value) && before.every(text => text.lastIndexOf('<![CDATA[') <= text.lastIndexOf(']]>'))) {
+    return result(type, value.replace(/&(\w+);/g, (_, name: string) => ENTITIES[name]!));
+  }
+  const isQuoted = before.every(text => /(^|[:=,[-])\s*"([^"\\]|\\.)*$/.test(text.slice(text.lastIndexOf('\n') + 1)));
+  const isJson = /^([^"\\\p{Cc}]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*$/u.test(value);
+  return ['json', 'yaml', 'toml'].includes(type) && isQuoted && isJson ? result('json', JSON.parse(`"${value}"`) as string) : null;
 }
 
 /** An unused secret name, such as `shop-password` for the key `password` in `shop.yaml`. */

@@ -1,16 +1,17 @@
 // Creating a gray release, editing its rule, and its actions.
 
 import { useQuery } from '@tanstack/react-query';
-import { useDeferredValue, useState } from 'react';
+import { useDeferredValue, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName, GrayVersion } from '../../api';
 import { isAddress, partsOf } from '../../lib/addresses';
 import { loadDraft } from '../../lib/drafts';
-import { restoreLineEndings } from '../../lib/ends';
-import { addressesOf, listenersOf, reach, ruleOf, grayKeyFor } from '../../lib/published';
+import { normalizeLineEndings, restoreLineEndings } from '../../lib/ends';
+import { hasConflictMarkers, merge } from '../../lib/merge';
+import { addressesOf, listenersOf, newest, reach, ruleOf, grayKeyFor } from '../../lib/published';
 import { inList } from '../../lib/punctuation';
 import { type Change, asGray, changeOf } from '../../lib/release';
-import { useSession } from '../../session';
+import { useRefresh, useSession } from '../../session';
 import { Field } from '../../ui/parts';
 import { Release } from '../../ui/release';
 import { UnreachableNodes } from '../clients/silent';
@@ -81,7 +82,18 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
   const { user } = useSession();
   const [draft] = useState(() => loadDraft({ ...name, user, gray: '' }));
   const [usesDraft, setUsesDraft] = useState(true);
-  const content = draft && usesDraft && config ? restoreLineEndings(config.content, draft.text) : undefined;
+  const refresh = useRefresh();
+  // As for any publish, the draft takes in what was published after it began.
+  const merged = useMemo(() => draft && config && merge(draft.text, normalizeLineEndings(draft.base), normalizeLineEndings(config.content), { mine: '', theirs: '' }), [draft, config]);
+  const content = merged && usesDraft && config ? restoreLineEndings(config.content, merged.text) : undefined;
+  const hasConflicts = content !== undefined && (merged!.conflicts > 0 || (hasConflictMarkers(content) && !hasConflictMarkers(draft!.base)));
+  const [wasOutdated, setWasOutdated] = useState(false);
+  const isCurrent = async (): Promise<boolean> => {
+    if ((await newest(name))?.md5 === config?.md5) return true;
+    setWasOutdated(true);
+    await refresh();
+    return false;
+  };
   const rule = useRuleCheck(name, kind, expression);
   const help: Record<string, string> = {
     beta: t('Client IP addresses, separated by commas.'),
@@ -94,7 +106,7 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
   const ofAddresses = kind === 'beta' ? known : undefined;
   const isTaken = known !== undefined && !ofAddresses;
   const change = ofAddresses ? withAddresses(name, ofAddresses, [...addressesOf(ofAddresses), ...partsOf(given)]) : config && asGray(changeOf(name, config, content ?? config.content), wanted);
-  const changes = change && given !== '' && !isTaken ? [change] : [];
+  const changes = change && given !== '' && !isTaken && (ofAddresses || !hasConflicts) ? [change] : [];
   const error = isTaken ? t('A gray release for these clients already exists.') : rule.error;
   return (
     <Release
@@ -104,7 +116,7 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
       asked={given}
       allowed={rights}
       isReady={changes.length > 0}
-      isValid={rule.isFine}
+      isValid={async () => (await rule.isFine()) && (ofAddresses !== undefined || isCurrent())}
       onDone={({ isProposed }) => !isProposed && onDone(wanted.grayName)}
       onClose={onClose}
     >
@@ -125,6 +137,11 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
           <input type="checkbox" checked={usesDraft} onChange={event => setUsesDraft(event.target.checked)} />
           {t('Use my draft as the gray version')}
         </label>
+      )}
+      {!ofAddresses && (hasConflicts || wasOutdated || (content !== undefined && draft?.md5 !== config?.md5)) && (
+        <p className="warn" role="alert">
+          {t('Your draft is based on an outdated version.')} {hasConflicts ? t('Resolve all conflicts first.') : t('The changes were merged. Review the result before you publish.')}
+        </p>
       )}
       {!ofAddresses && content === undefined && <p className="second">{t('The gray version starts as a copy of the stable version.')}</p>}
     </Release>

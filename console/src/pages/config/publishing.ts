@@ -13,7 +13,7 @@ import { useRefresh } from '../../session';
 import { useNotify } from '../../ui/notice';
 import type { Outcome, ReleaseProps, Typed } from '../../ui/release';
 import type { Sent } from './arrived';
-import type { Base, DraftState } from './draft';
+import type { DraftState } from './draft';
 
 /** A version published concurrently by another user. */
 interface Theirs {
@@ -32,6 +32,9 @@ interface State {
 
 const IDLE: State = { busy: false, error: '', sent: null, isUndone: false };
 
+/** For this long, a different published version can be the page's own undo, or a response from before its merge, ms. */
+const REPLACED_MS = 5_000;
+
 type Begin = NonNullable<ReleaseProps<Released>['begin']>;
 
 interface Work {
@@ -47,17 +50,19 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
   const { t } = useTranslation();
   const refresh = useRefresh();
   const notify = useNotify();
-  const [theirs, setTheirs] = useState<Theirs | null>(null);
+  // A restored draft can have unresolved conflicts.
+  const [theirs, setTheirs] = useState<Theirs | null>(() => {
+    const user = hasConflictMarkers(writing.original) ? undefined : /^<{7} (.*)/m.exec(writing.text)?.[1];
+    return user === undefined ? null : { ...writing.base, user };
+  });
   const [state, setState] = useState(IDLE);
   /** The state of the open release dialog. */
   const [asked, setAsked] = useState<{ change: Change; begin: Begin } | null>(null);
   /** The dialog's input from before the conflict. */
   const [typed, setTyped] = useState<Begin>({});
-  const { original, fields } = writing;
+  const { base, original, fields } = writing;
   const syntax = syntaxOf(fields.type, name.dataId, Boolean(source?.encryptedDataKey));
   const published = () => newest(name, gray?.grayName);
-  /** The published content that the draft has taken in, and may replace. */
-  const base: Base = theirs ?? writing.base;
 
   /** A version published after the draft began, unless this page published or merged it. */
   const newer = source && source.md5 !== base.md5 && !theirs && !state.busy && !state.sent ? source : null;
@@ -71,6 +76,17 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
   useEffect(() => {
     if (newer && isUntouched) takeNewer(newer);
   }, [newer, isUntouched]);
+
+  // The result of the last publish or merge is shown only until another version replaces it.
+  const isReplaced = source !== null && source.md5 !== base.md5 && !state.busy && (state.sent !== null || (theirs !== null && !hasConflictMarkers(writing.text)));
+  useEffect(() => {
+    if (!isReplaced) return;
+    const later = setTimeout(() => {
+      setState(IDLE);
+      setTheirs(null);
+    }, REPLACED_MS);
+    return () => clearTimeout(later);
+  }, [isReplaced]);
 
   const readPublished = useEffectEvent(published);
   const warnIfOutdated = useEffectEvent((now: Config | GrayVersion | null) => {
@@ -88,6 +104,7 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
     const user = (now && 'createUser' in now && now.createUser) || t('another user');
     const other: Theirs = { text: now?.content ?? '', md5: now?.md5 ?? '', user };
     setTheirs(other);
+    writing.rebase({ text: other.text, md5: other.md5 });
     writing.write(merge(text, normalizeLineEndings(base.text), normalizeLineEndings(other.text), { mine: t('your draft'), theirs: user }).text);
     onReview(true);
     setState(IDLE);

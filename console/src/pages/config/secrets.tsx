@@ -8,7 +8,7 @@ import { inList } from '../../lib/punctuation';
 import { referenceTo, referencedNames } from '../../lib/references';
 import { changeOf, deniesListeners } from '../../lib/release';
 import { withMasks } from '../../lib/secrets';
-import { passwordsIn, suggestName } from '../../lib/secrets/convert';
+import { passwordsIn, suggestName, unescaped } from '../../lib/secrets/convert';
 import { useRefresh, useRights } from '../../session';
 import { useNamespaceName } from '../../ui/namespace';
 import { useNotify } from '../../ui/notice';
@@ -28,15 +28,17 @@ export function ConvertToSecret({ name, writing, line, onClose }: { name: Config
   const [selected, select] = useState(() => Math.max(0, passwords.findIndex(one => one.lines.includes(line))));
   const [force, setForce] = useState<boolean | null>(null);
   const { namespaceId, groupName, dataId } = name;
-  const existing = useSecrets(namespaceId).data?.secrets.map(one => one.name) ?? [];
+  const listed = useSecrets(namespaceId).data;
+  const existing = listed?.secrets.map(one => one.name) ?? [];
   const password = passwords[selected];
   const convert = async (form: FormData): Promise<void> => {
     const secret = form.get('name') as string;
-    const { warnings } = await createSecret({ namespaceId, name: secret, value: password!.value, convert: { groupName, dataId } }, force ?? false).catch((error: unknown) => {
+    const plain = listed?.hasEscapes ? unescaped(content, writing.fields.type, password!) : null;
+    const { warnings } = await createSecret({ namespaceId, name: secret, value: (plain ?? password!).value, convert: { groupName, dataId } }, force ?? false).catch((error: unknown) => {
       if (deniesListeners(error)) setForce(false);
       throw error;
     });
-    writing.write(normalizeLineEndings(withMasks(content, password!.spans, referenceTo(secret))));
+    writing.write(normalizeLineEndings(withMasks(content, password!.spans, referenceTo(secret, plain?.escape))));
     notify({ text: t('Created secret {{name}}. Publish the draft to use it.', { name: secret }), warnings });
     void refresh();
   };

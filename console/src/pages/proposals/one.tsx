@@ -54,7 +54,7 @@ function useTexts({ id, phase, isOutdated, configs }: Proposal, revision: number
     client.setQueryData(['proposals', String(id)], now);
     return null;
   };
-  return useQuery({ queryKey: ['proposal', id, revision, phase, isOutdated], queryFn, enabled, gcTime: 0 });
+  return useQuery({ queryKey: ['proposal', id, revision, phase, isOutdated, configs], queryFn, enabled, gcTime: 0 });
 }
 
 /** Keeps the revision that it was opened with. `onReadAgain` reopens it. */
@@ -79,7 +79,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
   const isOfAi = configs.some(entryOf);
   // An open proposal of configs is proposed again under its own number.
   const successor = !isPublished && (!isOpen || (isOfAi && proposal.isOutdated)) ? successorOf(proposal, all.data ?? []) : undefined;
-  const isReplaceable = !isPublished && !successor && !all.isLoading;
+  const isReplaceable = !isPublished && !successor && !all.isLoading && !proposal.rotation;
   // An AI entry is changed on its own page.
   const canRevise = isReplaceable && texts?.length === configs.length && !isOfAi;
   return (
@@ -108,6 +108,12 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
         )}
       </Head>
       <Notes proposal={proposal} texts={texts} />
+      {proposal.rotation && (
+        <p className="pad second">
+          {t('Releases version {{version}} of the secret {{name}} to all configs that use it. Their content does not change.', proposal.rotation)}{' '}
+          {proposal.isOutdated && t('Withdraw this proposal, and set the secret again if needed.')}
+        </p>
+      )}
       <div className="split">
         <div className="fill">
           {isChanged ? (
@@ -120,8 +126,8 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
           ) : rules ? (
             <Rules proposal={proposal} />
           ) : (
-            <Loaded query={query} empty={found => found?.length === 0 && <Forgotten proposal={proposal} />}>
-              {found => found?.map((one, at) => <Change key={at} proposal={proposal} name={configs[at]!} text={one} isShown={at < SHOWN_MAX} />)}
+            <Loaded query={query} empty={found => found?.length === 0 && !proposal.rotation && <Forgotten proposal={proposal} />}>
+              {found => found?.slice(0, configs.length).map((one, at) => <Change key={at} proposal={proposal} name={configs[at]!} text={one} isShown={at < SHOWN_MAX} />)}
             </Loaded>
           )}
         </div>

@@ -25,7 +25,7 @@ export interface NewValue {
   convert?: Omit<ConfigName, 'namespaceId'>;
 }
 
-const listSecrets = (namespaceId: string) => get<{ secrets: Secret[]; hasKey: boolean; warnings: string[] }>(SECRETS, { namespaceId });
+const listSecrets = (namespaceId: string) => get<{ secrets: Secret[]; hasKey: boolean; hasEscapes?: boolean; warnings: string[] }>(SECRETS, { namespaceId });
 
 export const useSecrets = (namespaceId: string, enabled = true) => useQuery({ queryKey: ['secrets', namespaceId], queryFn: () => listSecrets(namespaceId), enabled });
 

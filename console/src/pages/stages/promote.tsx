@@ -7,7 +7,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type Config, type ConfigName, get } from '../../api';
 import { attributesOf } from '../../lib/attributes';
-import { type Promoted, promotedContent } from '../../lib/promoted';
+import { type Promoted, marksIn, promotedContent } from '../../lib/promoted';
 import { namespacePath, readSettings, settingsIn } from '../../lib/namespaces';
 import { inList, punct } from '../../lib/punctuation';
 import { type Change, changeOf, changedAttributes } from '../../lib/release';
@@ -27,6 +27,8 @@ export async function bothOf({ namespaceId, groupName, dataId }: ConfigName, to:
 interface Plan extends Promoted {
   source: Config;
   target: Config | null;
+  /** The environment-specific keys that neither version has. */
+  absent: string[];
 }
 
 /** Maximum number of configs that are read concurrently. */
@@ -41,7 +43,10 @@ async function plan(names: readonly ConfigName[], to: string, signal: AbortSigna
     signal.throwIfAborted();
     onRead(at);
     for (const { source, target } of await Promise.all(names.slice(at, at + AT_ONCE).map(name => bothOf(name, to)))) {
-      if (source) plans.push({ source, target, ...promotedContent(source, target, [source.namespaceId, to].flatMap(id => settingsIn(settings, id).mayDiffer)) });
+      if (!source) continue;
+      const marks = [source.namespaceId, to].flatMap(id => settingsIn(settings, id).mayDiffer);
+      const present = [source, target].flatMap(one => (one ? marksIn(one, marks) : []));
+      plans.push({ source, target, absent: marks.filter(mark => !present.includes(mark)), ...promotedContent(source, target, marks) });
     }
   }
   return plans;
@@ -84,7 +89,8 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
   const title = facts.count === 1 ? t('Promote {{name}} from {{from}} to {{to}}?', facts) : t('Promote {{count}} configs from {{from}} to {{to}}?', facts);
   const stuck = plans?.filter(one => one.text === null) ?? [];
   const same = (plans?.length ?? 0) - changes.length - (isForced ? 0 : stuck.length);
-  const overwritesAll = changes.some(one => one.before && one.before.content !== one.after?.content) && plans?.every(one => one.kept.length === 0);
+  const overwrites = changes.some(one => one.before && one.before.content !== one.after?.content);
+  const overwritesAll = overwrites && plans?.every(one => one.kept.length === 0);
   const notes = plans && (
     <>
       {overwritesAll && (
@@ -96,10 +102,13 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
         </p>
       )}
       <Keys about={t('These environment-specific keys keep their values:')} keys={plans.flatMap(one => (one.text === null ? [] : one.kept))} />
-      <Keys about={t('These keys are environment-specific, but new configs get the values from {{from}}:', facts)} keys={plans.flatMap(one => one.copied)} isWarning />
+      {overwrites && !overwritesAll && <p className="second">{t('All other values in {{to}} are overwritten.', facts)}</p>}
+      {overwrites && <Keys about={t('These environment-specific keys match nothing here:')} keys={plans[0]!.absent.filter(mark => plans.every(one => one.absent.includes(mark)))} />}
+      <Keys about={t('These keys are environment-specific, but new configs and list items get the values from {{from}}:', facts)} keys={plans.flatMap(one => one.copied)} isWarning />
       {stuck.length > 0 && (
         <>
           <Keys about={t('These configs are skipped because their environment-specific keys cannot be preserved:')} keys={stuck.map(one => `${nameOf(one.source)} (${inList(one.kept)})`)} isWarning />
+          {stuck.some(one => one.kept.some(key => key.includes('['))) && <p className="second">{t('List items are matched by their id or name. Mark a key for all items, as in routes[*].uri.')}</p>}
           <label className="pick">
             <input type="checkbox" checked={isForced} onChange={event => setIsForced(event.target.checked)} />
             {t('Publish anyway, with the values from {{from}}', facts)}

@@ -3,7 +3,8 @@
 import { useMemo } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { differingKeys, formatOf, keysOf, plainKey } from '../../lib/keys';
+import { differingKeys, formatOf, keysOf } from '../../lib/keys';
+import { isMarked } from '../../lib/marks';
 import { useNamespaceSettings } from '../../lib/namespaces';
 import { configPath } from '../../lib/paths';
 import { punct } from '../../lib/punctuation';
@@ -80,7 +81,7 @@ function OneConfig({ row, isPromotable, stages, from, to, chosen, onChoose, onPr
   }, [row, differs]);
   const differing = keys ? differingKeys(keys) : [];
   // A key differs as expected if the namespaces in which it may not differ agree.
-  const open = differing.filter(key => new Set(keys!.flatMap((one, at) => (one && !settings(stages[at]!).mayDiffer.includes(plainKey(key)) ? [one.get(key)] : []))).size > 1);
+  const open = differing.filter(key => new Set(keys!.flatMap((one, at) => (one && !isMarked(settings(stages[at]!).mayDiffer, key) ? [one.get(key)] : []))).size > 1);
   return (
     <>
       <tr>
