@@ -79,6 +79,16 @@ pub(crate) fn run_seeds<F: Future<Output = Verdict>>(required: &[&str], simulate
     );
 }
 
+type Network = fn(&str, Request<Bytes>) -> client::http::simulation::Exchange;
+
+/// Routes the requests of the commands that run on this thread.
+pub(crate) fn use_network(send: Network) {
+    thread_local!(static CURRENT: std::cell::Cell<Option<Network>> = const { std::cell::Cell::new(None) });
+    CURRENT.set(Some(send));
+    client::http::simulation::NETWORK
+        .get_or_init(|| |host, request| CURRENT.get().expect("a network")(host, request));
+}
+
 fn virtual_wall_ms() -> i64 {
     static START: LazyLock<tokio::time::Instant> =
         LazyLock::new(|| (Instant::now() - Duration::from_secs(10)).into());
@@ -130,4 +140,8 @@ pub(crate) async fn exchange(connection: DuplexStream, mut request: Request<Byte
         .expect("a response")
         .into_parts();
     Response::from_parts(head, body.collect().await.expect("a body").to_bytes())
+}
+
+pub(crate) fn pick<T: Copy>(random: &mut rand::rngs::StdRng, all: &[T]) -> T {
+    all[rand::RngExt::random_range(random, 0..all.len())]
 }

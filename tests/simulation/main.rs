@@ -3,5 +3,6 @@
 
 mod harness;
 mod migration;
+mod releases;
 
 use watchdog as _;

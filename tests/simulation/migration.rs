@@ -32,7 +32,7 @@ const STEPS: usize = 80;
 
 #[test]
 fn migration_keeps_what_users_did() {
-    client::http::simulation::NETWORK.get_or_init(|| network::send);
+    crate::harness::use_network(network::send);
     let required = [
         "writes to Nacos",
         "writes to rnacos",
@@ -103,7 +103,7 @@ async fn simulate(seed: u64) -> Verdict {
 
 fn start_leader() -> JoinHandle<()> {
     let services = world(|w| Arc::clone(&w.node.services.migration.sync_dependencies));
-    tokio::spawn(rnacos::service::follow::run(services))
+    tokio::spawn(rnacos::service::follow::leader::run(services))
 }
 
 async fn join(task: JoinHandle<()>) {

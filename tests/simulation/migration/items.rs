@@ -12,6 +12,8 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rnacos::server::simulation::SimulatedNode;
 
+pub(super) use crate::harness::pick;
+
 pub(super) const GROUP: &str = "G";
 pub(super) const IP: &str = "192.0.2.1";
 /// The config that can have a beta version.
@@ -54,10 +56,6 @@ pub(super) type Value = Option<Fields>;
 
 pub(super) fn all_keys() -> impl Iterator<Item = Key> {
     CHANGING.into_iter().chain(CONSTANT)
-}
-
-pub(super) fn pick<T: Copy>(random: &mut StdRng, all: &[T]) -> T {
-    all[random.random_range(0..all.len())]
 }
 
 impl Key {

@@ -1,0 +1,160 @@
+//! The expected state. It has no versions, pins or revisions: a namespace has one password, and all its configs use it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Checked, check};
+
+pub(super) type User = &'static str;
+/// Namespace and Data ID.
+pub(super) type Config = (&'static str, &'static str);
+/// A config, and the name of its gray version or nothing.
+pub(super) type Slot = (Config, &'static str);
+pub(super) type Versions = BTreeMap<Slot, Version>;
+
+pub(super) const USERS: [User; 3] = ["lead", "editor", "dba"];
+pub(super) const NAMESPACES: [&str; 2] = ["prod", "test"];
+pub(super) const CONFIGS: [Config; 3] = [("prod", "a"), ("prod", "b"), ("test", "a")];
+pub(super) const GRAY: &str = "tag_t";
+pub(super) const SECRET: &str = "db";
+pub(super) const REFERENCE: &str = "${rnacos.secret.db}";
+
+pub(super) fn slots() -> impl Iterator<Item = Slot> {
+    CONFIGS
+        .into_iter()
+        .flat_map(|config| [(config, ""), (config, GRAY)])
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Version {
+    pub(super) content: String,
+    pub(super) description: String,
+}
+
+/// What a user asks for.
+#[derive(Clone, Debug)]
+pub(super) enum Intent {
+    Write(Vec<(Slot, Option<Version>)>),
+    /// Passwords are numbered in the order of their creation.
+    Rotate {
+        namespace: &'static str,
+        password: u32,
+        undone: Option<u32>,
+    },
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Model {
+    pub(super) versions: Versions,
+    /// What a rollback restores.
+    pub(super) previous: Versions,
+    /// Number of writes of each config.
+    pub(super) writes: BTreeMap<Config, u32>,
+    /// The current password of each namespace, and the newest that has taken effect.
+    pub(super) secrets: BTreeMap<&'static str, (u32, u32)>,
+    pub(super) passwords: u32,
+    pub(super) permissions: BTreeSet<(User, &'static str)>,
+    /// The config that needs an approval.
+    pub(super) protected: Option<Config>,
+}
+
+impl Model {
+    pub(super) fn may(&self, user: User, name: &'static str) -> bool {
+        self.permissions.contains(&(user, name))
+    }
+
+    pub(super) fn uses_secret(&self, slot: Slot) -> bool {
+        self.versions
+            .get(&slot)
+            .is_some_and(|it| it.content.contains(REFERENCE))
+    }
+
+    pub(super) fn changed_configs(&self, intent: &Intent) -> BTreeSet<Config> {
+        match intent {
+            Intent::Write(all) => all.iter().map(|(slot, _)| slot.0).collect(),
+            Intent::Rotate { namespace, .. } => slots()
+                .filter(|slot| slot.0.0 == *namespace && self.uses_secret(*slot))
+                .map(|slot| slot.0)
+                .collect(),
+        }
+    }
+
+    pub(super) fn needs_approval(&self, intent: &Intent) -> Option<Config> {
+        self.protected
+            .filter(|it| self.changed_configs(intent).contains(it))
+    }
+
+    pub(super) fn permits(&self, user: User, intent: &Intent) -> bool {
+        match intent {
+            Intent::Write(_) => self.may_write_configs(user, intent),
+            Intent::Rotate { .. } => self.may(user, SECRET),
+        }
+    }
+
+    pub(super) fn may_write_configs(&self, user: User, intent: &Intent) -> bool {
+        self.changed_configs(intent).iter().all(|it| self.may(user, it.1))
+    }
+
+    /// The versions that an operation would leave if it were allowed now.
+    pub(super) fn versions_after(&self, intent: &Intent) -> Versions {
+        let mut copy = Model {
+            protected: None,
+            ..self.clone()
+        };
+        copy.apply(intent, &[]).expect("a change of configs");
+        copy.versions
+    }
+
+    pub(super) fn apply(&mut self, intent: &Intent, approvers: &[User]) -> Checked {
+        let is_approved = self
+            .needs_approval(intent)
+            .is_none_or(|it| approvers.iter().any(|user| self.may(user, it.1)));
+        check(is_approved, "R4: a config was changed without its approval")?;
+        match intent {
+            Intent::Write(all) => {
+                for (slot, new) in all {
+                    *self.writes.entry(slot.0).or_default() += 1;
+                    let old = self.versions.remove(slot);
+                    if old.is_some() && new.is_none() {
+                        let gray = (slot.0, GRAY);
+                        self.previous.extend(self.versions.remove_entry(&gray));
+                    }
+                    self.previous.extend(old.map(|it| (*slot, it)));
+                    self.versions.extend(new.clone().map(|it| (*slot, it)));
+                }
+            }
+            Intent::Rotate {
+                namespace,
+                password,
+                undone,
+            } => {
+                let (current, newest) = self.secrets.entry(namespace).or_default();
+                check(
+                    undone.map_or(*password > *newest, |it| it == *current),
+                    "R2: a rotation has replaced a newer one",
+                )?;
+                (*current, *newest) = (*password, *password.max(newest));
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares with the stored versions, and with what an application has read from each.
+    pub(super) fn compare(&self, found: &BTreeMap<Slot, (Version, String)>) -> Checked {
+        for slot in slots() {
+            let (expected, found) = (self.versions.get(&slot), found.get(&slot));
+            let password = self.secrets.get(slot.0.0).map_or(0, |it| it.0);
+            let rule = match (expected, found) {
+                (None, Some(_)) if !self.versions.contains_key(&(slot.0, "")) && slot.1 == GRAY => "R7",
+                _ if expected != found.map(|it| &it.0) => "R1",
+                (_, Some((it, read))) if it.content.replace(REFERENCE, &format!("pw{password}")) != *read => {
+                    "R3"
+                }
+                _ => continue,
+            };
+            return Err(format!(
+                "{rule}: {slot:?} is {found:?}, expected {expected:?} with pw{password}"
+            ));
+        }
+        Ok(())
+    }
+}
