@@ -3,6 +3,7 @@
 mod chart;
 mod docs;
 mod openapi;
+mod promises;
 mod tidy;
 
 use watchdog as _;

@@ -495,7 +495,7 @@ fn read(file: &Path) -> String {
 }
 
 /// Rust files below a project directory, as sorted relative paths.
-fn rust_files(dir: &str) -> Vec<PathBuf> {
+pub(crate) fn rust_files(dir: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut open = vec![repository_root().join(dir)];
     while let Some(dir) = open.pop() {

@@ -1,0 +1,138 @@
+//! What programs rely on, beyond the routes, flags and JSON types that `tests/program/contract.rs` compares: the
+//! documented library API, and the enumerated values in the output of commands.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use crate::tidy::rust_files;
+
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
+/// The modules that define what `src/lib.rs` exports.
+const LIBRARY_MODULES: [&str; 8] = [
+    "src/server",
+    "crates/cli/src/arguments",
+    "crates/cli/src/invocation",
+    "crates/engine/src/clock",
+    "crates/engine/src/consensus",
+    "crates/engine/src/error",
+    "crates/engine/src/settings",
+    "crates/engine/src/telemetry",
+];
+
+fn read(path: impl AsRef<Path>) -> String {
+    fs::read_to_string(Path::new(ROOT).join(&path))
+        .unwrap_or_else(|error| panic!("{:?}: {error}", path.as_ref()))
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|it: char| !it.is_alphanumeric() && it != '_')
+        .filter(|it| !it.is_empty())
+}
+
+/// The names in the documented modules of `src/lib.rs`, each with its module.
+fn exported_names() -> BTreeSet<(String, String)> {
+    let mut names = BTreeSet::from(["Server", "Tuning"].map(|it| ("server".to_owned(), it.to_owned())));
+    for module in read("src/lib.rs")
+        .split("\npub mod ")
+        .filter_map(|it| Some(it.split_once("\n}")?.0))
+    {
+        let lists = module
+            .split("pub use ")
+            .skip(1)
+            .filter_map(|it| it.split(';').next()?.rsplit("::").next());
+        let name = words(module).next().expect("a name");
+        names.extend(
+            lists
+                .flat_map(words)
+                .filter(|it| *it != "as")
+                .map(|it| (name.to_owned(), it.to_owned())),
+        );
+    }
+    names
+}
+
+/// The public functions, fields and variants in formatted source code, each with the type or function that it belongs to.
+fn declarations(source: &str) -> Vec<(String, String)> {
+    let (mut found, mut head, mut lines) = (Vec::new(), "", source.lines());
+    while let Some(line) = lines.next() {
+        if line.starts_with(|it: char| it.is_alphabetic()) {
+            head = line;
+        }
+        let mut text = line.trim().to_owned();
+        let is_variant = head.starts_with("pub enum")
+            && line
+                .strip_prefix("    ")
+                .is_some_and(|it| it.starts_with(char::is_uppercase));
+        if text == "#[doc(hidden)]" {
+            lines.next();
+        } else if is_variant || text.starts_with("pub ") {
+            while text.contains(" fn ") && !text.ends_with(['{', '}']) {
+                text += lines.next().expect("a body").trim();
+            }
+            let owner = words(head)
+                .find(|it| !["pub", "impl", "struct", "enum", "async", "const", "static", "fn"].contains(it));
+            let text = text.replace(", ", ",").replace(",)", ")").replace(',', ", ");
+            let text = text
+                .split(" = ")
+                .next()
+                .unwrap_or_default()
+                .trim_end_matches([' ', '{', ',']);
+            found.extend(owner.map(|it| (it.to_owned(), text.to_owned())));
+        }
+    }
+    found
+}
+
+#[test]
+fn documented_library_api_only_grows() {
+    let (path, names) = ("tests/project/promises/library.txt", exported_names());
+    let mut api = BTreeSet::from_iter(names.iter().map(|(module, name)| format!("{name}: in {module}")));
+    for file in LIBRARY_MODULES
+        .iter()
+        .flat_map(|it| rust_files(it).into_iter().chain([format!("{it}.rs").into()]))
+    {
+        let exported = declarations(&read(file))
+            .into_iter()
+            .filter(|(owner, _)| names.iter().any(|it| it.1 == *owner));
+        api.extend(exported.map(|(owner, text)| format!("{owner}: {text}")));
+    }
+    let pinned = BTreeSet::from_iter(read(path).lines().map(str::to_owned));
+    assert!(
+        pinned.is_subset(&api),
+        "keep these, if necessary as deprecated aliases: {:#?}",
+        &pinned - &api
+    );
+    if std::env::var_os("REWRITE").is_some() {
+        return fs::write(Path::new(ROOT).join(path), Vec::from_iter(api).join("\n") + "\n")
+            .expect("the list is written");
+    }
+    assert!(
+        api == pinned,
+        "to promise these, run this test with REWRITE=1: {:#?}",
+        &api - &pinned
+    );
+}
+
+#[test]
+fn enumerated_values_keep_their_spelling() {
+    for row in read("tests/project/promises/values.txt")
+        .lines()
+        .filter(|it| !it.starts_with('#'))
+    {
+        let [place, file, values] = Vec::from_iter(row.split(" | "))[..] else {
+            panic!("invalid row: {row}")
+        };
+        let source = read(file);
+        let code = source.split("#[cfg(test)]\nmod").next().unwrap_or_default();
+        for value in serde_json::from_str::<Vec<String>>(&format!("[{values}]")).expect("strings") {
+            let is_variant = |line: &str| line.trim().trim_end_matches(',').eq_ignore_ascii_case(&value);
+            let is_defined = code.contains(&format!("{value:?}"))
+                || (code.contains("rename_all") && code.lines().any(is_variant));
+            assert!(
+                is_defined,
+                "{place}: scripts compare with {value:?}, which {file} no longer has"
+            );
+        }
+    }
+}
