@@ -392,6 +392,15 @@ groups:
           summary: "The node cannot serve configs that use secrets"
           description: "Restore the key file or set the secrets again"
           runbook: docs/operations/runbooks/security-alerts.md#secretsunresolvable
+      - alert: RnacosRotationBlocked
+        expr: "rnacos_secrets_blocked_rotations > 0"
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A scheduled rotation of a secret is outdated or has failed"
+          description: "Withdraw it, and set the secret again if needed"
+          runbook: docs/operations/runbooks/security-alerts.md#rotationblocked
       - alert: RnacosPeerInClearText
         expr: "rnacos_peer_clear_text == 1"
         for: 1h

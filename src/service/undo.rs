@@ -9,8 +9,8 @@ use super::base::caller::Caller;
 use super::config::undo::UndoItem;
 use super::release::{Release, ReleaseResult};
 use super::services::Services;
+use domain::config::Rotation;
 use domain::model::NamespaceId;
-use domain::secret::Rotation;
 use domain::state::Feature;
 use engine::error::{Error, Result};
 

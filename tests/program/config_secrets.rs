@@ -2,6 +2,7 @@
 
 mod copies;
 mod leaks;
+mod rotations;
 mod site;
 
 use std::fs;
@@ -100,9 +101,11 @@ fn rollback_keeps_current_secret_value() {
     let site = Site::start("");
     let app = site.create_application_user();
     site.admin("secret set db -n prod", "second");
-    assert!(
-        site.admin("config rollback app.yaml -n prod", "")
-            .contains("keeps the current values")
+    site.assert_rejected(
+        &site.admin,
+        "config rollback app.yaml -n prod",
+        "",
+        "no previous version",
     );
     site.admin("config put app.yaml - -n prod", &format!("{STORED}pool: 5\n"));
     site.admin("secret set db -n prod", "third");

@@ -276,7 +276,7 @@ fn print_result(result: CommandResult, without_output: Exit, json: bool) -> Exit
             false => Output::default(),
         }
     });
-    let printed = print(&output.take_text());
+    let printed = print(output.take_text());
     output.note.into_iter().for_each(print_error);
     match printed {
         Ok(_) => output.exit.into(),

@@ -18,10 +18,6 @@ use engine::secret_keys::generate_key;
 use engine::settings::Settings;
 use engine::terminal::print_error;
 
-/// Maximum amount of pasted input that is discarded after a prompt.
-#[cfg(unix)]
-const PASTE_BYTES_MAX: u64 = 16 << 20;
-
 pub(super) async fn run(command: &SecretCommand, settings: &Settings) -> CommandResult {
     let open = async |it: &SecretChange| {
         Context::open(&it.server, settings)?
@@ -112,7 +108,7 @@ fn read_value(name: &str) -> Result<String, Failure> {
     // Prompt twice: the input is not echoed, so a mistyped value would reach all applications unnoticed.
     let value = prompt(format!("Value of secret {name}: "))?;
     let repeated = prompt("Repeat the value: ".to_owned());
-    let has_more = discard_pending_input()
+    let has_more = engine::platform::discard_pending_input()
         .map_err(|error| Failure::Failed(format!("failed to read the value: {error}")))?;
     match value == repeated? && !has_more {
         true => Ok(value),
@@ -120,32 +116,6 @@ fn read_value(name: &str) -> Result<String, Failure> {
             "nothing was changed: the values differ; for a value with several lines, add `< FILE`".to_owned(),
         )),
     }
-}
-
-/// Consumes the rest of a pasted value, which the shell would otherwise run and record. Returns whether there was any.
-#[cfg(unix)]
-fn discard_pending_input() -> io::Result<bool> {
-    use std::io::Read as _;
-
-    use rustix::termios;
-
-    let (terminal, mut rest) = (io::stdin(), Vec::new());
-    let original = termios::tcgetattr(&terminal)?;
-    let mut polling = original.clone();
-    polling.local_modes -= termios::LocalModes::ICANON | termios::LocalModes::ECHO;
-    // A read returns nothing after 0.3 s without input.
-    polling.special_codes[termios::SpecialCodeIndex::VMIN] = 0;
-    polling.special_codes[termios::SpecialCodeIndex::VTIME] = 3;
-    termios::tcsetattr(&terminal, termios::OptionalActions::Now, &polling)?;
-    let read = terminal.lock().take(PASTE_BYTES_MAX).read_to_end(&mut rest);
-    termios::tcsetattr(&terminal, termios::OptionalActions::Flush, &original)?;
-    read.map(|_| rest.iter().any(u8::is_ascii_graphic))
-}
-
-/// Only Unix terminals can be polled without unsafe code.
-#[cfg(not(unix))]
-fn discard_pending_input() -> io::Result<bool> {
-    Ok(false)
 }
 
 async fn remove(mut context: Context, change: &SecretChange) -> CommandResult {

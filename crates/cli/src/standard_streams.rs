@@ -85,10 +85,8 @@ pub(crate) fn run(mut command: Command, execute: impl FnOnce(Command) -> Command
         "standard input"
     };
     let failure = |error: io::Error| Failure::Failed(format!("failed to buffer {stream} in TMPDIR: {error}"));
-    let mut builder = tempfile::Builder::new();
-    #[cfg(unix)]
-    builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
-    let directory = builder.prefix("rnacos-").tempdir().map_err(failure)?;
+    let directory = tempfile::tempdir().map_err(failure)?;
+    engine::platform::make_private(directory.path()).map_err(failure)?;
     let path = directory.path().join(stream.replace(' ', "-"));
     let name = path.display().to_string();
     match argument {

@@ -20,6 +20,7 @@ pub mod gray;
 mod history;
 mod index;
 pub mod label_expression;
+mod rotation;
 mod search;
 mod store;
 mod versions;
@@ -35,6 +36,7 @@ pub use gray::{
 };
 pub(crate) use history::CHANGE_POSITION_BITS;
 pub use history::{ConfigHistoryRow, HistoryId, Operation, message_contains_reason};
+pub use rotation::Rotation;
 pub use search::{Pattern, Query, has_searchable_content};
 pub use store::{SelectedVersion, Store};
 pub use versions::ConfigVersionMd5s;

@@ -152,7 +152,7 @@ pub struct Proposal {
     /// Set if the proposal rotates a secret. It then has no content, and changes the configs that use the secret when it
     /// is published. Requires feature level 6.
     #[serde(skip_serializing_if = "is_default")]
-    pub rotation: Option<crate::secret::Rotation>,
+    pub rotation: Option<crate::config::Rotation>,
 }
 
 /// The approval rules that a proposal would set. Relaxing rules requires the approvals that the existing rules demand.

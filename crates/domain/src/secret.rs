@@ -5,9 +5,7 @@
 
 mod escape;
 pub mod listing;
-pub mod place;
 pub mod reference;
-mod rotation;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -16,8 +14,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 pub use self::escape::Escape;
-pub use self::rotation::Rotation;
-use crate::config::Authorship;
 use crate::model::{ConfigKey, NamespaceId, SecretPins};
 
 // These limits are part of the Raft log format, as are those in `state.rs`.
@@ -287,22 +283,6 @@ impl PinnedVersion {
     }
 }
 
-/// An operation on a secret. Requires feature level 5.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SecretEdit {
-    /// Adds a version; the state machine assigns its number. It is released immediately only if no config pins the
-    /// secret.
-    Put(SecretVersion),
-    /// Replaces all versions with those synced from the primary cluster.
-    Copy(Secret),
-    /// Removes the secret, unless a config or an open proposal uses it.
-    Remove,
-    /// Only records in the audit log that this config was exported with the secret's value.
-    Export(ConfigKey),
-    /// Pins a version in all configs that use the secret. Requires feature level 6.
-    Release(Rotation, Authorship),
-}
-
 /// Reason why the state machine rejects an operation on a secret, or a reference to one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum SecretError {
@@ -320,7 +300,7 @@ pub enum SecretError {
         "the limit of {VERSIONS_MAX} versions is reached; publish or withdraw the open proposals that pin them"
     )]
     TooManyVersions,
-    /// See [`Rotation::is_superseded`].
+    /// A newer rotation has taken effect.
     #[error("the secret has been rotated again in the meantime")]
     Superseded,
 }

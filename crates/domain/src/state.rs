@@ -57,7 +57,8 @@ pub use command::sync_base::{decode_item_base, encode_item_base};
 pub use command::{
     Author, AuthorType, BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope,
     HistoryRetentionBoundary, IMPORTED_HISTORY_MAX, LOCK_EXPIRIES_MAX, NAMING_BATCH_MAX,
-    NAMING_SWITCH_BYTES_MAX, NamingCommand, ProposalEdit, REMOVE_BATCH_MAX, decode_secret, encode_secret,
+    NAMING_SWITCH_BYTES_MAX, NamingCommand, ProposalEdit, REMOVE_BATCH_MAX, SecretEdit, decode_secret,
+    encode_secret,
 };
 pub use dedup::DEDUP_WINDOW as SESSION_WINDOW;
 pub use digest::{DIGEST_VERSION as DIGEST_DEFINITION, Digest};

@@ -7,6 +7,7 @@
 //!
 //! A check takes less than 50 ms per megabyte, for any input.
 
+pub mod place;
 mod properties;
 mod rules;
 mod toml;

@@ -18,12 +18,10 @@ use domain::follow::{
 use domain::lock::{Kind, LockEdit, LockKey, LockRequester};
 use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use domain::namespace::NamespaceFields;
-use domain::secret::{
-    AUTH_TAG_BYTES, EncryptedValue, KeyFingerprint, Secret, SecretEdit, SecretId, SecretVersion,
-};
+use domain::secret::{AUTH_TAG_BYTES, EncryptedValue, KeyFingerprint, Secret, SecretId, SecretVersion};
 use domain::state::{
     BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope, HistoryRetentionBoundary,
-    NamingCommand, REMOVE_BATCH_MAX, decode_item_base, encode_item_base,
+    NamingCommand, REMOVE_BATCH_MAX, SecretEdit, decode_item_base, encode_item_base,
 };
 use raft::{Boot, Incarnation, NodeId};
 

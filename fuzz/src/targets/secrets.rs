@@ -10,9 +10,9 @@
 use bytes::Bytes;
 use domain::model::{NamespaceId, SecretPins};
 use domain::secret::reference::{self, PREFIX};
-use domain::secret::{Escape, SecretId, is_valid_name, place};
+use domain::secret::{Escape, SecretId, is_valid_name};
 use domain::state::{decode_secret, encode_secret};
-use domain::syntax::Format;
+use domain::syntax::{Format, place};
 use engine::secret_keys::KeyRing;
 
 /// Runs each parser on the input.

@@ -17,14 +17,13 @@ use crate::service::release::{Release, ReleaseResult};
 use crate::service::secret_resolver::check_resolved_size;
 use domain::access::{Action, Kind, Resource};
 use domain::config::batch::BatchStepOperation;
-use domain::config::{Query, SelectedVersion};
+use domain::config::{Query, Rotation, SelectedVersion};
 use domain::model::{ConfigKey, NamespaceId};
 use domain::secret::listing::{ListedSecret, SecretList, SecretUser};
 use domain::secret::{
-    NAME_LENGTH_MAX, Rotation, Secret, SecretEdit, SecretError, SecretId, SecretVersion, VALUE_BYTES_MAX,
-    is_valid_name, reference,
+    NAME_LENGTH_MAX, Secret, SecretError, SecretId, SecretVersion, VALUE_BYTES_MAX, is_valid_name, reference,
 };
-use domain::state::{Command, Feature, Outcome, encode_secret};
+use domain::state::{Command, Feature, Outcome, SecretEdit, encode_secret};
 use engine::clock;
 use engine::error::{Error, Result};
 
@@ -404,6 +403,7 @@ impl SecretStore<'_> {
         }
         Ok(SecretList {
             secrets: listed.collect(),
+            has_escapes: state.has_feature(Feature::SecretEscapes),
             has_key: !self.0.releases.resolver.fingerprints().is_empty(),
             warnings,
         })

@@ -19,11 +19,12 @@ use domain::ai::owner::ai_config_owner;
 use domain::ai::{JsonObject, mcp};
 use domain::config::batch::{BatchStepError, BatchStepPrecondition};
 use domain::config::{
-    ConfigHistoryRow, Entry, HistoryId, Operation, SelectedVersion, VersionSelector, message_contains_reason,
+    ConfigHistoryRow, Entry, HistoryId, Operation, Rotation, SelectedVersion, VersionSelector,
+    message_contains_reason,
 };
 use domain::kinds::StoredKind;
 use domain::model::{Attributes, ConfigKey, NamespaceId, PageRequest, ServiceKey};
-use domain::secret::{PinRequest, PinnedVersion, Rotation};
+use domain::secret::{PinRequest, PinnedVersion};
 use domain::state::Feature;
 use engine::error::{Error, Result};
 

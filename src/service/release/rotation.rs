@@ -5,10 +5,10 @@ use super::{
 };
 use crate::service::access::secrets::SecretAccess;
 use crate::service::base::caller::Caller;
-use domain::config::Authorship;
 use domain::config::batch::{BatchStepOperation, VERSIONS_PER_ENTRY_MAX};
-use domain::secret::{PinnedVersion, Rotation, SecretEdit};
-use domain::state::{Command, Feature, ProposalEdit};
+use domain::config::{Authorship, Rotation};
+use domain::secret::PinnedVersion;
+use domain::state::{Command, Feature, ProposalEdit, SecretEdit};
 use engine::error::{Error, Result};
 
 /// Maximum number of attempts to republish the configs of a secret while they are modified concurrently.

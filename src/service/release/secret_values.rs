@@ -1,4 +1,4 @@
-//! Warns if applications would not read exactly the value of a secret. `domain::secret::place` explains why this reveals
+//! Warns if applications would not read exactly the value of a secret. `domain::syntax::place` explains why this reveals
 //! no value.
 
 use std::collections::BTreeSet;
@@ -8,10 +8,10 @@ use crate::service::access::secrets::SecretAccess;
 use crate::service::base::caller::Caller;
 use domain::access::{Action, Resource};
 use domain::config::batch::StoredConfigVersions;
-use domain::config::{Publish, SelectedVersion};
+use domain::config::{Publish, Rotation, SelectedVersion};
 use domain::model::{ConfigKey, ConfigType};
-use domain::secret::place::{self, Fidelity, Place};
-use domain::secret::{Rotation, SecretId};
+use domain::secret::SecretId;
+use domain::syntax::place::{self, Fidelity, Place};
 use domain::syntax::{Format, Mode};
 use engine::error::{Error, Result};
 

@@ -122,6 +122,7 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("follow pause", "not syncing with"),
     ("follow resume", "not syncing with"),
     ("follow finish", "not syncing with"),
+    ("follow resolve nosuch --keep ours", "not undecided"),
     ("webhook add ftp://nosuch", "http"),
     ("webhook set 9 --name a", "webhook 9"),
     ("webhook test 9", "webhook 9"),

@@ -240,3 +240,25 @@ fn number_of_bases_is_bounded_and_the_first_is_kept() {
     import("copy4:8848").assert_exit(1, "has no sync base");
     assert_eq!((import("copy5:8848").code, import(&source.url()).code), (0, 0));
 }
+
+#[test]
+fn local_gray_version_makes_remote_deletion_a_conflict() {
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = &ImportedCluster::start();
+    put_config(target, "a&tag=t", "gray");
+    source.run_ok("config rm a");
+    target.run_ok(&format!("follow nacos {remote}"));
+    wait_until_blocking("the config is back", || registry_state(source).starts_with("old"));
+    assert!(
+        target
+            .run_ok("follow status")
+            .contains("conflict (changed on both sides): public/DEFAULT_GROUP/a")
+    );
+    assert_eq!(
+        target.send_admin_request("GET", "/v1/cs/configs?group=DEFAULT_GROUP&dataId=a&tag=t"),
+        "gray"
+    );
+}

@@ -100,11 +100,11 @@ fn invalid_config_name_cases(rest: &str) -> Vec<InvalidRequestCase> {
             400,
             format!("Param 'namespaceId/tenant' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
-        // If a parameter occurs twice, the first value is used, even if the second one is invalid.
+        // A write must not name two targets.
         case(
-            with("dataId=a%20b&dataId=kept&group=g"),
+            with("dataId=other&dataId=kept&group=g"),
             400,
-            format!("Param 'dataId' {ILLEGAL_CHARACTERS_MESSAGE}"),
+            "caused: Param 'dataId' is illegal, it must be a single string value.;",
         ),
         case(
             with("dataId=&group=g&dataId=kept"),

@@ -407,6 +407,15 @@ tests:
       - {eval_time: 1m, expr: *firing}
       - {eval_time: 70s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosSecretsUnresolvable", instance="no key"}'}]}
 
+  - name: RotationBlocked
+    interval: 10s
+    input_series:
+      - {series: 'rnacos_secrets_blocked_rotations{instance="outdated"}', values: 0 1x9}
+      - {series: 'rnacos_secrets_blocked_rotations{instance="withdrawn"}', values: 0 1 1 0x7}
+    promql_expr_test:
+      - {eval_time: 1m, expr: *firing}
+      - {eval_time: 70s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosRotationBlocked", instance="outdated"}'}]}
+
   - name: PeerInClearText
     interval: 1m
     input_series:

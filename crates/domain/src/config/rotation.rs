@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{PinRequest, PinnedVersion, SecretId, Secrets};
 use crate::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
 use crate::config::{Authorship, SelectedVersion};
 use crate::model::NamespaceId;
+use crate::secret::{PinRequest, PinnedVersion, SecretId, Secrets};
 
 /// The release of one version of a secret to all configs that use it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -209,6 +209,13 @@ impl ProposedChange {
 }
 
 impl Proposal {
+    /// Whether any change names the version of a secret, as a rotation of feature level 5 does.
+    pub fn pins_secret_version(&self) -> bool {
+        self.configs
+            .iter()
+            .any(|it| it.secret_versions.iter().any(|(_, version)| version > 0))
+    }
+
     /// The versions of a secret that the proposal pins; 0 stands for whichever is current.
     pub fn secret_versions(&self, id: &SecretId) -> Vec<u64> {
         match &self.rotation {

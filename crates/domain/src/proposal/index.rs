@@ -43,7 +43,7 @@ impl ProposalIndex {
         let known = ProposalSummary {
             author: (proposal.author.as_str().into(), account.unwrap_or_default()),
             is_open: proposal.phase == ProposalStatus::Open,
-            is_timed_rotation: proposal.rotation.is_some()
+            is_timed_rotation: (proposal.rotation.is_some() || proposal.pins_secret_version())
                 && (proposal.schedule.is_some() || !proposal.error.is_empty()),
             due_ms: proposal.scheduled_time_ms(),
             kept_bytes: proposal.kept_bytes,

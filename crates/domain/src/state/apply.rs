@@ -289,7 +289,7 @@ impl State {
                     | Command::TrimAudit { .. }
                     | Command::Secret(_)
                     | Command::Proposal(_)
-                    | Command::RaiseFeatureLevel(_),
+                    | Command::RaiseFeatureLevel(..=super::FEATURE_LEVEL_MAX),
                 ) = envelope.command
                 {
                     // These commands scan the tables, which must contain all changes applied before them.

@@ -21,8 +21,8 @@ use crate::kinds::{Action, StoredKind, document};
 use crate::model::{Md5, format_date_time};
 use crate::naming::{MetadataPatch, OverridePatch};
 use crate::proposal::Edit as ProposalEdit;
-use crate::secret::{SecretEdit, SecretId};
-use crate::state::Feature;
+use crate::secret::SecretId;
+use crate::state::{Feature, SecretEdit};
 
 /// Maximum number of audit rows kept. Part of the Raft log format, as are the limits in `state.rs`.
 pub const AUDIT_ROWS_MAX: u64 = 1_000_000;

@@ -28,7 +28,7 @@ pub use proposal::ProposalEdit;
 pub(super) use resource::{
     from_wire as put_from_wire, resource_from_wire, resource_to_wire, to_wire as put_to_wire,
 };
-pub use secret::{decode_secret, encode_secret};
+pub use secret::{SecretEdit, decode_secret, encode_secret};
 
 use crate::access::DirectoryEdit;
 use crate::ai::resource::AiResourceWrite;
@@ -39,7 +39,7 @@ use crate::config::{
 use crate::kinds::StoredKind;
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceFields;
-use crate::secret::{SecretEdit, SecretId};
+use crate::secret::SecretId;
 use crate::state::Feature;
 
 /// Version of the command encoding (envelope), stored in the first byte of every command.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
-use super::{Escape, reference};
+use crate::secret::{Escape, reference};
 use crate::syntax::{self, Format};
 
 /// The kind of place in which a reference stands.
@@ -183,6 +183,8 @@ impl Place {
             Format::Yaml => {
                 is_only_yaml_value(&document, &expected)
                     && !(YAML_PLAIN.contains(&self.template) && is_converted_by_yaml(&expected))
+// SnakeYAML reads these as indicators in a flow collection.
+&& !(self.template == YAML_PLAIN[1] && expected.starts_with(['?', ':']))
             }
             Format::Xml => roxmltree::Document::parse(&document)
                 .is_ok_and(|it| it.root_element().attribute("b").or(it.root_element().text()) == Some(value)),

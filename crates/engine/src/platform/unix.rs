@@ -182,3 +182,35 @@ pub fn run_shell_command_on_file(command: &str, file: &Path) -> io::Result<ExitS
     let line = format!("{command} \"$1\"");
     Command::new("sh").args(["-c", &line, "sh"]).arg(file).status()
 }
+
+/// Consumes the rest of a pasted value, which the shell would otherwise run and record. Returns whether there was any.
+///
+/// # Errors
+/// Standard input is not a terminal.
+pub fn discard_pending_input() -> io::Result<bool> {
+    use std::io::Read as _;
+
+    use rustix::termios;
+
+    const PASTE_BYTES_MAX: u64 = 16 << 20;
+
+    let (terminal, mut rest) = (io::stdin(), Vec::new());
+    let original = termios::tcgetattr(&terminal)?;
+    let mut polling = original.clone();
+    polling.local_modes -= termios::LocalModes::ICANON | termios::LocalModes::ECHO;
+    // A read returns nothing after 0.3 s without input.
+    polling.special_codes[termios::SpecialCodeIndex::VMIN] = 0;
+    polling.special_codes[termios::SpecialCodeIndex::VTIME] = 3;
+    termios::tcsetattr(&terminal, termios::OptionalActions::Now, &polling)?;
+    let read = terminal.lock().take(PASTE_BYTES_MAX).read_to_end(&mut rest);
+    termios::tcsetattr(&terminal, termios::OptionalActions::Flush, &original)?;
+    read.map(|_| rest.iter().any(u8::is_ascii_graphic))
+}
+
+/// Makes a directory accessible only to its owner.
+///
+/// # Errors
+/// The mode cannot be changed.
+pub fn make_private(dir: &Path) -> io::Result<()> {
+    fs::set_permissions(dir, fs::Permissions::from_mode(0o700))
+}

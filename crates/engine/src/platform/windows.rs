@@ -124,3 +124,13 @@ pub fn run_shell_command_on_file(command: &str, file: &Path) -> io::Result<ExitS
     let line = format!("/D /S /C \"{command} \"{}\"\"", file.display());
     Command::new("cmd").raw_arg(line).status()
 }
+
+/// The console cannot be polled without unsafe code.
+pub fn discard_pending_input() -> io::Result<bool> {
+    Ok(false)
+}
+
+/// The temporary directory of a user is already private.
+pub fn make_private(_: &Path) -> io::Result<()> {
+    Ok(())
+}

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use client::{Client, ClientError, FullInstance, Product, Result};
-use domain::follow::{PendingWrite, SyncKey};
+use domain::follow::{Field, PendingWrite, SyncKey};
 use tokio::time::{Instant, sleep};
 
 use super::comparison::{Comparison, print_of};
@@ -48,21 +48,41 @@ impl RemoteRegistry {
     ) -> Result<()> {
         let (old, sent_at) = (&item.items.remote, Instant::now());
         let Some(Snapshot {
-            item: wanted @ Item::Instance(it),
+            item: Item::Instance(it),
             ..
         }) = value.as_ref().or(old.as_ref())
         else {
             return Ok(());
         };
         let (namespace, mut request) = (it.name.public_namespace(), to_request(it));
+        let overrides = is_edit && value.is_some() && old.is_some() && self.product.has_operator_overrides();
+        let keeps_metadata = write
+            .fields
+            .iter()
+            .all(|it| [Field::WEIGHT, Field::ENABLED].contains(it));
         match value {
+            // A user could change the instance between two requests, so the registration is sent only for its metadata.
+            Some(_) if overrides && keeps_metadata && it.metadata.is_empty() => {}
             None => client.deregister_instance(namespace, &request).await?,
             Some(_) => client.register_instance(namespace, &request).await?,
         }
-        if is_edit && value.is_some() && old.is_some() && self.product.has_operator_overrides() {
+        if overrides {
             request.metadata.clear();
             client.update_registered_instance(namespace, &request).await?;
         }
+        self.confirm_instance(client, item, value, write, sent_at).await
+    }
+
+    /// Waits until an acknowledged write is listed, and replaces an override that hides it.
+    async fn confirm_instance(
+        &self,
+        client: &mut Client,
+        item: &Comparison,
+        value: &Option<Snapshot>,
+        write: &PendingWrite,
+        sent_at: Instant,
+    ) -> Result<()> {
+        let old = &item.items.remote;
         let mut listing = self
             .wait_until_listed(client, &item.key, write, sent_at, self.list_delay(&item.key))
             .await?;
@@ -83,22 +103,32 @@ impl RemoteRegistry {
             );
             if let (false, Item::Instance(edit)) = (
                 hidden.is_empty(),
-                merge(&now.item, wanted, |field| hidden.contains(&field)),
+                merge(&now.item, &new.item, |field| hidden.contains(&field)),
             ) {
                 client
-                    .update_registered_instance(namespace, &to_request(&edit))
+                    .update_registered_instance(edit.name.public_namespace(), &to_request(&edit))
                     .await?;
             }
         }
-        if let Listing::Other(..) = listing {
+        // No written field has its old value, so a user has changed or deleted the instance since.
+        let is_replaced = |now: &Option<Box<Snapshot>>| {
+            let differs = |old: &Snapshot, now: &Snapshot| {
+                write
+                    .fields
+                    .iter()
+                    .all(|it| old.print.get(*it) != now.print.get(*it))
+            };
+            old.as_ref()
+                .is_some_and(|old| now.as_ref().is_none_or(|now| differs(old, now)))
+        };
+        if matches!(&listing, Listing::Other(now, _) if !is_replaced(now)) {
             listing = self
                 .wait_until_listed(client, &item.key, write, sent_at, CONFIRMATION_TIMEOUT)
                 .await?;
         }
         match listing {
             Listing::Written => Ok(()),
-            // The write was acknowledged, and a user has replaced it since.
-            Listing::Other(now, _) if old.is_some() && now.is_none() => Ok(()),
+            Listing::Other(now, _) if is_replaced(&now) => Ok(()),
             Listing::Other(..) => Err(ClientError::Refused(
                 "the registry accepted the instance but does not list it with the written values".to_owned(),
             )),

@@ -6,9 +6,9 @@ use super::{Configs, UndoEffect, UndoItem};
 use crate::service::access::secrets::SecretAccess;
 use crate::service::base::caller::Caller;
 use domain::access::{Action, Resource};
-use domain::config::{ConfigHistoryRow, Operation};
+use domain::config::{ConfigHistoryRow, Operation, Rotation};
 use domain::model::{Md5, SecretPins};
-use domain::secret::{Rotation, SecretId};
+use domain::secret::SecretId;
 use engine::error::Result;
 
 /// What the releases to undo have done to a secret.

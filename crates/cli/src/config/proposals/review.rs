@@ -37,7 +37,10 @@ impl Review {
         for note in notes.filter(|note| !note.is_empty()) {
             text.push_str(&format!("warning: {}\n", escape(note)));
         }
-        if let Some(at_ms) = proposal["schedule"]["atMs"].as_i64() {
+        if let Some(at_ms) = proposal["schedule"]["atMs"]
+            .as_i64()
+            .filter(|_| proposal["isOutdated"] != true)
+        {
             let at = format_date_time(at_ms);
             text.push_str(&format!(
                 "once approved, the proposal is published automatically at {at} UTC\n"

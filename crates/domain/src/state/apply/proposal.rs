@@ -8,13 +8,13 @@ use raft::Index;
 use super::{ApplyError, PendingChanges};
 use crate::access::{Directory, DirectoryEdit as AccessEdit};
 use crate::config::Authorship;
+use crate::config::Rotation;
 use crate::config::batch::{BatchStep, BatchStepError, BatchStepPrecondition};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::{
     Actor, ApprovalContext, EMERGENCY_ROLE, Edit, Proposal, ProposalError, ProposalStatus, ProposedChange,
     ProposedRules, PublishedVersion, Rules,
 };
-use crate::secret::Rotation;
 use crate::state::command::{Author, AuthorType, Command, ProposalEdit};
 use crate::state::outcome::Outcome;
 use crate::state::row_codec::proposal as rows;

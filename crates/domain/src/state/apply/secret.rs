@@ -6,11 +6,9 @@ use raft::Index;
 
 use super::{ApplyError, PendingChanges};
 use crate::model::ConfigKey;
-use crate::secret::{
-    PinRequest, PinnedVersion, SECRETS_MAX, Secret, SecretEdit, SecretError, SecretId, VERSIONS_MAX,
-};
+use crate::secret::{PinRequest, PinnedVersion, SECRETS_MAX, Secret, SecretError, SecretId, VERSIONS_MAX};
 use crate::state::outcome::Outcome;
-use crate::state::{Author, Command, Feature, State, encode_secret, row_codec};
+use crate::state::{Author, Command, Feature, SecretEdit, State, encode_secret, row_codec};
 
 impl State {
     /// Executes a rotation as a batch of the configs that use the secret now, and any other edit as it is.

@@ -17,7 +17,7 @@ pub struct ProposalEdit {
     /// The proposed change to a prompt or a skill, instead of config changes. Requires feature level 4.
     pub resource: Option<Box<AiResourceWrite>>,
     /// The proposed rotation, instead of config changes. Requires feature level 6.
-    pub rotation: Option<crate::secret::Rotation>,
+    pub rotation: Option<crate::config::Rotation>,
 }
 
 impl From<Edit> for ProposalEdit {

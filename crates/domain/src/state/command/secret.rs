@@ -8,11 +8,28 @@ use wire::secret_edit::Edit;
 use super::{
     CommandError, authorship_from_wire, authorship_to_wire, key_from_wire, key_to_wire, namespace_from_wire,
 };
+use crate::config::{Authorship, Rotation};
+use crate::model::ConfigKey;
 use crate::secret::{
-    AUTH_TAG_BYTES, EncryptedValue, KeyFingerprint, PinRequest, PinnedVersion, Rotation,
-    SECRETS_PER_CONFIG_MAX, Secret, SecretEdit, SecretId, SecretVersion, VALUE_BYTES_MAX, VERSIONS_MAX,
-    is_valid_name,
+    AUTH_TAG_BYTES, EncryptedValue, KeyFingerprint, PinRequest, PinnedVersion, SECRETS_PER_CONFIG_MAX,
+    Secret, SecretId, SecretVersion, VALUE_BYTES_MAX, VERSIONS_MAX, is_valid_name,
 };
+
+/// An operation on a secret. Requires feature level 5.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SecretEdit {
+    /// Adds a version; the state machine assigns its number. It is released immediately only if no config pins the
+    /// secret.
+    Put(SecretVersion),
+    /// Replaces all versions with those synced from the primary cluster.
+    Copy(Secret),
+    /// Removes the secret, unless a config or an open proposal uses it.
+    Remove,
+    /// Only records in the audit log that this config was exported with the secret's value.
+    Export(ConfigKey),
+    /// Pins a version in all configs that use the secret. Requires feature level 6.
+    Release(Rotation, Authorship),
+}
 
 const INVALID_SECRET: CommandError = CommandError::Malformed("invalid secret");
 

@@ -11,7 +11,7 @@ use crate::naming::{
     ClusterMetadata, Instance, Metadata, MetadataPatch, OverridePatch, ServiceMetadata, StoredInstance,
 };
 use crate::secret::{
-    EncryptedValue, KeyFingerprint, PinRequest, PinnedVersion, Secret, SecretEdit, SecretId, SecretVersion,
+    EncryptedValue, KeyFingerprint, PinRequest, PinnedVersion, Secret, SecretId, SecretVersion,
 };
 
 /// Every kind of command with every field set, by name.
@@ -194,7 +194,7 @@ fn level_6_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
     let put = Command::ConfigPut(Box::new(Publish::new(key.clone(), "x", Authorship::default())));
     let edit = |edit| Command::Follow(Box::new(edit));
     let secret = SecretId::new(&key.namespace_id(), "db");
-    let rotation = crate::secret::Rotation::new(&secret, 2, Some(3), 0);
+    let rotation = crate::config::Rotation::new(&secret, 2, Some(3), 0);
     let open = crate::proposal::Edit::Open {
         reason: "r".into(),
         rules: None,

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::{ReadError, Reader};
 use crate::config::batch::BatchStep;
-use crate::config::{Authorship, SelectedVersion};
+use crate::config::{Authorship, Rotation, SelectedVersion};
 use crate::proposal::{Proposal, ProposalStatus, ProposedChange};
-use crate::secret::{Rotation, SecretError, SecretId, Secrets};
+use crate::secret::{SecretError, SecretId, Secrets};
 
 impl Reader {
     /// All secrets, from memory. A change of a secret is visible before any config that pins it.
@@ -74,11 +74,10 @@ impl Reader {
         &self,
         proposal: &Proposal,
     ) -> Result<Option<Rotation>, ReadError> {
-        let pins = proposal
-            .configs
-            .iter()
-            .any(|it| it.secret_versions.iter().any(|(_, version)| version > 0));
-        if proposal.phase != ProposalStatus::Open || proposal.rotation.is_some() || !pins {
+        if proposal.phase != ProposalStatus::Open
+            || proposal.rotation.is_some()
+            || !proposal.pins_secret_version()
+        {
             return Ok(None);
         }
         Ok(Rotation::from_copies(

@@ -1,0 +1,217 @@
+//! What the model in `tests/simulation` leaves out: keys, alerts, warnings, the command line, and feature level 5.
+
+use std::fs;
+
+use support::wait::wait_until_blocking;
+
+use super::site::{STORED, Site, resolved};
+
+const LATER: &str = "--at 2099-01-01T00:00:00Z";
+
+#[test]
+fn outdated_schedule_raises_alert_and_retired_key_blocks_undo() {
+    let site = Site::start("");
+    let keys = || {
+        site.admin("secret ls -n prod", "")
+            .lines()
+            .nth(1)
+            .unwrap()
+            .split_whitespace()
+            .nth(4)
+            .unwrap()
+            .to_owned()
+    };
+    let has_blocked = |count| {
+        site.node
+            .send_request("GET", "/metrics")
+            .body
+            .contains(&format!("\nrnacos_secrets_blocked_rotations {count}\n"))
+    };
+    let (old_key, id) = (
+        keys(),
+        &site.json(&format!("secret set db -n prod {LATER}"), "planned")["proposal"],
+    );
+    fs::write(site.path("key"), site.admin("secret new-key", "")).unwrap();
+    wait_until_blocking("the key is replaced", || {
+        site.admin("secret ls -n prod", "").contains("503")
+    });
+    site.assert_rejected(
+        &site.admin,
+        &format!("config publish {id}"),
+        "",
+        "no responding node can decrypt",
+    );
+    site.assert_rejected(
+        &site.admin,
+        "config put new.yaml -n prod",
+        STORED,
+        "no responding node can decrypt",
+    );
+    site.admin("secret set db -n prod --propose", "pending");
+    assert!(keys().contains(',') && has_blocked(0));
+
+    assert!(
+        site.admin("secret set db -n prod -m leak", "new")
+            .contains(&format!("proposal {id} is now outdated"))
+    );
+    assert!(!keys().contains(&old_key) && has_blocked(1));
+    for flag in ["--dry-run", "--yes"] {
+        site.assert_rejected(
+            &site.admin,
+            &format!("config undo prod -m leak {flag}"),
+            "",
+            "no responding node can decrypt",
+        );
+    }
+    site.admin(&format!("config withdraw {id}"), "");
+    assert!(has_blocked(0));
+}
+
+#[test]
+fn level_5_rejects_escapes_and_rotations_that_would_miss_or_revert() {
+    let site = Site::start("RNACOS_FEATURE_LEVEL_MAX=5\n");
+    let app = site.create_application_user();
+    site.assert_rejected(
+        &site.admin,
+        "config put a.json -n prod",
+        "\"${rnacos.secret.db|json}\"",
+        "feature level 6",
+    );
+    for (command, input) in [
+        ("config put new.yaml -n prod", STORED),
+        ("secret set db -n prod", "newer"),
+    ] {
+        let id = &site.json("secret set db -n prod --propose", "older")["proposal"];
+        site.admin(command, input);
+        site.assert_rejected(&site.admin, &format!("config publish {id}"), "", "outdated");
+    }
+    let edit = &site.json(
+        &format!("config put app.yaml -n prod {LATER}"),
+        &format!("{STORED}a: 1"),
+    )["proposal"];
+    let rotation = &site.json(&format!("secret set db -n prod {LATER}"), "last")["proposal"];
+    site.admin(&format!("config publish {edit}"), "");
+    site.assert_rejected(&site.admin, &format!("config publish {rotation}"), "", "outdated");
+    site.admin("secret set db -n prod -m bad", "bad");
+    site.admin("config undo prod -m bad --yes", "");
+    assert_eq!(site.read(&app), Ok(resolved("newer") + "a: 1"));
+}
+
+#[test]
+fn value_arrives_exactly_or_its_owner_is_warned() {
+    let site = Site::start("");
+    let (app, editor) = (
+        site.create_application_user(),
+        site.create_user("editor", &["prod:*:* rw"]),
+    );
+    let warned = site.admin("secret set db -n prod", "#Zq81");
+    assert!(
+        warned.contains("would change the value") && !warned.contains("Zq81"),
+        "{warned}"
+    );
+    let escaped = "password: \"${rnacos.secret.db|json}\"\n";
+    assert!(
+        !site
+            .admin("config put app.yaml -n prod", escaped)
+            .contains("warning")
+    );
+    assert!(
+        !site
+            .admin("secret set db -n prod", "@a\"\nb\\")
+            .contains("warning")
+    );
+    assert_eq!(site.read(&app), Ok(resolved(r#""@a\"\nb\\""#)));
+
+    site.admin("namespace syntax prod refuse", "");
+    site.assert_rejected(
+        &site.admin,
+        "config put new.yaml -n prod",
+        STORED,
+        "not valid YAML in this place",
+    );
+    // An editor learns nothing about the value.
+    assert!(
+        !site
+            .run(&editor, "config put app.yaml -n prod", STORED)
+            .unwrap()
+            .contains("warning")
+    );
+    assert!(
+        site.run(&editor, "config put app.yaml -n prod", "a: 1")
+            .unwrap()
+            .contains("no longer refers to secret db")
+    );
+    let other = site.create_user("other", &["prod:*:* rw"]);
+    site.assert_rejected(&other, "config rollback app.yaml -n prod", "", "secret");
+    site.run(&editor, "config rollback app.yaml -n prod", "").unwrap();
+
+    assert!(
+        site.admin("config put app.yaml -n test", STORED)
+            .contains("stay literal text")
+    );
+    assert!(
+        site.admin("namespace rm prod", "")
+            .contains("secrets (1) are still served")
+    );
+    site.admin("secret set db -n prod", "rotated");
+    assert!(
+        site.admin("secret ls", "")
+            .contains("namespace prod is not listed")
+    );
+}
+
+#[test]
+fn dash_is_a_standard_stream_and_done_follows_the_exit_code() {
+    let site = Site::start("");
+    site.admin("config put a.yaml -m first", "a: 1");
+    let script = r#""$0" export zip - | "$0" import zip - -n test && "$0" backup - | "$0" backup cat - a.yaml -n test &&
+        "$0" export r-nacos - --without-users | "$0" import r-nacos - --dry-run"#;
+    let mut shell = std::process::Command::new("sh");
+    shell
+        .args(["-c", script])
+        .arg(support::process::binary_path())
+        .current_dir(site.dir.path());
+    let output = shell
+        .env("RNACOS_URL", site.url())
+        .env("RNACOS_TOKEN", &site.admin)
+        .output()
+        .unwrap();
+    assert!(
+        output.status.success() && String::from_utf8_lossy(&output.stdout).contains("a: 1"),
+        "{output:?}"
+    );
+    site.assert_rejected(&site.admin, "export zip - --resolve-secrets", "", "regular file");
+    site.assert_rejected(&site.admin, "config pull -", "", "a directory is required");
+    assert!(!site.path("-").exists());
+
+    site.admin("config put a.yaml", "a: 2");
+    for line in [
+        "machine offline 192.0.2.9 --yes --json",
+        "config undo public -m first --yes --json",
+    ] {
+        let output = site.run(&site.admin, line, "").unwrap_err();
+        assert!(
+            output.contains("\"done\": false") && !output.contains("dryRun"),
+            "{output}"
+        );
+    }
+}
+
+#[test]
+fn write_with_two_targets_is_rejected() {
+    let site = Site::start("");
+    site.create_user("bob", &[]);
+    for (method, target) in [
+        (
+            "PUT",
+            "/v1/auth/users?username=nacos&username=bob&newPassword=another-horse-1",
+        ),
+        (
+            "DELETE",
+            "/v1/cs/configs?tenant=prod&tenant=test&group=DEFAULT_GROUP&dataId=app.yaml",
+        ),
+    ] {
+        assert_eq!(site.send(&site.admin, method, target).status, 400, "{target}");
+    }
+    site.post("/v1/cs/configs?group=g&dataId=a&dataId=a&content=1");
+}
