@@ -83,11 +83,9 @@ releasing('concurrent edits of a config lose no changes', async () => {
   await goOn(page);
   await page.getByText('The changes were merged.').waitFor();
   await shoot(page, 'merged');
-  // The draft outlives the page.
+  // The draft outlives the page, and needs no second merge.
   await page.reload();
   await page.getByText('line8: 01').waitFor();
-  await goOn(page);
-  await page.getByText('The changes were merged.').waitFor();
   await published(page);
   assert.match(await at.server.read('both.yaml'), /line0: 7[^]*line8: 01/);
   assert.deepEqual(wrong, []);
