@@ -6,7 +6,7 @@
 //!   (`site_replication`).
 //!
 //! The replicated state contains the registry sync task and its sync state. `domain::follow` makes all
-//! decisions. The leader executes them ([`run`]) in these loops:
+//! decisions. The leader executes them ([`leader`]) in these loops:
 //!
 //! | loop | purpose |
 //! |---|---|

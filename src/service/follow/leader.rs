@@ -1,7 +1,7 @@
 //! Starts and stops the registry sync on this node as leadership changes.
 //!
 //! Only the leader syncs. A partitioned node may believe for some time that it is still the leader. It therefore stops
-//! when it has not heard from a quorum for [`HANDOVER_WAIT`], and its successor waits equally long after its election.
+//! when it has not heard from a quorum for `HANDOVER_WAIT`, and its successor waits equally long after its election.
 //! Two nodes never sync at the same time.
 
 use std::pin::Pin;
