@@ -144,9 +144,8 @@ test('under an approval rule, a new value reaches applications only after approv
   await page.locator('.changed-attributes').getByText('pay=1 → pay=2').waitFor();
   await shoot(page, 'secret-proposal');
   assert.equal(await resolved('pay.yaml', 'prod'), 'password: hush-old');
-  await page.getByRole('button', { name: /^Edit/ }).click();
-  await page.getByRole('dialog').getByRole('button', { name: 'Continue' }).click();
-  await page.getByText('The new secret value is not included.').waitFor();
+  await page.getByText('Releases version 2 of the secret pay to all configs that use it.').waitFor();
+  assert.equal(await page.getByRole('button', { name: /^Edit/ }).count(), 0);
   const reviewer = await visit(at, new URL(page.url()).hash.slice(2), { user: 'reviewer' });
   await approveAndPublish(reviewer.page);
   assert.equal(await resolved('pay.yaml', 'prod'), 'password: hush-new');

@@ -48,6 +48,19 @@ export function unescaped(content: string, type: string, { value, spans }: Passw
   return ['json', 'yaml', 'toml'].includes(type) && isQuoted && isJson ? result('json', JSON.parse(`"${value}"`) as string) : null;
 }
 
+/** For each escape, the texts that the server writes. It spells other texts differently. */
+const CANONICAL: Record<string, RegExp> = {
+  json: /^([^"\\\p{C}\p{Zl}\p{Zp}]|\\["\\nrt])*$/u,
+  properties: /^((?![\\=:#!])[!-~]|\\[\\ =:#!nrt]|\\u(?!00[0-7]|d[89a-f])[\da-f]{4})*$/,
+  xml: /^[^<>"'\p{C}\p{Zl}\p{Zp}]*$/u,
+};
+
+/** Like `unescaped`, but only if applications then receive the same bytes as before. */
+export function losslesslyUnescaped(content: string, type: string, password: Password): ReturnType<typeof unescaped> {
+  const plain = unescaped(content, type, password);
+  return plain && CANONICAL[plain.escape]!.test(password.value) ? plain : null;
+}
+
 /** An unused secret name, such as `shop-password` for the key `password` in `shop.yaml`. */
 export function suggestName(dataId: string, key: string, existing: readonly string[]): string {
   const base = `${dataId.replace(/\.\w+$/, '').slice(0, KEY_MAX)}-${key}`.replace(/[^\w.-]/g, '-');

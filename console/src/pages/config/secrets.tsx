@@ -8,7 +8,7 @@ import { inList } from '../../lib/punctuation';
 import { referenceTo, referencedNames } from '../../lib/references';
 import { changeOf, deniesListeners } from '../../lib/release';
 import { withMasks } from '../../lib/secrets';
-import { passwordsIn, suggestName, unescaped } from '../../lib/secrets/convert';
+import { losslesslyUnescaped, passwordsIn, suggestName } from '../../lib/secrets/convert';
 import { useRefresh, useRights } from '../../session';
 import { useNamespaceName } from '../../ui/namespace';
 import { useNotify } from '../../ui/notice';
@@ -33,7 +33,7 @@ export function ConvertToSecret({ name, writing, line, onClose }: { name: Config
   const password = passwords[selected];
   const convert = async (form: FormData): Promise<void> => {
     const secret = form.get('name') as string;
-    const plain = listed?.hasEscapes ? unescaped(content, writing.fields.type, password!) : null;
+    const plain = listed?.hasEscapes ? losslesslyUnescaped(content, writing.fields.type, password!) : null;
     const { warnings } = await createSecret({ namespaceId, name: secret, value: (plain ?? password!).value, convert: { groupName, dataId } }, force ?? false).catch((error: unknown) => {
       if (deniesListeners(error)) setForce(false);
       throw error;
