@@ -100,17 +100,6 @@ fn invalid_config_name_cases(rest: &str) -> Vec<InvalidRequestCase> {
             400,
             format!("Param 'namespaceId/tenant' {ILLEGAL_CHARACTERS_MESSAGE}"),
         ),
-        // A write must not name two targets.
-        case(
-            with("dataId=other&dataId=kept&group=g"),
-            400,
-            "caused: Param 'dataId' is illegal, it must be a single string value.;",
-        ),
-        case(
-            with("dataId=&group=g&dataId=kept"),
-            400,
-            "caused: invalid dataId : ;",
-        ),
         case(
             with(&format!("dataId={}&group=g", string_of_length(257))),
             400,
@@ -145,9 +134,27 @@ fn pagination_cases(asked: &str, kind: &str) -> Vec<InvalidRequestCase> {
     ]
 }
 
+/// A write must not name two targets.
+fn two_targets_case() -> InvalidRequestCase {
+    case(
+        "dataId=other&dataId=kept&group=g&content=changed",
+        400,
+        "caused: Param 'dataId' is illegal, it must be a single string value.;",
+    )
+}
+
 fn read_config_cases() -> Vec<InvalidRequestCase> {
     let kept = "dataId=kept&group=g";
     let mut cases = invalid_config_name_cases("");
+    // If a parameter of a read occurs twice, the first value is used.
+    cases.extend([
+        case(
+            "dataId=a%20b&dataId=kept&group=g",
+            400,
+            format!("Param 'dataId' {ILLEGAL_CHARACTERS_MESSAGE}"),
+        ),
+        case("dataId=&group=g&dataId=kept", 400, "caused: invalid dataId : ;"),
+    ]);
     cases.extend(invalid_config_name_cases("show=all"));
     cases.extend(invalid_config_name_cases("beta=true"));
     cases.extend(pagination_cases(&format!("search=accurate&{kept}"), "int"));
@@ -190,6 +197,7 @@ fn publish_cases() -> Vec<InvalidRequestCase> {
         case(format!("{kept}&{name}={}", string_of_length(max + 1)), 400, text)
     };
     let mut cases = invalid_config_name_cases("content=changed");
+    cases.push(two_targets_case());
     cases.extend([
         missing_param_case("dataId=kept&group=g", "content", "String"),
         case(
@@ -247,6 +255,7 @@ fn publish_cases() -> Vec<InvalidRequestCase> {
 
 fn remove_config_cases() -> Vec<InvalidRequestCase> {
     let mut cases = invalid_config_name_cases("");
+    cases.push(two_targets_case());
     cases.extend(invalid_config_name_cases("beta=true"));
     let many: Vec<_> = (0..5_000).map(|id| id.to_string()).collect();
     cases.extend([

@@ -96,7 +96,7 @@ impl Registry {
         sides
     }
 
-    /// The current value of [`LocalInstances::effective_persistent_instance`] for one endpoint.
+    /// The current persistent instance at one endpoint, with its overrides applied.
     pub fn effective_persistent_instance(
         &self,
         service: &ServiceKey,
