@@ -60,7 +60,7 @@ impl ReadConsistency {
     }
 }
 
-/// What is known about the effect of write requests, from most to least certain.
+/// The known effect of write requests, from most to least certain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WriteStatus {
     /// None was sent, or the server rejected them.

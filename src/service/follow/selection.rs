@@ -82,7 +82,7 @@ impl SyncWorker {
         }
     }
 
-    /// What would be written if the lists were current.
+    /// The writes that would be needed if the lists were current.
     pub(super) fn predict(&self, it: &Listed) -> Decision {
         let mut decision = decide(
             it.prints.map(Option::as_ref),

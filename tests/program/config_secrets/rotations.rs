@@ -1,4 +1,4 @@
-//! What the model in `tests/simulation` leaves out: keys, alerts, warnings, the command line, and feature level 5.
+//! Cases outside the model in `tests/simulation`: keys, alerts, warnings, the command line, and feature level 5.
 
 use std::fs;
 

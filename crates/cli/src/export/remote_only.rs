@@ -212,7 +212,7 @@ fn is_pruned_kind(key: &SyncKey) -> bool {
         || matches!(key, SyncKey::Gray(_, name) if **name == *"beta")
 }
 
-/// What is reported for an item that was not exported.
+/// The report for an item that was not exported.
 enum Finding {
     /// Neither side has it, or it was created during the export.
     Nothing,

@@ -62,7 +62,7 @@ pub enum Hold {
     LocalOnly,
 }
 
-/// What a comparison of one item requires.
+/// The result of comparing one item.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Decision {
     /// The write that each side needs.

@@ -17,7 +17,7 @@ impl Escape {
     /// All escapes.
     pub const ALL: [Escape; 4] = [Escape::None, Escape::Json, Escape::Properties, Escape::Xml];
 
-    /// What follows the name in a reference.
+    /// The suffix after the name in a reference.
     pub fn suffix(self) -> &'static str {
         ["}", "|json}", "|properties}", "|xml}"][self as usize]
     }

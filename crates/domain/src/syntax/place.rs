@@ -15,12 +15,12 @@ use crate::syntax::{self, Format};
 pub struct Place {
     /// The template before and after the scalar.
     template: (&'static str, &'static str),
-    /// What stands for any other text of a YAML scalar, before and after the value.
+    /// Placeholders for any other text of a YAML scalar, before and after the value.
     padding: (&'static str, &'static str),
     escape: Escape,
 }
 
-/// What an application makes of a value.
+/// The result of parsing a value in an application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fidelity {
     /// It reads the value.

@@ -23,7 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// If two lists are further apart, a user may have seen the write and reverted it in between.
 const UNOBSERVED_MAX: Duration = Duration::from_millis(1_500);
 
-/// What the lists have shown after a write.
+/// The listed state of an instance after a write.
 enum Listing {
     Written,
     /// The last listed version, and whether the lists were frequent enough to have shown the write.

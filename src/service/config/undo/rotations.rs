@@ -11,7 +11,7 @@ use domain::model::{Md5, SecretPins};
 use domain::secret::SecretId;
 use engine::error::Result;
 
-/// What the releases to undo have done to a secret.
+/// The version change of a secret in the releases to undo.
 pub(super) struct Rotated {
     from: u64,
     to: u64,
