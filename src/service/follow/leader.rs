@@ -6,6 +6,7 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
@@ -122,6 +123,7 @@ impl SyncWorker {
         while read_sync_task(&self.services)
             .await
             .is_none_or(|(task, _)| task == self.task)
+            && !self.has_paused.load(Ordering::Relaxed)
         {
             sleep(CHECK_INTERVAL).await;
         }

@@ -2,6 +2,8 @@
 //! clusters would re-sync each other's synced data, so a marker config in the remote registry names the
 //! cluster that syncs.
 
+use std::sync::atomic::Ordering;
+
 use super::error::{Result, SyncError};
 use super::keys::MARKER_CONFIG;
 use super::report::RestoredSite;
@@ -94,14 +96,18 @@ impl SyncWorker {
 
     /// Pauses the registry sync, and stores the reason in its progress report.
     async fn pause(&self, reason: String) -> Result<()> {
-        let reporting = self.locks.reporting.lock().await;
+        // Every sync loop gets here. Only the first one pauses: an operator may have resumed the sync since.
+        let _reporting = self.locks.reporting.lock().await;
+        if self.has_paused.load(Ordering::Relaxed) {
+            return Err(SyncError::NeedsOperator(reason));
+        }
         self.store_report(&self.current_report()).await?;
-        drop(reporting);
         tracing::warn!(url = %self.task.redacted_url(), "paused sync with the remote registry: {reason}");
         self.services
             .follow
             .set_phase(SyncPhase::Paused, &Caller::registry_sync())
             .await?;
+        self.has_paused.store(true, Ordering::Relaxed);
         Err(SyncError::NeedsOperator(reason))
     }
 }

@@ -1,5 +1,6 @@
 //! State shared by the registry sync loops.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, RwLock};
@@ -43,6 +44,8 @@ pub(super) struct SyncWorker {
     /// The pending deletions that an operator has just confirmed.
     pub(super) confirmed: ConfirmedRemovals,
     pub(super) locks: LoopLocks,
+    /// Whether this worker has paused the sync. It is then replaced, even if the sync is resumed immediately.
+    pub(super) has_paused: AtomicBool,
     sync_state: Mutex<SyncState>,
     report: Mutex<SyncReport>,
     progress: Mutex<SyncProgress>,
@@ -123,6 +126,7 @@ impl SyncWorker {
             config_backlog: tokio::sync::Mutex::default(),
             has_persistent_lists: Notify::new(),
             locks: LoopLocks::default(),
+            has_paused: AtomicBool::new(false),
             progress: Mutex::default(),
         }))
     }
