@@ -31,10 +31,20 @@ impl Verdict {
     }
 }
 
+pub(crate) fn in_virtual_time<T>(work: impl Future<Output = T>) -> T {
+    engine::clock::SIMULATED_WALL_MS.get_or_init(|| virtual_wall_ms);
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    let runtime = builder
+        .enable_all()
+        .start_paused(true)
+        .max_blocking_threads(1)
+        .build();
+    runtime.expect("a runtime").block_on(work)
+}
+
 /// Runs the seeds in `SEEDS` (`7` or `0..10000`), or as many as fit in 20 s. The default run fails unless each of the
 /// `required` events occurs. With `KEEP_GOING`, lists all failing seeds instead of the trace of the first.
 pub(crate) fn run_seeds<F: Future<Output = Verdict>>(required: &[&str], simulate: impl Fn(u64) -> F) {
-    engine::clock::SIMULATED_WALL_MS.get_or_init(|| virtual_wall_ms);
     let number = |text: &str| text.parse::<u64>().expect("SEEDS is a number or a range");
     let selected = std::env::var("SEEDS")
         .ok()
@@ -44,13 +54,7 @@ pub(crate) fn run_seeds<F: Future<Output = Verdict>>(required: &[&str], simulate
         });
     let (started, mut totals, mut failures) = (Instant::now(), BTreeMap::new(), Vec::new());
     for seed in selected.clone().unwrap_or(0..u64::MAX) {
-        let mut builder = tokio::runtime::Builder::new_current_thread();
-        let runtime = builder
-            .enable_all()
-            .start_paused(true)
-            .max_blocking_threads(1)
-            .build();
-        let mut verdict = runtime.expect("a runtime").block_on(simulate(seed));
+        let mut verdict = in_virtual_time(simulate(seed));
         verdict.count("seeds");
         if let Some(violation) = verdict.violation {
             let trace = verdict.trace.join("\n");

@@ -6,9 +6,11 @@
 //! | `model` | what each operation may change (R1 to R4, R7) |
 //! | `changes` | the operations that create a release, and their results (R5, R6) |
 //! | `proposals` | approving, publishing and passing time |
+//! | `examples` | sequences that the model does not generate |
 
 mod changes;
 mod cluster;
+mod examples;
 mod model;
 mod proposals;
 
@@ -58,7 +60,7 @@ fn release_changes_only_what_it_names() {
 
 async fn simulate(seed: u64) -> Verdict {
     let mut run = Run {
-        cluster: Cluster::start().await,
+        cluster: Cluster::start(domain::state::FEATURE_LEVEL_MAX).await,
         model: Model::default(),
         random: StdRng::seed_from_u64(seed),
         done: Vec::new(),

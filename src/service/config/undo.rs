@@ -23,7 +23,7 @@ use domain::config::{
     message_contains_reason,
 };
 use domain::kinds::StoredKind;
-use domain::model::{Attributes, ConfigKey, NamespaceId, PageRequest, ServiceKey};
+use domain::model::{Attributes, ConfigKey, Md5, NamespaceId, PageRequest, SecretPins, ServiceKey};
 use domain::secret::{PinRequest, PinnedVersion};
 use domain::state::Feature;
 use engine::error::{Error, Result};
@@ -132,11 +132,8 @@ impl Configs {
         for gray in kept_grays {
             release.keep(&gray, self.authorship(caller));
         }
-        Ok((
-            release,
-            self.plan_rotation_undo(caller, rotated, &mut changes)?,
-            changes,
-        ))
+        let rotations = self.plan_rotation_undo(caller, rotated, &mut changes)?;
+        Ok((release, rotations, changes))
     }
 
     /// Undoing a creation deletes the config, which would delete its gray versions. A newer gray version therefore blocks
@@ -240,8 +237,13 @@ impl Configs {
         mut times: ReleasesByLogIndex,
     ) -> Result<BTreeSet<u64>> {
         let (mut of_others, mut newer) = (ReleasesByLogIndex::new(), Vec::<ConfigHistoryRow>::new());
+        // Of each config, the latest edit (`None`) and the latest rotation of each secret count.
+        let mut matched = BTreeSet::new();
         let read = self.state.for_each_history_row(namespace, |row| {
             newer.retain(|next| next.key == row.key);
+            if newer.is_empty() {
+                matched.clear();
+            }
             let next = newer
                 .extract_if(.., |next| next.version.gray_name() == row.version.gray_name())
                 .last();
@@ -259,8 +261,14 @@ impl Configs {
                     )
                     .is_ok();
             let uses = if is_own { &mut times } else { &mut of_others };
-            uses.insert(row.id.log_index(), (row.release, row.at_ms, row.user.to_string()));
-            ControlFlow::Break(())
+            let after = next
+                .map(|it| (it.md5, it.attributes.secret_versions.clone()))
+                .or_else(|| self.current_state(&row));
+            if matched.insert(rotations::rotated_by(&row, after).into_keys().next()) {
+                uses.insert(row.id.log_index(), (row.release, row.at_ms, row.user.to_string()));
+            }
+            newer.push(row);
+            ControlFlow::Continue(())
         });
         read.map_err(table_read_error)?;
         if times.is_empty() {
@@ -299,7 +307,7 @@ impl Configs {
             let before = (row.md5, row.attributes.secret_versions.clone());
             let after = results
                 .insert(version.clone(), before)
-                .or_else(|| self.current_version(&row).map(|it| (it.md5(), it.pins().clone())));
+                .or_else(|| self.current_state(&row));
             let rotations = rotations::rotated_by(&row, after);
             let changed = found.entry(version).or_insert(VersionChanges {
                 first: None,
@@ -325,6 +333,10 @@ impl Configs {
         });
         read.map_err(table_read_error)?;
         Ok((found, rotated))
+    }
+
+    fn current_state(&self, row: &ConfigHistoryRow) -> Option<(Md5, SecretPins)> {
+        self.current_version(row).map(|it| (it.md5(), it.pins().clone()))
     }
 
     fn current_version(&self, row: &ConfigHistoryRow) -> Option<SelectedVersion> {

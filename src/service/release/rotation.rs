@@ -92,7 +92,7 @@ impl Releases {
             let mut steps = self.state.rotation_steps(rotation, authorship);
             for step in steps.iter_mut().filter(|_| !is_final) {
                 if let BatchStepOperation::Publish(publish) = &mut step.change {
-                    // Of two concurrent rotations, the newer one must win.
+                    // A concurrent newer rotation must not be overwritten.
                     publish
                         .secrets
                         .iter_mut()

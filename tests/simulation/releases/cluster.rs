@@ -50,7 +50,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) async fn start() -> Cluster {
+    pub(super) async fn start(level: u32) -> Cluster {
         let mut cluster = Cluster {
             verdict: Verdict::default(),
             directory: data_directory(),
@@ -65,7 +65,7 @@ impl Cluster {
         )
         .expect("a key file");
         engine::terminal::CAPTURED_OUTPUT.set(Some(String::new()));
-        cluster.start_node().await;
+        cluster.start_node(level).await;
         cluster.create_users().await;
         let grant = "POST /v1/auth/permissions?role=admin&action=r&resource=*:*:secret/*";
         cluster.call(ADMIN, grant, None).await.expect("a permission");
@@ -126,9 +126,9 @@ impl Cluster {
         settings(&path.join(self.restores.to_string()), &more)
     }
 
-    async fn start_node(&mut self) {
+    async fn start_node(&mut self, level: u32) {
         self.log.abort();
-        let (started, mut requests) = start_node(self.settings(), FEATURE_LEVEL_MAX).await;
+        let (started, mut requests) = start_node(self.settings(), level).await;
         NODE.set(Some(started));
         self.log = spawn_local(async move {
             while let Some(request) = requests.next().await {
@@ -163,7 +163,7 @@ impl Cluster {
             "{:?}",
             self.verdict.trace.last()
         );
-        self.start_node().await;
+        self.start_node(FEATURE_LEVEL_MAX).await;
         self.verdict.count("restores");
     }
 

@@ -22,6 +22,8 @@ pub struct Rotation {
     pub replaces: Option<u64>,
     /// Number of history rows to keep for each config.
     pub history_max: u32,
+    /// In a published proposal: the ID of the release.
+    pub release: Option<u64>,
 }
 
 impl Rotation {
@@ -33,6 +35,7 @@ impl Rotation {
             version,
             replaces,
             history_max,
+            release: None,
         }
     }
 
@@ -75,13 +78,17 @@ impl Rotation {
 
     /// Whether a newer rotation has taken effect.
     pub fn is_superseded(&self, secrets: &Secrets) -> bool {
-        secrets
-            .get(&self.secret())
-            .is_some_and(|secret| match self.replaces {
-                Some(replaced) => replaced != secret.released,
-                None => {
-                    self.version != 0 && (self.version < secret.released || self.version <= secret.reverted)
-                }
+        secrets.get(&self.secret()).is_some_and(|secret| {
+            self.is_superseded_by(secret.released)
+                || (self.replaces.is_none() && (1..=secret.reverted).contains(&self.version))
+        })
+    }
+
+    /// Whether the release of this version outdates the rotation.
+    pub fn is_superseded_by(&self, released: u64) -> bool {
+        self.replaces
+            .map_or((1..released).contains(&self.version), |replaced| {
+                replaced != released
             })
     }
 

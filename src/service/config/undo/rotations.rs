@@ -1,6 +1,6 @@
 //! Separates rotations from the other rows of the history. Neither blocks the undo of the other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Configs, UndoEffect, UndoItem};
 use crate::service::access::secrets::SecretAccess;
@@ -101,6 +101,12 @@ impl Configs {
             );
             rotations.extend(is_current.then_some(rotation));
         }
+        // A version that was both edited and rotated is listed once.
+        let mut listed = BTreeSet::new();
+        items.retain(|it| {
+            let target = [&it.namespace_id, &it.group_name, &it.data_id, &it.gray_name].map(String::clone);
+            listed.insert((target, matches!(it.action, UndoEffect::Keep)))
+        });
         Ok(rotations)
     }
 }

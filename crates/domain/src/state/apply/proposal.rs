@@ -454,6 +454,10 @@ impl State {
         let outcome = self.apply_config_batch(pending, steps, index)?;
         if let Outcome::ConfigsChanged(_) = outcome {
             self.set_released_version(pending, rotation.secret(), rotation.version)?;
+            proposal.rotation = Some(Rotation {
+                release: Some(index.0),
+                ..rotation
+            });
         }
         Ok(outcome)
     }

@@ -3,11 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{ReadError, Reader};
+use super::{ReadError, Reader, read_history_row_range, read_history_rows};
 use crate::config::batch::BatchStep;
 use crate::config::{Authorship, Rotation, SelectedVersion};
 use crate::proposal::{Proposal, ProposalStatus, ProposedChange};
 use crate::secret::{SecretError, SecretId, Secrets};
+
+/// Number of configs whose history is searched for a rotation. It appears in that of every config that it changed.
+const HISTORIES_MAX: usize = 16;
 
 impl Reader {
     /// All secrets, from memory. A change of a secret is visible before any config that pins it.
@@ -96,17 +99,49 @@ impl Reader {
             let (rules, directory) = (self.approval_rules(), self.access_directory());
             let people = self.approval_context(&directory, now_ms);
             return Ok(self.check_rotation(rotation).is_err()
+                || self.was_superseded(proposal, rotation)?
                 || proposal.misses_approvals_for(self.rotation_changes(rotation), &rules, people));
         }
-        Ok(self.copied_rotation(proposal)?.is_some_and(|rotation| {
-            let is_copied = |it: &ProposedChange| proposal.has_common_target(std::slice::from_ref(it));
-            rotation.is_superseded(&self.secrets())
-                || proposal
-                    .configs
-                    .iter()
-                    .any(|it| it.old_md5 != it.new_md5 || it.after != 0)
-                || !self.rotation_changes(&rotation).iter().all(is_copied)
-        }))
+        let Some(rotation) = self.copied_rotation(proposal)? else {
+            return Ok(false);
+        };
+        let is_copied = |it: &ProposedChange| proposal.has_common_target(std::slice::from_ref(it));
+        Ok(rotation.is_superseded(&self.secrets())
+            || self.was_superseded(proposal, &rotation)?
+            || proposal
+                .configs
+                .iter()
+                .any(|it| it.old_md5 != it.new_md5 || it.after != 0)
+            || !self.rotation_changes(&rotation).iter().all(is_copied))
+    }
+
+    /// Whether the history shows a rotation after the proposal that has been undone since. The secret does not record
+    /// that at feature level 5, or for a proposed undo.
+    fn was_superseded(&self, proposal: &Proposal, rotation: &Rotation) -> Result<bool, ReadError> {
+        let tables = self.tables()?;
+        for key in proposal
+            .configs
+            .iter()
+            .take(HISTORIES_MAX)
+            .map(ProposedChange::key)
+        {
+            let head = read_history_row_range(&tables, &key)?;
+            for stored in read_history_rows(&tables, &key, (head.oldest..head.next).rev()) {
+                let row = stored?.1.row;
+                if row.id.log_index() < proposal.revision {
+                    break;
+                }
+                if row
+                    .attributes
+                    .secret_versions
+                    .get(&rotation.name)
+                    .is_some_and(|it| rotation.is_superseded_by(it))
+                {
+                    return self.check_not_reloading(true);
+                }
+            }
+        }
+        self.check_not_reloading(false)
     }
 
     /// The IDs of the scheduled rotations that are outdated or have failed.
