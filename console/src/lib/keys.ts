@@ -31,12 +31,12 @@ export const documentOf = (key: string): number => Number(/ \((\d+)\)$/.exec(key
 const shown = (value: unknown): string =>
   typeof value === 'string' ? value : value instanceof Date ? value.toISOString() : typeof value === 'bigint' || typeof value === 'number' ? String(value) : JSON.stringify(value);
 
-function flattenToml(value: unknown, name: string, into: Map<string, Entry>): void {
+function flattenToml(value: unknown, name: string, add: (name: string, entry: Entry) => void): void {
   if (value === null || typeof value !== 'object' || value instanceof Date || Object.keys(value).length === 0) {
-    into.set(name, { value: shown(value), source: `${typeof value} ${shown(value)}` });
+    add(name, { value: shown(value), source: `${typeof value} ${shown(value)}` });
     return;
   }
-  for (const [part, inner] of Object.entries(value)) flattenToml(inner, Array.isArray(value) ? `${name}[${part}]` : childName(name, part), into);
+  for (const [part, inner] of Object.entries(value)) flattenToml(inner, Array.isArray(value) ? `${name}[${part}]` : childName(name, part), add);
 }
 
 export const childName = (name: string, key: unknown): string => (name ? `${name}.` : '') + String(isScalar(key) ? key.value : key);
@@ -61,7 +61,9 @@ function flattenYaml(text: string, document: Document, add: (name: string, entry
     if (isMap(node) && node.items.length > 0) for (const [key, value] of childrenOf(node)) walk(resolved(value), childName(name, key));
     else if (isSeq(node) && node.items.length > 0) node.items.forEach((one, at) => walk(resolved(one), `${name}[${at}]`));
     else if (isScalar(node)) {
-      const [value, raw] = [String(node.source), text.slice(node.range![0], node.range![1])];
+      const raw = text.slice(node.range![0], node.range![1]);
+      // This parser ends a block with a line break even if the text has none. SnakeYAML does not.
+      const value = /^[|>]/.test(raw) && !/\n *$/.test(raw) ? String(node.source).replace(/\n$/, '') : String(node.source);
       // The indentation of a value with several lines depends on its place.
       if (name || raw) add(name, { value, source: (node.tag ?? '') + (raw.includes('\n') ? raw[0] + value : raw) });
     } else if (name) {
@@ -83,6 +85,12 @@ export interface Property {
   head?: string;
 }
 
+const CONTROLS: Partial<Record<string, string>> = { t: '\t', n: '\n', r: '\r', f: '\f' };
+
+/** A key or a value of properties as applications read it. */
+export const unescapeProperty = (text: string): string =>
+  text.replace(/\\(?:u([\da-fA-F]{4})|\r?\n[ \t]*|(.))/g, (_, code?: string, char: string = '') => (code ? String.fromCharCode(parseInt(code, 16)) : (CONTROLS[char] ?? char)));
+
 const HEAD = /^[ \t]*((?:\\.|[^\s\\:=])+)[ \t]*[=:]?[ \t]*/;
 
 export function propertiesOf(text: string): Property[] {
@@ -101,19 +109,25 @@ export function propertiesOf(text: string): Property[] {
 
 /** `null`: the text has no keys, or cannot be read. */
 export function entriesOf(type: string, text: string): Map<string, Entry> | null {
-  if (text.length > CHARACTERS_MAX) return null;
+  // For Java, but not for these parsers, a carriage return alone ends a line.
+  if (text.length > CHARACTERS_MAX || /\r[^\n]/.test(text)) return null;
   const entries = new Map<string, Entry>();
+  const add = (key: string, entry: Entry): void => {
+    // `"a.b"` and `a: {b}` have the same key.
+    if (entries.has(key)) throw new Error('ambiguous key');
+    entries.set(key, entry);
+  };
   try {
     if (type === 'properties') {
       for (const { text: line, key, head = '' } of propertiesOf(text)) {
         const source = line.slice(head.length).replace(/\r$/gm, '');
         if (key !== undefined) entries.set(key, { value: source.replace(/\\\n[ \t]*/g, ''), source });
       }
-    } else if (type === 'toml') flattenToml(parseToml(text, { integersAsBigInt: true }), '', entries);
+    } else if (type === 'toml') flattenToml(parseToml(text, { integersAsBigInt: true }), '', add);
     else if (type === 'yaml' || type === 'json') {
       const documents = documentsOf(text);
       if (documents.length === 0 || documents.some(one => one.errors.length > 0)) return null;
-      documents.forEach((one, at) => flattenYaml(text, one, (name, entry) => entries.set(keyIn(at, name), entry)));
+      documents.forEach((one, at) => flattenYaml(text, one, (name, entry) => add(keyIn(at, name), entry)));
     } else return null;
     return entries.has('') ? null : entries;
   } catch {

@@ -56,3 +56,16 @@ test('a value that is shared through an anchor changes no other key', () => {
   expect(bring('a.yaml', 'db:\n  url: &u test\nother: *u\n', 'db:\n  url: &u prod\nother: *u\n').text).toBeNull();
   expect(bring('a.yaml', 'base: &b {url: test}\ndb: {<<: *b}\n', 'base: &b {url: prod}\ndb: {<<: *b}\n').text).toBeNull();
 });
+
+test.each([
+  ['a block would lose its line break', 'a.yaml', 'x: 2\nk: t', 'k: |\n  prod\nx: 1\n', 'k', /k: \|\n {2}prod\n/],
+  ['a block would gain one', 'a.yaml', 'k: |\n  test\nx: 2\n', 'x: 1\nk: |\n  prod', 'k', /prod$/],
+  ['a promoted block would lose one', 'a.yaml', 'k: t\nx: |\n  a\n', 'k: p\nx: |\n  a', 'k', /^k: p\nx: \|\n {2}a\n$/],
+  ['lines end with a carriage return', 'a.properties', 'x=2\rk=test\r', 'x=1\rk=prod\r', 'k', /k=prod/],
+  ['the key has an escape', 'a.properties', 'a\\:b=test\nx=2', 'a\\:b=prod', 'a:b', /b=prod/],
+  ['only one side escapes the key', 'a.properties', '中=test\nx=2', '\\u4e2d=prod', '中', /=prod/],
+  ['two values have the same key', 'a.json', '{"a":{"b":"test"},"a.b":1}', '{"a":{"b":"prod"},"a.b":1}', 'a.b', /"prod"/],
+])('promotion keeps the value or declines: %s', (_, dataId, source, target, mark, wanted) => {
+  const { text, kept } = bring(dataId, source, target, [mark]);
+  expect([text === null || wanted.test(text), kept]).toEqual([true, [mark]]);
+});

@@ -1,6 +1,6 @@
 // The content of a promoted config: that of the source, except for environment-specific keys.
 
-import { entriesOf, formatOf } from './keys';
+import { entriesOf, formatOf, unescapeProperty } from './keys';
 import { isMarked } from './marks';
 import { type Entries, Uncertain, translator, withWholeLists } from './promoted/align';
 import { type Parsed, type Part, hasSpan, inserted, parse, removed, replaced } from './promoted/splice';
@@ -22,11 +22,13 @@ export interface Promoted {
 
 const entriesIn = ({ type, dataId, content }: Text): Entries | null => entriesOf(formatOf(type, dataId), content);
 
+const isMarkedInAnySpelling = (marks: readonly string[], key: string): boolean => isMarked(marks, key) || isMarked(marks.map(unescapeProperty), unescapeProperty(key));
+
 /** Returns the marks that a text has. One that cannot be read has a key only if it has each word of it. */
 export function marksIn(text: Text, marks: readonly string[]): string[] {
   const entries = marks.length > 0 ? entriesIn(text) : null;
   const keys = entries && [...entries.keys()];
-  return marks.filter(mark => keys?.some(key => isMarked([mark], key)) ?? mark.split(/[.*]|\[[\d*]+\]/).every(word => text.content.includes(word)));
+  return marks.filter(mark => keys?.some(key => isMarkedInAnySpelling([mark], key)) ?? mark.split(/[.*]|\[[\d*]+\]/).every(word => text.content.includes(word)));
 }
 
 export function promotedContent(source: Text, target: Text | null, mayDiffer: readonly string[]): Promoted {
@@ -39,6 +41,7 @@ export function promotedContent(source: Text, target: Text | null, mayDiffer: re
     return kept.length > 0 ? { text: null, kept, copied: [] } : whole;
   };
   if (!ofSource || !ofTarget) return skipped();
+  if ([...ofSource.keys(), ...ofTarget.keys()].some(key => !isMarked(mayDiffer, key) && isMarkedInAnySpelling(mayDiffer, key))) return skipped();
   try {
     const plan = planOf(ofSource, ofTarget, mayDiffer);
     if (plan.kept.length === 0) return { ...whole, copied: plan.copied };

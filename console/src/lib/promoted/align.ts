@@ -67,7 +67,7 @@ export function translator(own: Entries, other: Entries, marks: readonly string[
   const [ours, theirs] = [documentsIn(own, marks), documentsIn(other, marks)];
   const documentFor = (key: string): number => {
     if (ours.size <= 1 && theirs.size <= 1) return [...theirs.keys()][0] ?? 0;
-    // Documents with the same condition are told apart by their keys: first the marked one, and then all others.
+    // Documents with the same condition are distinguished by their keys: first the marked one, and then all others.
     const { condition, names } = ours.get(documentOf(key))!;
     const head = [plainKey(key).split('[')[0]!];
     const unmarked = (all: string[]): string => JSON.stringify(all.filter(name => !isMarked(marks, name)));

@@ -1,5 +1,6 @@
 // Selects the passwords of a config that can become secrets.
 
+import { unescapeProperty } from '../keys';
 import { type Span, secretsIn } from '../secrets';
 
 export interface Password {
@@ -31,15 +32,12 @@ export function passwordsIn(content: string, type: string): Password[] {
 }
 
 const ENTITIES: Partial<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
-const CONTROLS: Partial<Record<string, string>> = { n: '\n', r: '\r', t: '\t', f: '\f' };
 
 /** For a password with escapes: what applications read, and the escape with which the reference writes it. */
 export function unescaped(content: string, type: string, { value, spans }: Password): { value: string; escape: string } | null {
   const before = spans.map(({ from }) => content.slice(0, from));
   const result = (escape: string, plain: string) => (plain === value ? null : { value: plain, escape });
-  if (type === 'properties') {
-    return result(type, value.replace(/\\(?:u([\da-fA-F]{4})|\r?\n[ \t]*|(.))/g, (_, code?: string, char: string = '') => (code ? String.fromCharCode(parseInt(code, 16)) : (CONTROLS[char] ?? char))));
-  }
+  if (type === 'properties') return result(type, unescapeProperty(value));
   if (type === 'xml' && /^([^&\n\t]|&(amp|lt|gt|quot|apos);)*$/.test(value) && before.every(text => text.lastIndexOf('<![CDATA[') <= text.lastIndexOf(']]>'))) {
     return result(type, value.replace(/&(\w+);/g, (_, name: string) => ENTITIES[name]!));
   }
