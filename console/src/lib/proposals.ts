@@ -29,7 +29,7 @@ export interface Proposal {
   /** Set if it changes rules instead of configs. */
   rules: { namespaceId: string; rules: Rule[] } | null;
   /** Set if it releases a version of a secret. `configs` then has only those that this user may read. */
-  rotation?: { namespaceId: string; name: string; version: number };
+  rotation?: { namespaceId: string; name: string; version: number; release: number | null };
   /** The rules that there were when it was opened. */
   oldRules: Rule[];
   /** Users who wrote a part of it. They cannot approve it. */

@@ -2,7 +2,7 @@
 
 import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { Link } from 'react-router';
+import { Link, Navigate } from 'react-router';
 import { type AuditRow, type ConfigHit, type Page, ApiError, get } from '../api';
 import { ACTIVITY } from '../lib/happened';
 import { hasProblem } from '../lib/nodes';
@@ -89,7 +89,7 @@ export function Overview() {
   ].filter(Boolean);
   const totals = session.permissions && counts.length > 0 ? t('Visible to you: {{counts}}', { counts: counts.join(punct(', ')) }) : counts.join(punct(', '));
   const about = lacksLeader ? t('A majority of the nodes must be reachable. Start the nodes that are down.') : reason || totals;
-  if (!seesServices && !seesConfigs && !rights.any('r', 'ai')) return <NoRights />;
+  if (!seesServices && !seesConfigs && !rights.any('r', 'ai')) return rights.listsSecrets() ? <Navigate to="/secrets" replace /> : <NoRights />;
   return (
     <>
       <Head title={headline()} about={about} />

@@ -43,7 +43,7 @@ export function useMenu(): [Entry[], Entry[]] {
     { to: '/', icon: 'overview', name: t('Overview'), owns: [''] },
     configs ? { to: '/configs', icon: 'configs', name: t('Configs'), owns: ['configs', 'config', 'secrets'], tabs: ofConfigs } : secrets && { ...secrets, icon: 'configs', owns: ['secrets'] },
     services && { to: '/services', icon: 'services', name: t('Services'), owns: ['services', 'service', 'machines', 'clients', 'client'], tabs: ofServices },
-    (configs || ai) && { to: '/proposals', icon: 'proposals', name: t('Proposals'), owns: ['proposals'] },
+    (configs || ai || secrets) && { to: '/proposals', icon: 'proposals', name: t('Proposals'), owns: ['proposals'] },
     ai && { to: '/ai', icon: 'ai', name: 'AI', owns: ['ai'] },
     { to: '/activity', icon: 'activity', name: t('Activity'), owns: ['activity'] },
   ];

@@ -115,3 +115,23 @@ test('each tab has its own draft, and a new tab restores the latest', async () =
   await first.getByRole('button', { name: 'Use my changes' }).waitFor();
   assert.deepEqual(wrong, []);
 });
+
+test('a gray release from a draft keeps a concurrent publish', async () => {
+  await at.server.publish('gray.txt', 'old\na\nb\n');
+  const { page } = await visit(at, configPage('gray.txt'));
+  await typeAtEnd(page, 'gray.txt', 'draft');
+  await at.server.publish('gray.txt', 'new\na\nb\n');
+  await page.getByRole('button', { name: /^New gray release/ }).click();
+  await page.locator('[name=expression]').fill('127.0.0.1');
+  await page.getByRole('dialog').getByRole('button', { name: /^Start gray release/ }).click();
+  await until('gray clients have both changes', async () => (await at.server.read('gray.txt')) === 'new\na\nb\ndraft');
+});
+
+test('the editor shows other publishes after its own', async () => {
+  await at.server.publish('later.txt', 'one');
+  const { page } = await visit(at, configPage('later.txt'));
+  await typeAtEnd(page, 'later.txt', ' two');
+  await publish(page);
+  await at.server.publish('later.txt', 'three');
+  await page.getByLabel('Content of later.txt').getByText('three').waitFor();
+});

@@ -16,10 +16,10 @@ const stored = (dataId, namespaceId = 'public') => at.server.ask('GET', '/v3/adm
 const secretNames = async () => (await at.server.ask('GET', SECRETS, { namespaceId: 'public' })).secrets.map(one => one.name);
 const addNamespace = id => at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: id, namespaceName: id });
 
-async function setSecret(name, value, namespaceId = 'public') {
+async function setSecret(name, value, namespaceId = 'public', query = '') {
   await secretNames();
   const headers = { accessToken: at.server.token, 'Content-Type': 'application/json' };
-  const response = await fetch(`${at.server.address}${SECRETS}`, { method: 'POST', headers, body: JSON.stringify({ namespaceId, name, value }) });
+  const response = await fetch(`${at.server.address}${SECRETS}${query}`, { method: 'POST', headers, body: JSON.stringify({ namespaceId, name, value }) });
   assert.equal(response.status, 200, await response.text());
 }
 
@@ -332,4 +332,22 @@ test('the list and the conversion fit a desktop and a phone in both languages', 
       assert.deepEqual(wrong, []);
     }
   }
+});
+
+test('a user who may only write a secret finds and undoes its proposed rotation', async () => {
+  await addUsedSecret('owned');
+  await at.server.addUser('owner', '*:*:secret/owned', 'w');
+  await setSecret('owned', 'hush-new', 'public', '?propose=true');
+  const { id } = (await at.server.ask('GET', '/v3/console/rnacos/proposals', {})).find(one => one.rotation?.name === 'owned');
+  await at.server.ask('PUT', '/v3/console/rnacos/proposals', { id, revision: id, action: 'publish' });
+  assert.equal(await resolved('owned.yaml'), 'password: hush-new');
+  const { page, wrong } = await visit(at, '', { user: 'owner' });
+  await row(page, 'owned').waitFor();
+  await page.getByRole('link', { name: /^Proposals/ }).click();
+  await go(page, `proposals/${id}`);
+  await page.getByText('of the secret owned to all configs in public').waitFor();
+  await page.getByRole('button', { name: /^Undo/ }).click();
+  await confirm(page, /^Undo/);
+  await until('the old value is back', async () => (await resolved('owned.yaml')) === 'password: hush-old');
+  assert.deepEqual(wrong, []);
 });

@@ -1,11 +1,11 @@
 //! Lists and resolves the items for which it cannot be known which side has changed them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
 use super::{RegistrySync, SyncKey, SyncSide};
-use domain::follow::{ItemBase, RegistryId};
+use domain::follow::{Field, ItemBase, RegistryId, Sides};
 use domain::state::Reader;
 use engine::error::{Error, Result};
 
@@ -21,6 +21,8 @@ pub struct UndecidedItem {
     pub ours: bool,
     /// Whether the remote registry has the item.
     pub theirs: bool,
+    /// The fields that differ, such as `text` or `description`, if both sides have the item.
+    pub differences: BTreeSet<&'static str>,
     #[serde(skip)]
     base: (RegistryId, SyncKey, ItemBase),
 }
@@ -35,13 +37,19 @@ impl RegistrySync {
         registries.retain(|it| address.is_none_or(|id| it.has_address(id)));
         self.collect_bases(move |key, all| {
             Vec::from_iter(all.into_iter().filter_map(|(id, base)| {
-                let exists = base.undecided.as_ref()?.map(Option::is_some);
+                let Sides { local, remote } = base.undecided.as_ref()?.map(Option::as_ref);
                 let registry = registries.iter().find(|it| it.id == id)?.address.clone();
                 Some(UndecidedItem {
                     item: key.to_string(),
                     registry,
-                    ours: exists.local,
-                    theirs: exists.remote,
+                    ours: local.is_some(),
+                    theirs: remote.is_some(),
+                    differences: local
+                        .zip(remote)
+                        .into_iter()
+                        .flat_map(|(local, remote)| local.differences(remote))
+                        .map(Field::name)
+                        .collect(),
                     base: (id, key.clone(), base),
                 })
             }))

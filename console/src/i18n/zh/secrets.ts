@@ -53,6 +53,6 @@ export const secrets: Record<string, string> = {
   'Secrets have no groups.': '密钥没有分组。',
   'Read access lets an application get the values. Write access allows setting values and adding references.': '读权限允许应用获取密钥的值；写权限允许设置值和添加引用。',
   'Only reading the value of a secret requires an explicit permission.': '只有读取密钥的值需要单独授权。',
-  'Releases version {{version}} of the secret {{name}} to all configs that use it. Their content does not change.': '将密钥 {{name}} 的版本 {{version}} 发布到所有使用它的配置，配置内容不变。',
+  'Releases version {{version}} of the secret {{name}} to all configs in {{place}} that use it. Their content does not change.': '将密钥 {{name}} 的版本 {{version}} 发布到 {{place}} 中所有使用它的配置，配置内容不变。',
   'Withdraw this proposal, and set the secret again if needed.': '请撤回此变更申请；如有需要，请重新设置密钥。',
 };

@@ -1,18 +1,29 @@
 // The items that the sync leaves unchanged, because it cannot know which side has changed them.
 
+import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { put } from '../../api';
+import { get, put } from '../../api';
+import { inList } from '../../lib/punctuation';
 import { useRefresh } from '../../session';
 import { FormDialog } from '../../ui/parts';
 import { FOLLOW } from './status';
 
 const SIDES = ['ours', 'theirs'] as const;
 
+interface Details {
+  item: string;
+  ours: boolean;
+  theirs: boolean;
+  differences: string[];
+}
+
 export function Undecided({ registry, items }: { registry: string; items: string[] }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const [choice, setChoice] = useState<{ item: string; keep: (typeof SIDES)[number] } | null>(null);
+  const { data } = useQuery({ queryKey: ['undecided', registry, items], queryFn: () => get<Details[]>(`${FOLLOW}/undecided`, { registry }), enabled: items.length > 0 });
+  const describe = (one?: Details) => one && (!one.ours ? t('missing locally') : !one.theirs ? t('missing remotely') : t('differs in: {{fields}}', { fields: inList(one.differences) }));
   if (items.length === 0) return null;
   const labels = { ours: t('Keep the local version'), theirs: t('Keep the remote version') };
   const resolve = async () => {
@@ -30,7 +41,9 @@ export function Undecided({ registry, items }: { registry: string; items: string
       <ul className="names">
         {items.map(item => (
           <li key={item}>
-            <span>{item}</span>
+            <span>
+              {item} <span className="second">{describe(data?.find(one => one.item === item))}</span>
+            </span>
             <span className="row">
               {SIDES.map(keep => (
                 <button key={keep} type="button" className="button" onClick={() => setChoice({ item, keep })}>

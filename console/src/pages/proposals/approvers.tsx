@@ -1,7 +1,7 @@
 // Who can approve a proposal. The server lists users only to administrators; other users see the required permission.
 
 import { useTranslation } from 'react-i18next';
-import type { Proposal } from '../../lib/proposals';
+import { type Proposal, namespacesOf } from '../../lib/proposals';
 import { inList } from '../../lib/punctuation';
 import { rulesOf } from '../../lib/rules';
 import { useSession } from '../../session';
@@ -12,11 +12,12 @@ import { entryOf } from './change';
 /** Approvers are looked up only for proposals with at most this many configs. */
 const CONFIGS_MAX = 10;
 
-export function ProposalApprovers({ proposal: { configs, rules, editors, approvals } }: { proposal: Proposal }) {
+export function ProposalApprovers({ proposal }: { proposal: Proposal }) {
+  const { configs, rules, editors, approvals } = proposal;
   const { t } = useTranslation();
   const { isAdministrator } = useSession();
   const namespaceName = useNamespaceName();
-  const namespaces = rules ? [rules.namespaceId] : [...new Set(configs.map(one => one.namespaceId))];
+  const namespaces = namespacesOf(proposal);
   // Previewing a rule for a single config lists the users who can write it. A rule cannot select a single AI entry.
   const canList = isAdministrator && namespaces.length === 1 && configs.length <= CONFIGS_MAX && !configs.some(entryOf);
   const { data } = useRulesPreview(namespaces[0] ?? '', rulesOf(configs.map(one => ({ ...one, approvals: 1 }))), canList);

@@ -12,6 +12,7 @@ import { configPath } from '../../lib/paths';
 import { type Proposal, type ProposedText, isEmergencyPublished, closingComment } from '../../lib/proposals';
 import { nameOf } from '../../lib/published';
 import { relaxesRules } from '../../lib/rules';
+import { useRights } from '../../session';
 import { Arrival, UndoButton } from '../../ui/release/after';
 import { entryOf } from './change';
 import { useWasTimed } from './timed';
@@ -95,23 +96,25 @@ async function releaseOf({ configs: [first], endedMs }: Proposal): Promise<numbe
 /** As after any release: how many clients are updated, and Undo. */
 function Published({ proposal, texts }: { proposal: Proposal; texts: ProposedText[] | undefined }) {
   const { t, i18n } = useTranslation();
-  const { id, configs, endedBy, endedMs, canPublish } = proposal;
+  const { id, configs, endedBy, endedMs, canPublish, rotation } = proposal;
+  const rights = useRights();
   const [first] = configs;
   const entry = first && entryOf(first);
   // Below feature level 4, an ended proposal keeps no contents.
   const isLive = (at: number): boolean => texts?.[at]?.liveMd5 === configs[at]!.newMd5;
   const stands = !entry && configs.some((_, at) => isLive(at));
   const targets = configs.filter((one, at) => isLive(at) && one.newMd5 !== '');
-  const { data: release } = useQuery({ queryKey: ['release of', id], queryFn: () => releaseOf(proposal), enabled: stands && canPublish && !isEmergencyPublished(proposal) });
+  const { data } = useQuery({ queryKey: ['release of', id], queryFn: () => releaseOf(proposal), enabled: !rotation && stands && canPublish && !isEmergencyPublished(proposal) });
+  const release = rotation ? rights.one('w', 'secret', rotation.namespaceId, 'DEFAULT_GROUP', rotation.name) && rotation.release : stands && data;
   const facts = { user: endedBy || t('another user'), time: moment(endedMs, i18n.language) };
   const ordinary = useWasTimed(proposal) ? t('Published automatically, {{time}}, as scheduled by {{user}}.', facts) : t('Published by {{user}}, {{time}}.', facts);
   return (
     <div className="note good" role="status">
       <p>
         <strong>{isEmergencyPublished(proposal) ? t('Published in an emergency by {{user}}, {{time}}.', facts) : ordinary}</strong> {stands && <Arrival targets={targets} />}
-        {!entry && !stands && Boolean(texts?.length) && t('A newer version has replaced it.')}
+        {!entry && !rotation && !stands && Boolean(texts?.length) && t('A newer version has replaced it.')}
       </p>
-      {stands && release ? (
+      {release ? (
         <UndoButton made={{ release }} asks />
       ) : (
         first && (

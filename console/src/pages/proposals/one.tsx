@@ -11,10 +11,11 @@ import { PROPOSALS, type Proposal, type Proposed, type ProposedText, isEmergency
 import { markRead, useProposals } from '../../lib/waiting';
 import { useRefresh, useSession } from '../../session';
 import { Empty, Loaded } from '../../ui/loaded';
+import { useNamespaceName } from '../../ui/namespace';
 import { Head } from '../../ui/parts';
 import { ProposalState, useTitleOf } from '../../ui/proposal';
 import { SHOWN_MAX } from '../../ui/release/preview';
-import { Change, Title, entryOf } from './change';
+import { Change, Named, Title, entryOf } from './change';
 import { EmergencyPublish, EmergencyRules } from './emergency';
 import { Notes } from './notes';
 import { Revise } from './revise';
@@ -79,6 +80,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
   const isOfAi = configs.some(entryOf);
   // An open proposal of configs is proposed again under its own number.
   const successor = !isPublished && (!isOpen || (isOfAi && proposal.isOutdated)) ? successorOf(proposal, all.data ?? []) : undefined;
+  const namespaceName = useNamespaceName();
   const isReplaceable = !isPublished && !successor && !all.isLoading && !proposal.rotation;
   // An AI entry is changed on its own page.
   const canRevise = isReplaceable && texts?.length === configs.length && !isOfAi;
@@ -110,7 +112,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
       <Notes proposal={proposal} texts={texts} />
       {proposal.rotation && (
         <p className="pad second">
-          {t('Releases version {{version}} of the secret {{name}} to all configs that use it. Their content does not change.', proposal.rotation)}{' '}
+          {t('Releases version {{version}} of the secret {{name}} to all configs in {{place}} that use it. Their content does not change.', { ...proposal.rotation, place: namespaceName(proposal.rotation.namespaceId) })}{' '}
           {proposal.isOutdated && t('Withdraw this proposal, and set the secret again if needed.')}
         </p>
       )}
@@ -125,6 +127,14 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
             </div>
           ) : rules ? (
             <Rules proposal={proposal} />
+          ) : proposal.rotation && proposal.phase !== 'open' ? (
+            <ul className="names">
+              {configs.map((name, at) => (
+                <li key={at}>
+                  <Named name={name} isLink />
+                </li>
+              ))}
+            </ul>
           ) : (
             <Loaded query={query} empty={found => found?.length === 0 && !proposal.rotation && <Forgotten proposal={proposal} />}>
               {found => found?.slice(0, configs.length).map((one, at) => <Change key={at} proposal={proposal} name={configs[at]!} text={one} isShown={at < SHOWN_MAX} />)}

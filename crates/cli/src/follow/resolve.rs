@@ -27,18 +27,32 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
                 field_to_string(it, "registry"),
                 state("ours"),
                 state("theirs"),
+                Vec::from_iter(
+                    it["differences"]
+                        .as_array()
+                        .into_iter()
+                        .flatten()
+                        .filter_map(|it| it.as_str()),
+                )
+                .join(","),
             ]
         }));
         return Ok(Output::table(
             context.json,
             &items,
-            ["ITEM", "REGISTRY", "OURS", "THEIRS"],
+            ["ITEM", "REGISTRY", "OURS", "THEIRS", "DIFFERENCES"],
             &rows,
         ));
     };
     let (version, command) = match kept {
-        ConflictWinner::Ours => ("this cluster's version", "export (with --prune for a deletion)"),
-        ConflictWinner::Theirs => ("the remote version", "import (except for a deletion)"),
+        ConflictWinner::Ours => (
+            "this cluster's version",
+            "export copies it (a deletion needs --prune)",
+        ),
+        ConflictWinner::Theirs => (
+            "the remote version",
+            "import copies it (an import never deletes: delete the item here if it is missing there)",
+        ),
     };
     context.confirm_write(&format!("keep {version} of undecided items"))?;
     let mut count = 0;
@@ -59,7 +73,7 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
     let sentence = match count {
         0 => "no item is undecided".to_owned(),
         _ => format!(
-            "chose {version} of {}; a running sync or the next {command} copies it",
+            "chose {version} of {}; a running sync or the next {command}",
             format_count(count, "item")
         ),
     };
