@@ -5,7 +5,7 @@
 # and "sys") if other programs run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-changed=src/service/config.rs
+changed=crates/service/src/config.rs
 scratch=$(mktemp -d)
 cp "$changed" "$scratch/kept"
 trap 'cp "$scratch/kept" "$changed"; rm -rf "$scratch"' EXIT

@@ -24,9 +24,6 @@
 //! The documented API is stable across versions. Everything else is internal and may change in any version: the hidden
 //! modules, and the other crates of the workspace. docs/internals/architecture.md describes them.
 
-// Proving that the future of an HTTP connection is `Send` takes about as many levels as the default limit allows.
-#![recursion_limit = "256"]
-
 pub mod server;
 
 /// The settings of a server. docs/reference/settings.md lists their names and values.
@@ -74,15 +71,7 @@ pub use engine::tls;
 
 // Internal modules, public only for this package's tests.
 #[doc(hidden)]
-pub mod api_code;
-#[doc(hidden)]
-pub mod grpc;
-#[doc(hidden)]
-pub mod http;
-#[doc(hidden)]
-pub mod service;
-
-mod dns;
+pub use {rnacos_grpc as grpc, rnacos_http as http, rnacos_service as service, rnacos_service::api_code};
 
 #[cfg(test)]
 use watchdog as _;

@@ -15,6 +15,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use anyhow::Context;
+use futures_util::future::BoxFuture;
 use raft::Boot;
 use storage::{OpenedStorage, Verifier, WriterMetrics};
 use tokio::sync::watch;
@@ -26,6 +27,7 @@ use self::start::ports::Ports;
 pub use self::start::tuning::Tuning;
 use self::start::wiring::ServiceBuildContext;
 use crate::grpc::Gateway;
+use crate::http::Assets;
 use crate::service::Services;
 use domain::state::{Reader, State};
 use engine::clock;
@@ -77,14 +79,29 @@ impl Server {
     /// # Cancel safety
     /// If the future is dropped, the next start finishes initializing the data directory.
     pub async fn start(settings: Settings) -> anyhow::Result<Server> {
-        Box::pin(Server::start_tuned(settings, Tuning::default())).await
+        Server::start_boxed(settings, Tuning::default()).await
     }
 
     /// Like [`Server::start`], with custom internal limits.
     ///
     /// # Errors
     /// The same as [`Server::start`]; also fails if the limits contradict each other.
-    pub async fn start_tuned(mut settings: Settings, tuning: Tuning) -> anyhow::Result<Server> {
+    pub async fn start_tuned(settings: Settings, tuning: Tuning) -> anyhow::Result<Server> {
+        Server::start_boxed(settings, tuning).await
+    }
+
+    /// The body of an `async fn` is compiled in every crate that awaits it. A trait object is compiled only here.
+    fn start_boxed(settings: Settings, tuning: Tuning) -> BoxFuture<'static, anyhow::Result<Server>> {
+        let assets = Assets {
+            console: assets::CONSOLE,
+            console_hash: assets::CONSOLE_HASH,
+            openapi: assets::OPENAPI,
+        };
+        assets.install();
+        Box::pin(Server::start_components(settings, tuning))
+    }
+
+    async fn start_components(mut settings: Settings, tuning: Tuning) -> anyhow::Result<Server> {
         if !settings.network.param_check {
             domain::model::validate::allow_any_characters();
         }

@@ -1,4 +1,4 @@
-// Requests to the server. The session is a cookie that counts only with the header below (src/http/console/session.rs).
+// Requests to the server. The session is a cookie that counts only with the header below (crates/http/src/console/session.rs).
 
 import i18next from 'i18next';
 import { localizeMessage } from './i18n/server';

@@ -16,6 +16,10 @@ const SERVER_SOURCE_DIRS: &[&str] = &["src", "crates/engine/src", "crates/domain
 const SINGLE_MODULE_CRATES: &[(&str, &str)] = &[
     ("cli", "crates/cli/src"),
     ("client", "crates/client/src"),
+    ("dns", "crates/dns/src"),
+    ("grpc", "crates/grpc/src"),
+    ("http", "crates/http/src"),
+    ("service", "crates/service/src"),
     ("identity", "crates/identity/src"),
     ("migration", "crates/migration/src"),
 ];
@@ -96,7 +100,7 @@ const LONG_FUNCTIONS: &[&str] = &[
     "raft/src/node.rs: new",
     // Dispatch functions: one match arm with a single call for each command or query.
     "crates/cli/src/config.rs: run",
-    "src/service/peer_handlers.rs: handle_peer_query",
+    "crates/service/src/peer_handlers.rs: handle_peer_query",
 ];
 
 const FUNCTION_LINES_MAX: usize = 70;
@@ -180,6 +184,7 @@ fn banned_patterns_are_absent() {
         let tools = ["jepsen/", "loadtest/", "fuzz/"]
             .iter()
             .any(|tool| name.starts_with(tool))
+            || name.ends_with("/build.rs")
             || name.contains("/examples/")
             || is_test_file(&file);
         for (number, line) in non_test_lines(&file) {
@@ -264,20 +269,9 @@ fn every_file_has_module_doc() {
 #[test]
 fn functions_stay_within_line_limit() {
     let mut long = BTreeSet::new();
-    for file in [
-        "src",
-        "crates/cli/src",
-        "crates/client/src",
-        "crates/identity/src",
-        "crates/migration/src",
-        "crates/domain/src",
-        "crates/engine/src",
-        "raft/src",
-        "storage/src",
-        "proto/src",
-    ]
-    .iter()
-    .flat_map(|dir| rust_files(dir))
+    for file in ["src", "crates", "raft/src", "storage/src", "proto/src"]
+        .iter()
+        .flat_map(|dir| rust_files(dir))
     {
         if file.to_string_lossy().contains("generated") || is_test_file(&file) {
             continue;
@@ -399,6 +393,35 @@ fn packages_are_from_registry_unique_and_acceptably_licensed() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// A package with other features is compiled again, and so is every crate above it.
+#[test]
+fn tests_reuse_packages_built_for_server() {
+    let packages = |selection: [&str; 2]| {
+        let mut tree = Command::new(env!("CARGO"));
+        tree.args([
+            "tree",
+            "--locked",
+            "--offline",
+            "--prefix=none",
+            "--format={p} {f}",
+        ])
+        .args(selection);
+        let output = tree.current_dir(repository_root()).output().expect("cargo runs");
+        assert!(output.status.success(), "{output:?}");
+        BTreeSet::from_iter(
+            String::from_utf8_lossy(&output.stdout)
+                .lines()
+                .map(|it| it.replace(" (*)", "")),
+        )
+    };
+    let rebuilt = &packages(["--package=rnacos", "--edges=no-dev"])
+        - &packages(["--workspace", "--edges=normal,build,dev"]);
+    assert!(
+        rebuilt.is_empty(),
+        "tests enable more features of these packages; enable them everywhere: {rebuilt:#?}"
+    );
 }
 
 /// Packages whose private file formats `storage` reads, pinned to the tested versions.
@@ -580,7 +603,12 @@ fn used_modules(file: &Path, line: &str) -> Vec<String> {
     let code = line.split("//").next().unwrap_or_default();
     let crates = SINGLE_MODULE_CRATES.iter().map(|(name, _)| name);
     let used = crates.filter(|name| {
-        let path = format!("{name}::");
+        let prefix = if ["dns", "grpc", "http", "service"].contains(name) {
+            "rnacos_"
+        } else {
+            ""
+        };
+        let path = format!("{prefix}{name}::");
         let mut places = code.match_indices(&path);
         places
             .any(|(at, _)| !code[..at].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_' || c == ':'))

@@ -515,7 +515,7 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
 }
 
 /// This test uses real sockets, whose buffers hold a part of the pushed instance list.
-/// `src/grpc/tests/pushing.rs` has the same test in virtual time.
+/// `crates/grpc/src/tests/pushing.rs` has the same test in virtual time.
 #[tokio::test]
 async fn slow_reader_gets_large_list_only_once() {
     const READ_STALL_DURATION: std::time::Duration = std::time::Duration::from_secs(8);

@@ -8,9 +8,8 @@ import { server } from './zh/server';
 
 /** Where messages that a page can show are written. */
 const SHOWN = [
-  'src/api_code.rs',
-  'src/http',
-  'src/service',
+  'crates/http/src',
+  'crates/service/src',
   ...['access', 'ai/resource.rs', 'ai/skill.rs', 'archive', 'config', 'kinds/document.rs', 'model', 'namespace.rs', 'naming', 'overload/limit.rs', 'proposal', 'secret', 'state/reader/proposal.rs', 'state/row_codec/proposal.rs', 'syntax'].map(name => `crates/domain/src/${name}`),
   'crates/engine/src/capacity/usage.rs',
   'crates/engine/src/error.rs',
@@ -28,9 +27,9 @@ const OF_OTHERS = new RegExp(
   [
     'tests|bugs[.]rs',
     // MCP servers and agents are published by applications and gateways.
-    'src/http/ai/(a2a|client|lifecycle|mcp|registry)|src/service/ai/(agents|http_clients|mcp|mcp_changes|mcp_services|store)[.]rs|src/service/ai[.]rs',
-    'src/http/(cluster|form[.]rs|multipart|config/(capacity|client_metrics|history|listener|reading|v1|v2)|server/listener|naming/(admission|batch|heartbeat|catalog|health|metadata|params|prometheus))',
-    'src/service/(fuzzy|naming[.]rs|config/watch|naming/(client|switches)[.]rs)',
+    'crates/http/src/ai/(a2a|client|lifecycle|mcp|registry)|crates/service/src/ai/(agents|http_clients|mcp|mcp_changes|mcp_services|store)[.]rs|crates/service/src/ai[.]rs',
+    'crates/http/src/(cluster|form[.]rs|multipart|config/(capacity|client_metrics|history|listener|reading|v1|v2)|server/listener|naming/(admission|batch|heartbeat|catalog|health|metadata|params|prometheus))',
+    'crates/service/src/(fuzzy|naming[.]rs|config/watch|naming/(client|switches)[.]rs)',
     'crates/migration/src/(archive|mysql|r_nacos/(data_dir|grants|tarball|replay|sqlite|writer)|remote_writes)',
     'crates/client/src/(gray_and_auth_lists|grpc|history|http/tls|limits|listeners|watch_connection|gray_versions)',
     'crates/domain/src/(access/token|model/subnet|naming/(registry|replica)[./])',

@@ -14,12 +14,8 @@ pub(super) const REQUIRE_SECRETS_FIELD: &str = "requireSecrets";
 ///
 /// Each function that copies the attributes destructures the entire struct, so that a new attribute cannot be
 /// forgotten.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "ConfigAttributes")
-)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "ConfigAttributes")]
 #[serde(default, rename_all = "camelCase")]
 pub struct Attributes {
     /// Name of the config type.

@@ -26,8 +26,7 @@ pub struct ServiceSettings {
 }
 
 /// Settings of a cluster of a service.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(default, rename_all = "camelCase")]
 pub struct ClusterSettings {
     /// The health checker as JSON.

@@ -6,6 +6,7 @@
 //! all permissions.
 
 mod api_token;
+mod comparison;
 mod denied;
 mod directory;
 mod external;
@@ -18,6 +19,7 @@ mod token;
 mod visibility;
 
 pub use api_token::{ApiToken, TokenHash, new_token, token_name_from_user_name as token_name_of};
+pub use comparison::constant_time_eq;
 pub use denied::AccessDenied;
 pub use directory::{
     ADMINISTRATOR_ROLE, Directory, DirectoryChange, DirectoryEdit, DirectoryError, NAME_BYTES_MAX,

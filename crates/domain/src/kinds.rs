@@ -26,7 +26,7 @@ macro_rules! kinds {
     ($($(#[$comment:meta])* $kind:ident: $name:literal,)*) => {
         /// A kind of stored object.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+        #[derive(schemars::JsonSchema)]
         #[serde(rename_all = "camelCase")]
         pub enum StoredKind {
             $($(#[$comment])* $kind,)*

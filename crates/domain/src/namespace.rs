@@ -200,8 +200,7 @@ impl Namespaces {
 pub const ENVIRONMENT_SPECIFIC_KEYS_MAX: usize = 200;
 
 /// A colour that distinguishes a namespace in the console.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Colour {
     /// Typically used for production.
@@ -217,12 +216,8 @@ pub enum Colour {
 }
 
 /// Console settings of a namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "NamespaceSettings")
-)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "NamespaceSettings")]
 #[serde(rename_all = "camelCase", default)]
 pub struct Settings {
     /// Colour of the namespace.

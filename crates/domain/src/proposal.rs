@@ -43,12 +43,8 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 /// Status of a proposal.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "ProposalPhase")
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "ProposalPhase")]
 #[serde(rename_all = "lowercase")]
 pub enum ProposalStatus {
     /// The proposal can be revised, approved and published.
@@ -63,8 +59,7 @@ pub enum ProposalStatus {
 }
 
 /// A comment on a proposal.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Comment {
     /// Author of the comment.
@@ -76,8 +71,7 @@ pub struct Comment {
 }
 
 /// The scheduled publishing time of a proposal.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ScheduledTime {
     /// Unix time in milliseconds.
@@ -88,8 +82,7 @@ pub struct ScheduledTime {
 }
 
 /// The publishing schedule of a proposal.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Schedule {
     /// When the proposal is to be published.
@@ -103,8 +96,7 @@ pub struct Schedule {
 }
 
 /// A proposal without its content.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Proposal {
     /// Log index of the entry that opened the proposal.
@@ -156,8 +148,7 @@ pub struct Proposal {
 }
 
 /// The approval rules that a proposal would set. Relaxing rules requires the approvals that the existing rules demand.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ProposedRules {
     /// The namespace; `public` for the default one.

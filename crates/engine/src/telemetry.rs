@@ -150,11 +150,23 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
     Ok(())
 }
 
+/// The crates named `rnacos_NAME`. In filters and log lines they appear as `rnacos::NAME`.
+const PREFIXED_CRATES: [&str; 4] = ["dns", "grpc", "http", "service"];
+
 /// Adds default levels, which `filter` can override. The HTTP/2 library logs a warning for each connection with too
 /// many resets, without its address, so any client could fill the disk with them.
 fn with_default_levels(filter: &str) -> String {
     let in_this_crate = filter.split(',').filter_map(engine_filter_directive);
-    let below = in_this_crate.fold(String::new(), |below, directive| below + "," + &directive);
+    let in_other_crates = filter.split(',').filter_map(|directive| {
+        let inner = directive.trim().strip_prefix("rnacos::")?;
+        PREFIXED_CRATES
+            .iter()
+            .any(|name| inner.starts_with(name))
+            .then(|| format!("rnacos_{inner}"))
+    });
+    let below = in_this_crate
+        .chain(in_other_crates)
+        .fold(String::new(), |below, directive| below + "," + &directive);
     format!("h2=error,{filter}{below}")
 }
 
@@ -169,8 +181,11 @@ fn engine_filter_directive(directive: &str) -> Option<String> {
     Some(format!("engine{inner}"))
 }
 
-/// The name under which log lines show a module of this crate; see [`engine_filter_directive`].
+/// The name under which log lines show a module of the server; see [`engine_filter_directive`].
 fn displayed_log_target(target: &str) -> Option<String> {
+    if let Some(inner) = target.strip_prefix("rnacos_") {
+        return Some(format!("rnacos::{inner}"));
+    }
     let inner = target.strip_prefix("engine::")?;
     let place = if inner.starts_with("listener") {
         "grpc::"
@@ -213,7 +228,7 @@ pub struct LogWriterFactory {
 #[derive(Debug)]
 pub struct LogLineWriter {
     lines: SyncSender<Vec<u8>>,
-    /// For a module of this crate: its real log target, and the target under `rnacos` that the log line shows.
+    /// For a module outside the root crate: its real log target, and the target under `rnacos` that the log line shows.
     renamed: Option<(String, String)>,
 }
 
@@ -385,8 +400,11 @@ mod tests {
         for (given, added) in [
             ("rnacos=debug", "engine=debug"),
             ("warn,rnacos::cluster::door=trace", "engine::cluster::door=trace"),
-            ("rnacos::grpc=debug", "engine::listener=debug"),
-            ("rnacos::grpc::listener=off", "engine::listener=off"),
+            ("rnacos::grpc=debug", "engine::listener=debug,rnacos_grpc=debug"),
+            (
+                "rnacos::grpc::listener=off",
+                "engine::listener=off,rnacos_grpc::listener=off",
+            ),
         ] {
             assert_eq!(with_default_levels(given), format!("h2=error,{given},{added}"));
         }
@@ -398,7 +416,11 @@ mod tests {
             displayed_log_target("engine::listener").as_deref(),
             Some("rnacos::grpc::listener")
         );
-        assert_eq!(displayed_log_target("rnacos::http"), None);
+        assert_eq!(
+            displayed_log_target("rnacos_http::server").as_deref(),
+            Some("rnacos::http::server")
+        );
+        assert_eq!(displayed_log_target("rnacos::server"), None);
     }
 
     #[test]

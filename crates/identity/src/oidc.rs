@@ -31,7 +31,7 @@ pub use self::flow::{FlowKey, LOGIN_COOKIE_TTL_S, derive_flow_key};
 use self::provider::{Provider, ProviderResult, sanitize_for_log};
 use self::token::{Claims, UnverifiedToken, find_claim, string_values};
 use crate::SetupError;
-use domain::access::{Account, ExternalLogin, ExternalUser};
+use domain::access::{Account, ExternalLogin, ExternalUser, constant_time_eq};
 use engine::clock;
 use engine::settings::{self, Oidc, Proxy};
 
@@ -539,13 +539,6 @@ fn append_query_params(url: &str, parameters: &[(&str, &str)]) -> String {
 fn invalid_response_error(reason: &str) -> OidcError {
     tracing::warn!("SSO login failed: {reason}");
     OidcError::Invalid
-}
-
-/// Compares two strings in constant time.
-fn constant_time_eq(one: &str, other: &str) -> bool {
-    let key = rand::random::<[u8; 32]>();
-    let hash = |text: &str| Sha256::new().chain_update(key).chain_update(text).finalize();
-    hash(one) == hash(other)
 }
 
 fn now_s() -> u64 {

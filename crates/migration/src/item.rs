@@ -12,12 +12,8 @@ use domain::model::{ConfigKey, Md5, address};
 /// One unit of data to import or export, such as a config, a user or an instance.
 ///
 /// The default namespace has an empty ID here, and is displayed as `public`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "ImportItem")
-)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "ImportItem")]
 #[serde(tag = "item", rename_all = "camelCase")]
 pub enum Item {
     /// A namespace other than the default one.
@@ -41,8 +37,7 @@ pub enum Item {
 }
 
 /// A namespace to import or export.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Namespace {
     /// ID of the namespace.
@@ -58,8 +53,9 @@ pub struct Namespace {
 }
 
 /// Namespace, group and Data ID of a config, or namespace, group and name of a service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(
+    Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, schemars::JsonSchema,
+)]
 #[serde(rename_all = "camelCase")]
 pub struct ItemName {
     /// ID of the namespace; empty for the default one.
@@ -111,8 +107,7 @@ pub fn namespace_or_public(namespace: &str) -> &str {
 }
 
 /// A config to import or export, with its attributes and history.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Config {
     /// Namespace, group and Data ID.
@@ -136,8 +131,9 @@ pub struct Config {
 }
 
 /// The attributes of configs that a registry reports.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema,
+)]
 #[serde(rename_all = "camelCase")]
 pub enum ReportedAttributes {
     /// None for certain, as in r-nacos and in export files.
@@ -187,8 +183,7 @@ impl Config {
 }
 
 /// A gray version of a config, which only some clients receive.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GrayVersionItem {
     /// Name of the gray version.
@@ -222,12 +217,8 @@ impl GrayVersionItem {
 }
 
 /// The rule that selects the clients of a gray version, as stored in Nacos' tables.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "GrayRule")
-)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "GrayRule")]
 #[serde(rename_all = "camelCase")]
 pub struct Rule {
     /// Type of the gray rule, such as `beta` or `tag`.
@@ -245,8 +236,7 @@ pub struct Rule {
 }
 
 /// An entry in the history of a config.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ConfigHistoryEntry {
     /// Kind of change.
@@ -267,12 +257,8 @@ pub struct ConfigHistoryEntry {
 }
 
 /// Kind of config change in a history entry.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "HistoryOperation")
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "HistoryOperation")]
 #[serde(rename_all = "camelCase")]
 pub enum Operation {
     /// The config was created.
@@ -285,8 +271,7 @@ pub enum Operation {
 }
 
 /// A user account to import or export.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct User {
     /// Login name of the user.
@@ -302,8 +287,7 @@ impl std::fmt::Debug for User {
 }
 
 /// A role of a user.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Role {
     /// Name of the role.
@@ -313,8 +297,7 @@ pub struct Role {
 }
 
 /// A permission of a role.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Permission {
     /// Name of the role that has the permission.
@@ -348,8 +331,7 @@ impl Permission {
 }
 
 /// Settings of a service to import or export.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Service {
     /// Namespace, group and name.
@@ -387,8 +369,7 @@ impl Service {
 }
 
 /// A persistent instance.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Instance {
     /// Name of the service.
@@ -465,8 +446,7 @@ pub enum SourceEvent {
 }
 
 /// An item that is not imported.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SkippedItem {
     /// Description of the item.

@@ -56,8 +56,7 @@ pub async fn source_md5s(mut events: Receiver<SourceEvent>) -> BTreeMap<ConfigKe
 }
 
 /// The base that the server has selected for a registry.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SelectedBase {
     /// A message for the operator if the base is a copy of that of another registry.
@@ -71,8 +70,7 @@ pub struct SelectedBase {
 }
 
 /// Changes of the base of a registry.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(default)]
 pub struct BaseUpdates {
     /// At most 1,024 bases of items, in an internal encoding.
@@ -82,12 +80,8 @@ pub struct BaseUpdates {
 }
 
 /// The last-synced MD5s of one item, in requests and responses.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "SyncBaseEntry")
-)]
+#[derive(Clone, Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "SyncBaseEntry")]
 #[serde(rename_all = "camelCase")]
 pub struct LastSyncedJson {
     #[serde(flatten)]
@@ -99,8 +93,7 @@ pub struct LastSyncedJson {
     registry: String,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(tag = "kind", rename_all = "camelCase")]
 enum RowKey {
     Namespace {

@@ -8,8 +8,9 @@ use serde::{Deserialize, Serialize};
 const NAMES_PER_NOTICE_MAX: usize = 1_000;
 
 /// A behaviour that differs after the migration, or a limitation of the import.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema,
+)]
 #[serde(rename_all = "camelCase")]
 pub enum Topic {
     /// The source server requires applications to authenticate.
@@ -107,8 +108,7 @@ impl Topic {
 }
 
 /// A migration notice, with the items that it affects.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 pub struct Notice {
     /// The subject of the notice.
     pub topic: Topic,

@@ -9,12 +9,10 @@ use crate::item::{ItemName, SkippedItem};
 use crate::notice::{Notice, Notices};
 
 /// The outcome of importing an item, or the predicted outcome in a dry run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "ImportOutcome")
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema,
 )]
+#[schemars(rename = "ImportOutcome")]
 #[serde(rename_all = "camelCase")]
 pub enum Outcome {
     /// The item was created.
@@ -41,8 +39,7 @@ impl Outcome {
 }
 
 /// The result of importing an item.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct ItemImportResult {
     /// The outcome for the item.
     pub outcome: Outcome,
@@ -101,12 +98,8 @@ pub struct Report {
 }
 
 /// The JSON form of an import report. While the import is running, it contains only counts.
-#[derive(Debug, Serialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "ImportReport")
-)]
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "ImportReport")]
 #[serde(rename_all = "camelCase")]
 pub struct ReportJson<'a> {
     dry_run: bool,
@@ -116,8 +109,7 @@ pub struct ReportJson<'a> {
 }
 
 /// The per-item details of an import report.
-#[derive(Debug, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct ReportDetailsJson<'a> {
     items: Vec<ReportedItemJson<'a>>,
@@ -131,8 +123,7 @@ struct ReportDetailsJson<'a> {
 }
 
 /// An item in the import report, with its outcome.
-#[derive(Debug, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Debug, Serialize, schemars::JsonSchema)]
 struct ReportedItemJson<'a> {
     item: &'a str,
     outcome: Outcome,

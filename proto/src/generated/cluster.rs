@@ -389,7 +389,7 @@ pub mod call {
         Transfer(super::Transfer),
         #[prost(message, tag = "5")]
         WhoAreYou(super::Empty),
-        /// A service-level peer query, as JSON; see src/service/peer_queries.rs.
+        /// A service-level peer query, as JSON; see crates/service/src/peer_queries.rs.
         #[prost(bytes, tag = "6")]
         Ask(::prost::bytes::Bytes),
     }

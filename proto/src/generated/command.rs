@@ -753,7 +753,7 @@ pub struct RolePermission {
 /// Sets a naming switch on all nodes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NamingSwitchPut {
-    /// Name of the switch; see src/service/naming/switches.rs.
+    /// Name of the switch; see crates/service/src/naming/switches.rs.
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
     /// Value of the switch, as it was given; at most 16 KiB.

@@ -9,7 +9,6 @@ use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
 use super::certificates::Certificates;
-use crate::dns::DnsServer;
 use crate::http::{HttpAcceptor, Port, StartupState};
 use crate::service::Services;
 use engine::capacity::Capacity;
@@ -19,6 +18,7 @@ use engine::secret_keys::{self, KeyRing};
 use engine::settings::{Network, Settings};
 use engine::shutdown::Shutdown;
 use engine::tls::Reloadable;
+use rnacos_dns::DnsServer;
 
 /// The HTTP and DNS ports, and the state shared by all ports.
 #[derive(Debug)]

@@ -21,22 +21,22 @@ const HTTP_LIMITS_TEMPLATE: &str = "\
 | Item | Limit | When exceeded |
 |---|---|---|
 | config | `RNACOS_CONFIG_MAX_CONTENT`, at most {crates/engine/src/settings CONTENT_BYTES_MAX} | 400 |
-| request body; import file | {src/http/server/limits BODY_BYTES_MAX}; {src/http/server/limits UPLOAD_BYTES_MAX} | 413 |
-| concurrent imports over {src/http/server/limits DISK_UPLOAD_THRESHOLD_BYTES} | {src/http/server/limits UPLOADS_MAX} | 503 |
-| free space for such an import | twice the file, and {src/service/base/node FREE_BYTES_MIN} | 507 |
-| all bodies over {src/http/server/limits BUDGET_EXEMPT_BODY_BYTES_MAX}, in total | {src/http/server/limits TOTAL_BODY_BYTES_MAX} | 503 |
-| request line | {src/http/server/limits LONG_LINE_BYTES_MAX} for POST and PUT, otherwise 64 KiB | 414 |
-| headers | {src/http/server/limits HEADERS_MAX}, together {src/http/server/limits HEADER_BYTES_MAX} | 431 |
-| request header timeout | {src/http/server/limits HEAD_TIMEOUT} | closed |
-| pause within a body | {src/http/server/limits BODY_IDLE_TIMEOUT} | 408, closed |
-| idle connection | {src/http/server/limits KEEP_ALIVE_TIMEOUT} | closed |
+| request body; import file | {crates/http/src/server/limits BODY_BYTES_MAX}; {crates/http/src/server/limits UPLOAD_BYTES_MAX} | 413 |
+| concurrent imports over {crates/http/src/server/limits DISK_UPLOAD_THRESHOLD_BYTES} | {crates/http/src/server/limits UPLOADS_MAX} | 503 |
+| free space for such an import | twice the file, and {crates/service/src/base/node FREE_BYTES_MIN} | 507 |
+| all bodies over {crates/http/src/server/limits BUDGET_EXEMPT_BODY_BYTES_MAX}, in total | {crates/http/src/server/limits TOTAL_BODY_BYTES_MAX} | 503 |
+| request line | {crates/http/src/server/limits LONG_LINE_BYTES_MAX} for POST and PUT, otherwise 64 KiB | 414 |
+| headers | {crates/http/src/server/limits HEADERS_MAX}, together {crates/http/src/server/limits HEADER_BYTES_MAX} | 431 |
+| request header timeout | {crates/http/src/server/limits HEAD_TIMEOUT} | closed |
+| pause within a body | {crates/http/src/server/limits BODY_IDLE_TIMEOUT} | 408, closed |
+| idle connection | {crates/http/src/server/limits KEEP_ALIVE_TIMEOUT} | closed |
 | connections | `RNACOS_HTTP_CONNECTIONS_MAX`, and [a 10% reserve](../operations/overload.md#connections) | 503, closed |
-| [expensive reads](../operations/overload.md#expensive-reads) | {src/service/clients/expensive_reads MEMORY_BUDGET_BYTES} together | wait, then 503 |
-| parameters | {src/http/form PARAMETERS_MAX} | 400 |
-| page of a config's history; of `/v2/ns/service/list` | {src/http/config/history PAGE_SIZE_MAX}; {src/http/naming/v2 PAGE_SIZE_MAX} entries | truncated, as in Nacos |
-| subscribers of a service in a list | {src/service/naming/subscribers RESPONSE_BYTES_MAX} for each node, about 30,000 | 400 |
-| instances found by a partial address | {src/service/naming/find INSTANCES_MAX} | 400 |
-| configs of a long poll | {src/service/config/listen LISTENED_CONFIGS_MAX} | 400 |
+| [expensive reads](../operations/overload.md#expensive-reads) | {crates/service/src/clients/expensive_reads MEMORY_BUDGET_BYTES} together | wait, then 503 |
+| parameters | {crates/http/src/form PARAMETERS_MAX} | 400 |
+| page of a config's history; of `/v2/ns/service/list` | {crates/http/src/config/history PAGE_SIZE_MAX}; {crates/http/src/naming/v2 PAGE_SIZE_MAX} entries | truncated, as in Nacos |
+| subscribers of a service in a list | {crates/service/src/naming/subscribers RESPONSE_BYTES_MAX} for each node, about 30,000 | 400 |
+| instances found by a partial address | {crates/service/src/naming/find INSTANCES_MAX} | 400 |
+| configs of a long poll | {crates/service/src/config/listen LISTENED_CONFIGS_MAX} | 400 |
 | memory for listeners | [memory budget](../operations/capacity.md#memory-budgets), at least {crates/engine/src/capacity WATCH_BYTES_MIN}; for one client 1/{crates/engine/src/push/listeners WATCHER_QUOTA_DIVISOR} of the remainder | 503 after 1 to 3 s |
 ";
 
@@ -45,16 +45,16 @@ const GRPC_LIMITS_TEMPLATE: &str = "\
 |---|---|---|
 | connections | [memory budget](../operations/capacity.md#memory-budgets) or `RNACOS_GRPC_CONNECTIONS_MAX`, [a 10% reserve](../operations/overload.md#connections), and {crates/engine/src/listener peer_reserve} of other nodes | closed |
 | concurrent requests of a connection | {crates/engine/src/listener streams_max} | stream rejected |
-| concurrent requests of all connections | {src/service/clients/load_monitor CONCURRENT_GRPC_REQUESTS_MAX} | error 503, not executed; [some requests are exempt](../operations/overload.md#exempt-requests) |
-| [throttled](../operations/overload.md#throttling) requests of a connection | {src/service/clients/admission QUEUED_PER_CONNECTION_MAX} | error 503, not executed |
+| concurrent requests of all connections | {crates/service/src/clients/load_monitor CONCURRENT_GRPC_REQUESTS_MAX} | error 503, not executed; [some requests are exempt](../operations/overload.md#exempt-requests) |
+| [throttled](../operations/overload.md#throttling) requests of a connection | {crates/service/src/clients/admission QUEUED_PER_CONNECTION_MAX} | error 503, not executed |
 | request or response | {proto/src/grpc MESSAGE_BYTES_MAX}, uncompressed | gRPC status 8 |
-| message on a client's stream | {proto/src/grpc MESSAGE_BYTES_MAX}, complete within {src/grpc/body BODY_TIMEOUT} | closed |
-| large or incomplete requests; incomplete stream messages from {src/grpc/body RESERVATION_STEP_BYTES} | {src/grpc/body CONNECTION_BODY_BYTES_MAX} for each connection, {src/grpc/body TOTAL_BODY_BYTES_MAX} in total | gRPC status 8; for streams, closed |
-| request body timeout | {src/grpc/body BODY_TIMEOUT} | gRPC status 4 |
-| unread responses | {src/grpc/session RESPONSES_BYTES_MAX}, {src/grpc/session RESPONSE_TIMEOUT} | stream reset |
-| unread pushes | {src/grpc/message_queue QUEUED_BYTES_MAX} | pushed again later |
+| message on a client's stream | {proto/src/grpc MESSAGE_BYTES_MAX}, complete within {crates/grpc/src/body BODY_TIMEOUT} | closed |
+| large or incomplete requests; incomplete stream messages from {crates/grpc/src/body RESERVATION_STEP_BYTES} | {crates/grpc/src/body CONNECTION_BODY_BYTES_MAX} for each connection, {crates/grpc/src/body TOTAL_BODY_BYTES_MAX} in total | gRPC status 8; for streams, closed |
+| request body timeout | {crates/grpc/src/body BODY_TIMEOUT} | gRPC status 4 |
+| unread responses | {crates/grpc/src/session RESPONSES_BYTES_MAX}, {crates/grpc/src/session RESPONSE_TIMEOUT} | stream reset |
+| unread pushes | {crates/grpc/src/message_queue QUEUED_BYTES_MAX} | pushed again later |
 | headers | {crates/engine/src/listener header_bytes_max} | 431 |
-| request before the connection setup | waits {src/grpc/session REGISTRATION_TIMEOUT} | error: not registered |
+| request before the connection setup | waits {crates/grpc/src/session REGISTRATION_TIMEOUT} | error: not registered |
 ";
 
 const NAME_LIMITS_TEMPLATE: &str = "\
@@ -75,8 +75,8 @@ const NAME_LIMITS_TEMPLATE: &str = "\
 | secrets of a config | {crates/domain/src/secret SECRETS_PER_CONFIG_MAX} |
 | versions of a secret | the newest {crates/domain/src/secret RETAINED_RECENT_VERSIONS}, and those that are released or pinned; {crates/domain/src/secret VERSIONS_MAX} in total |
 | key file for secrets | {crates/engine/src/secret_keys FILE_BYTES_MAX} |
-| configs in one long poll | {src/service/config/listen LISTENED_CONFIGS_MAX} |
-| patterns of a connection; names that match one | {src/service/fuzzy PATTERNS_MAX}; {crates/engine/src/push/patterns MATCHES_PER_PATTERN_MAX} |
+| configs in one long poll | {crates/service/src/config/listen LISTENED_CONFIGS_MAX} |
+| patterns of a connection; names that match one | {crates/service/src/fuzzy PATTERNS_MAX}; {crates/engine/src/push/patterns MATCHES_PER_PATTERN_MAX} |
 | gRPC message | {proto/src/grpc MESSAGE_BYTES_MAX}, so larger content requires HTTP |
 | history | {src/server/tasks/retention HISTORY_RETENTION_MS}, and `RNACOS_CONFIG_HISTORY_MAX` entries of a config |
 ";
@@ -94,21 +94,21 @@ const INTERNAL_LIMITS_TEMPLATE: &str = "\
 
 | Clients and registry | Limit | When exceeded |
 |---|---|---|
-| configs watched by one connection | {src/service/config/watch WATCHED_CONFIGS_MAX}, and the [memory for listeners](#http) | rejected (503) |
-| unacknowledged config notifications | {crates/engine/src/push/outbox UNACKED_PUSHES_MAX} per connection | the rest waits for an acknowledgement or its timeout ({src/grpc/handlers/config/listen ACK_TIMEOUT}) |
-| watched patterns | {src/service/fuzzy PATTERNS_MAX} per connection, {crates/engine/src/push/patterns PATTERNS_MAX} distinct patterns per node; {crates/engine/src/push/patterns MATCHES_PER_PATTERN_MAX} matches each | error 50310; additional matches omitted, 50311 |
+| configs watched by one connection | {crates/service/src/config/watch WATCHED_CONFIGS_MAX}, and the [memory for listeners](#http) | rejected (503) |
+| unacknowledged config notifications | {crates/engine/src/push/outbox UNACKED_PUSHES_MAX} per connection | the rest waits for an acknowledgement or its timeout ({crates/grpc/src/handlers/config/listen ACK_TIMEOUT}) |
+| watched patterns | {crates/service/src/fuzzy PATTERNS_MAX} per connection, {crates/engine/src/push/patterns PATTERNS_MAX} distinct patterns per node; {crates/engine/src/push/patterns MATCHES_PER_PATTERN_MAX} matches each | error 50310; additional matches omitted, 50311 |
 | memory for service subscriptions | [memory budget](../operations/capacity.md#memory-budgets), at least {crates/engine/src/capacity WATCH_BYTES_MIN}; a client gets 1/{crates/engine/src/push/listeners WATCHER_QUOTA_DIVISOR} of the remainder | rejected (503) |
-| subscriptions; instances of one connection | {src/service/naming/client SUBSCRIPTIONS_PER_CONNECTION_MAX}; {src/service/naming/client INSTANCES_PER_CONNECTION_MAX} | rejected (503), nothing changed |
-| instances of one batch | {src/service/naming/client BATCH_INSTANCES_MAX} | rejected (400), nothing changed |
+| subscriptions; instances of one connection | {crates/service/src/naming/client SUBSCRIPTIONS_PER_CONNECTION_MAX}; {crates/service/src/naming/client INSTANCES_PER_CONNECTION_MAX} | rejected (503), nothing changed |
+| instances of one batch | {crates/service/src/naming/client BATCH_INSTANCES_MAX} | rejected (400), nothing changed |
 | records of all nodes | [memory budget](../operations/capacity.md#memory-budgets); a node always writes {crates/engine/src/capacity LOCAL_RECORD_CAPACITY_MIN} of its own | new instances are rejected (503), nothing changed |
 | forwarded requests without a response | {crates/engine/src/discovery/network PENDING_FORWARDS_MAX} per node, {crates/engine/src/discovery/network FORWARD_TIMEOUT} each | handled on this node |
-| unacknowledged service lists | {src/service/naming/watch UNACKNOWLEDGED_BYTES_MAX} per client, or one list | the rest waits and is sent in its newest state |
+| unacknowledged service lists | {crates/service/src/naming/watch UNACKNOWLEDGED_BYTES_MAX} per client, or one list | the rest waits and is sent in its newest state |
 | UDP subscriptions | {crates/engine/src/push/udp SUBSCRIBERS_MAX} per node, {crates/engine/src/push/udp SUBSCRIPTIONS_PER_ADDRESS_MAX} per address; one datagram in {crates/engine/src/push/udp MIN_PUSH_INTERVAL}, with {crates/engine/src/push/udp SEND_ATTEMPTS_MAX} attempts | not notified; the client polls |
 | health checks in flight | {crates/engine/src/probe/runner CONCURRENT_CHECKS_MAX} per node, {crates/engine/src/probe/prober LOOKUPS_MAX} of them resolving a name; {crates/engine/src/probe/prober CONNECT_TIMEOUT} to connect, {crates/engine/src/probe/prober RESPONSE_TIMEOUT} and {crates/engine/src/probe/prober RESPONSE_BYTES_MAX} for a response | the others wait |
 | metadata that operators set for an instance | {crates/domain/src/state OVERRIDE_METADATA_BYTES_MAX} | rejected (21004) |
-| a member's response to an operator's query | {src/service/peer_queries PEER_QUERY_TIMEOUT} and {crates/engine/src/cluster/limits CALL_REPLY_BYTES_MAX}; of these {src/service/naming/subscribers RESPONSE_BYTES_MAX} for subscribers, {src/service/config/listeners RESPONSE_BYTES_MAX} for an address's configs | the member counts as unresponsive; additional subscribers are only counted, additional configs omitted |
-| instances in a health query to other nodes | {src/service/naming/health QUERIED_INSTANCES_MAX} in a request | additional instances show only the local state |
-| clients of one address that are queried for their cached configs | {src/grpc/config_metrics CLIENTS_MAX}, {src/grpc/config_metrics RESPONSE_TIMEOUT} each, {src/grpc/config_metrics RESPONSES_BYTES_MAX} together | the others are omitted |
+| a member's response to an operator's query | {crates/service/src/peer_queries PEER_QUERY_TIMEOUT} and {crates/engine/src/cluster/limits CALL_REPLY_BYTES_MAX}; of these {crates/service/src/naming/subscribers RESPONSE_BYTES_MAX} for subscribers, {crates/service/src/config/listeners RESPONSE_BYTES_MAX} for an address's configs | the member counts as unresponsive; additional subscribers are only counted, additional configs omitted |
+| instances in a health query to other nodes | {crates/service/src/naming/health QUERIED_INSTANCES_MAX} in a request | additional instances show only the local state |
+| clients of one address that are queried for their cached configs | {crates/grpc/src/config_metrics CLIENTS_MAX}, {crates/grpc/src/config_metrics RESPONSE_TIMEOUT} each, {crates/grpc/src/config_metrics RESPONSES_BYTES_MAX} together | the others are omitted |
 ";
 
 const LANE_LIMITS_TEMPLATE: &str = "\
@@ -133,5 +133,5 @@ const AI_LIMITS_TEMPLATE: &str = "\
 | template of a prompt | {crates/domain/src/ai/prompt TEMPLATE_BYTES_MAX} |
 | skill | {crates/domain/src/ai/skill FILES_MAX} files, {crates/domain/src/ai/skill ZIP_BYTES_MAX} compressed, {crates/domain/src/ai/skill UNPACKED_BYTES_MAX} uncompressed; no links, and no paths outside its directory |
 | versions of a prompt or skill | {crates/domain/src/ai/resource VERSIONS_MAX} |
-| skill uploads extracted concurrently | {src/service/ai/resources CONCURRENT_UPLOADS_MAX}; others are rejected (503) |
+| skill uploads extracted concurrently | {crates/service/src/ai/resources CONCURRENT_UPLOADS_MAX}; others are rejected (503) |
 ";

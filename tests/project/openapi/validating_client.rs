@@ -40,6 +40,7 @@ pub(super) struct ValidatingClient {
 
 impl ValidatingClient {
     pub(super) fn new(server: SocketAddr) -> ValidatingClient {
+        openapi::IS_RECORDING.store(true, std::sync::atomic::Ordering::Relaxed);
         let document: Value = serde_json::from_str(&DOCUMENT).expect("JSON");
         ValidatingClient {
             server,

@@ -1,17 +1,17 @@
-//! Checks import cycles between the files of `src/http` and of `src/service`, and the layering of the `src/service`
+//! Checks import cycles between the files of `crates/http/src` and of `crates/service/src`, and the layering of the `crates/service/src`
 //! submodules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{allowed_dependencies, is_test_file, non_test_lines, rust_files};
 
-/// Maximum number of files in an import cycle in `src/http`. Files in a cycle can only be understood together.
+/// Maximum number of files in an import cycle in `crates/http/src`. Files in a cycle can only be understood together.
 const HTTP_IMPORT_CYCLE_FILES_MAX: usize = 4;
-/// Maximum number of files in an import cycle in `src/service`, where a submodule and the files that implement its
+/// Maximum number of files in an import cycle in `crates/service/src`, where a submodule and the files that implement its
 /// methods import each other.
 const SERVICE_IMPORT_CYCLE_FILES_MAX: usize = 10;
 
-/// The submodules of `src/service` that all others may use, in addition to `base`.
+/// The submodules of `crates/service/src` that all others may use, in addition to `base`.
 const SHARED_SERVICE_MODULES: &[&str] = &["metrics", "peer_queries", "search"];
 
 /// Source code by module name.
@@ -21,12 +21,12 @@ type Imports = BTreeMap<String, BTreeSet<String>>;
 
 #[test]
 fn http_has_no_large_import_cycle() {
-    check_cycles("src/http", HTTP_IMPORT_CYCLE_FILES_MAX);
+    check_cycles("crates/http/src", HTTP_IMPORT_CYCLE_FILES_MAX);
 }
 
 #[test]
 fn service_has_no_large_import_cycle() {
-    check_cycles("src/service", SERVICE_IMPORT_CYCLE_FILES_MAX);
+    check_cycles("crates/service/src", SERVICE_IMPORT_CYCLE_FILES_MAX);
 }
 
 #[test]
@@ -38,20 +38,20 @@ fn service_submodules_depend_only_on_lower_layers() {
     let position = |topic: &str| rows.iter().position(|(name, _)| *name == topic);
     // The files of `base` and `namespace` have their own rows in the table of allowed dependencies.
     let topic_of = |module: &str| {
-        let path: Vec<_> = module.split("::").skip(2).take(2).collect();
+        let path: Vec<_> = module.split("::").skip(1).take(2).collect();
         let file = Some(path.join("::")).filter(|file| position(file).is_some());
         file.or(path.first().map(|name| (*name).to_owned()))
     };
     let is_shared = |topic: &str| topic.starts_with("base") || SHARED_SERVICE_MODULES.contains(&topic);
     let mut wrong = Vec::new();
-    for (module, imported) in build_import_graph("src/service") {
+    for (module, imported) in build_import_graph("crates/service/src") {
         let Some(topic) = topic_of(&module) else { continue };
         let Some(row) = position(&topic) else {
             wrong.push(format!("`service::{topic}` has no row in tidy/layers.txt"));
             continue;
         };
         for other in imported {
-            // `service.rs` exposes `Services` to the adapters, and is layered above all submodules.
+            // `lib.rs` exposes `Services` to the adapters, and is layered above all submodules.
             let used = topic_of(&other).unwrap_or_default();
             let is_base = is_shared(&used) && !is_shared(&topic);
             let is_allowed = (is_base || rows[row].1.contains(&&*used)) && position(&used) > Some(row);
@@ -67,13 +67,15 @@ fn service_submodules_depend_only_on_lower_layers() {
 /// with `crate::`, `super::`, `self::` or the name of a child module and resolves to the other file or an item in it.
 /// `mod` lines, visibilities (`pub(in …)`), comments and tests are ignored.
 fn build_import_graph(dir: &str) -> Imports {
-    let files = rust_files(dir).into_iter().filter(|file| !is_test_file(file));
+    let files = rust_files(dir)
+        .into_iter()
+        .filter(|file| !is_test_file(file) && !file.ends_with("lib.rs"));
     let code: SourceByModule = files
         .map(|file| {
             let lines = non_test_lines(&file).into_iter().map(|(_, line)| line);
             let lines = lines.map(|line| line.split("//").next().unwrap_or_default().to_owned());
             let file = file.with_extension("").display().to_string();
-            let module = file.trim_end_matches("/mod").replacen("src", "crate", 1);
+            let module = file.replacen(dir, "crate", 1);
             (module.replace('/', "::"), lines.collect::<Vec<_>>().join("\n"))
         })
         .collect();

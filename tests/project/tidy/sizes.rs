@@ -1,4 +1,4 @@
-//! Limits the number of fields and public methods of the types in `src/service`.
+//! Limits the number of fields and public methods of the types in `crates/service/src`.
 
 use std::collections::BTreeMap;
 
@@ -12,12 +12,12 @@ const METHODS_MAX: usize = 40;
 /// Plain data structs that may have more fields: requests, serialized responses and counters. An API dictates their
 /// fields.
 const PLAIN_DATA_STRUCTS: &[&str] = &[
-    "src/service/cluster/members.rs: MemberState",
-    "src/service/config/request.rs: PublishRequest",
-    "src/service/follow.rs: SyncStatus",
-    "src/service/follow/report.rs: SyncReport",
-    "src/service/naming/metrics.rs: NamingMetrics",
-    "src/service/naming/switches.rs: Switches",
+    "crates/service/src/cluster/members.rs: MemberState",
+    "crates/service/src/config/request.rs: PublishRequest",
+    "crates/service/src/follow.rs: SyncStatus",
+    "crates/service/src/follow/report.rs: SyncReport",
+    "crates/service/src/naming/metrics.rs: NamingMetrics",
+    "crates/service/src/naming/switches.rs: Switches",
 ];
 
 /// All named fields are counted, regardless of visibility.
@@ -68,7 +68,7 @@ struct TypeBlock {
 /// Finds all `struct` or `impl` blocks, except in tests. This relies on the formatting of rustfmt.
 fn find_blocks(keyword: &str) -> Vec<TypeBlock> {
     let mut found = Vec::new();
-    for file in rust_files("src/service")
+    for file in rust_files("crates/service/src")
         .into_iter()
         .filter(|file| !is_test_file(file))
     {

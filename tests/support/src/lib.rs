@@ -14,11 +14,9 @@
 pub mod accounts;
 pub mod certificates;
 pub mod cluster;
-pub mod grpc_client;
 pub mod grpc_node;
-pub mod mock_ldap;
-pub mod mock_oidc;
 pub mod ports;
 pub mod process;
 pub mod test_server;
-pub mod wait;
+
+pub use standalone::{grpc_client, mock_ldap, mock_oidc, wait};

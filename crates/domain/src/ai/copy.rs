@@ -18,12 +18,8 @@ use super::version::Version;
 use crate::model::Md5;
 
 /// Settings shared by all versions of a prompt or skill.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "AiResourceSettings")
-)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "AiResourceSettings")]
 #[serde(rename_all = "camelCase", default)]
 pub struct AiResourceSettings {
     /// Description of the prompt or skill.
@@ -37,8 +33,7 @@ pub struct AiResourceSettings {
 }
 
 /// A version of a prompt or skill, with all data needed to copy it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ExportedAiVersion {
     /// Prompt or skill.
@@ -69,7 +64,7 @@ pub struct ExportedAiVersion {
         serialize_with = "serialize_content",
         deserialize_with = "deserialize_content"
     )]
-    #[cfg_attr(feature = "openapi", schemars(with = "String", extend("contentEncoding" = "base64")))]
+    #[schemars(with = "String", extend("contentEncoding" = "base64"))]
     pub content: Bytes,
 }
 

@@ -7,8 +7,7 @@ use serde::{Deserialize, Serialize};
 pub const TEMPLATE_BYTES_MAX: usize = 1 << 20;
 
 /// A variable of a prompt.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Variable {
     /// Name of the variable, written in the template as `{{name}}`.
@@ -20,8 +19,7 @@ pub struct Variable {
 }
 
 /// The content of a prompt. Clients substitute the variables; the server does not.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct Prompt {
     /// The template text.
     pub template: String,

@@ -33,12 +33,10 @@ pub const DESCRIPTION_CHARS_MAX: usize = 2_048;
 pub const LATEST_LABEL: &str = "latest";
 
 /// The type of an AI resource: prompt or skill.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "AiResourceKind")
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, schemars::JsonSchema,
 )]
+#[schemars(rename = "AiResourceKind")]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
     /// A text template for a language model.
@@ -77,12 +75,8 @@ pub struct Key {
 }
 
 /// State of a version.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "AiVersionState")
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "AiVersionState")]
 #[serde(rename_all = "lowercase")]
 pub enum State {
     /// The version is still editable, and visible only to editors.

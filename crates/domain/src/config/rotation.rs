@@ -8,8 +8,7 @@ use crate::model::NamespaceId;
 use crate::secret::{PinRequest, PinnedVersion, SecretId, Secrets};
 
 /// The release of one version of a secret to all configs that use it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Rotation {
     /// Namespace of the secret; `public` for the default one.

@@ -13,8 +13,7 @@ pub const LIMITS_MAX: u32 = 200;
 const USER_BYTES_MAX: usize = 256;
 
 /// A client limit. Its values apply per address and per node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Limit {
     /// An IP address or CIDR range; empty to match all addresses.

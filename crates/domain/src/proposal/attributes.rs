@@ -12,8 +12,7 @@ pub(super) type AttributeValues = [(&'static str, String); 11];
 
 /// The attributes that a proposal sets on a config, named like the publish parameters. An omitted application name or
 /// omitted tags are unchanged. Other omitted attributes are removed.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ProposedAttributes {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -55,8 +54,7 @@ impl ProposedAttributes {
 }
 
 /// An attribute that changes when the proposal is published.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 pub struct AttributeChange {
     /// Name of the attribute, as a parameter of a publish.
     pub name: &'static str,

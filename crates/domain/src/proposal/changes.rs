@@ -12,8 +12,7 @@ use crate::model::{Attributes, ConfigKey, Md5, NamespaceId, SecretPins};
 use crate::secret::{PinRequest, SecretId};
 
 /// A proposed change of a config, prompt or skill.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ProposedChange {
     /// Namespace of the config; `public` for the default one.

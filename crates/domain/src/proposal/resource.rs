@@ -19,8 +19,7 @@ const VERSIONS_SHOWN_MAX: usize = 4;
 const SHOWN_FILE_BYTES_MAX: usize = 1 << 20;
 
 /// A prompt or a skill before or after a proposed change. The fields are those of [`Resource`].
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ResourceView {
     description: Box<str>,
@@ -35,24 +34,21 @@ pub struct ResourceView {
     contents: Vec<ResourceContentView>,
 }
 
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
 struct ResourceVersionView {
     version: Box<str>,
     state: State,
     md5: String,
 }
 
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
 struct ResourceContentView {
     version: Box<str>,
     #[serde(flatten)]
     content: Content,
 }
 
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "lowercase")]
 enum Content {
     Prompt(Prompt),
@@ -61,8 +57,7 @@ enum Content {
     Error(String),
 }
 
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 struct SkillFileView {
     path: String,

@@ -9,8 +9,7 @@ use crate::config::Publish;
 use crate::syntax::{self, Format};
 
 /// A proposal with its approval status, for display.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ProposalView {
     /// The stored proposal, without its content.
@@ -63,8 +62,7 @@ pub enum Warning {
 }
 
 /// Proposed content, together with the currently published content.
-#[derive(Clone, Debug, Default, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ProposedContent {
     /// The proposed content; `None` if the config is removed.
@@ -99,8 +97,7 @@ pub struct ProposedContent {
 }
 
 /// An earlier scheduled change of the same config.
-#[derive(Clone, Debug, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
 pub struct EarlierScheduledChange {
     /// ID of the proposal that contains the earlier change.
     pub id: u64,

@@ -40,12 +40,8 @@ const APPLICATION_WRITTEN_GROUPS: &[&str] = GROUPS_EXCLUDED_FROM_WILDCARDS.split
 const PREVIEW_NAMES_MAX: usize = 100;
 
 /// An approval rule of a namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "ApprovalRule")
-)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "ApprovalRule")]
 #[serde(rename_all = "camelCase", default)]
 pub struct Rule {
     /// Group pattern, with `*` as a wildcard; empty for all groups.
@@ -61,8 +57,7 @@ pub struct Rule {
 }
 
 /// The effect of approval rules on the users of a namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RulesPreview {
     /// For each rule, up to 100 users who could approve all changes that the rule covers.

@@ -7,8 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{Secret, SecretId, SecretVersion};
 
 /// The secrets of a namespace. No response of this API contains a value.
-#[derive(Debug, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SecretList {
     /// The secrets that the user may read or write, sorted by name.
@@ -23,8 +22,7 @@ pub struct SecretList {
 }
 
 /// A secret, without its values.
-#[derive(Debug, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedSecret {
     /// Name of the secret.
@@ -43,8 +41,7 @@ pub struct ListedSecret {
 }
 
 /// A version of a secret, without its value.
-#[derive(Debug, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedSecretVersion {
     /// Version number.
@@ -58,8 +55,7 @@ pub struct ListedSecretVersion {
 }
 
 /// A config version that uses a secret.
-#[derive(Debug, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Debug, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SecretUser {
     /// Group of the config.

@@ -8,12 +8,10 @@ use crate::config::Pattern;
 pub const PATTERNS_MAX: usize = 100;
 
 /// How a config with a syntax error is handled.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "SyntaxMode")
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema,
 )]
+#[schemars(rename = "SyntaxMode")]
 #[serde(rename_all = "lowercase")]
 pub enum Mode {
     /// The syntax is not checked.
@@ -38,12 +36,8 @@ impl Mode {
 }
 
 /// The syntax check mode for the configs that match a Data ID pattern.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "SyntaxRule")
-)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "SyntaxRule")]
 #[serde(rename_all = "camelCase")]
 pub struct Rule {
     /// Data ID pattern, with `*` as a wildcard.
@@ -53,12 +47,8 @@ pub struct Rule {
 }
 
 /// The syntax check rules of a namespace.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(
-    feature = "openapi",
-    derive(schemars::JsonSchema),
-    schemars(rename = "SyntaxRules")
-)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "SyntaxRules")]
 #[serde(rename_all = "camelCase", default)]
 pub struct Rules {
     /// The default mode, for configs that match no pattern.

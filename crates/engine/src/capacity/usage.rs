@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 const WARNING_THRESHOLD: f64 = 0.8;
 
 /// A node's usage of one capacity limit, such as connections or registry memory.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(default)]
 pub struct LimitUsage {
     /// Name of the limit: one of the constants below, or a name added by a later version.

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::flow::CLOCK_SKEW_S;
 use super::*;
 use engine::settings::Settings;
-use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockOidcProvider, ProviderBehavior};
+use standalone::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockOidcProvider, ProviderBehavior};
 
 const KEY: FlowKey = [7; 32];
 
@@ -178,7 +178,7 @@ async fn id_token_is_bound_to_its_login() {
         json!({"aud": [CLIENT_ID, "another program"]}),
         json!({"azp": "another program"}),
         json!({"iss": "https://evil.example"}),
-        json!({"exp": support::mock_oidc::unix_time_secs() - CLOCK_SKEW_S}),
+        json!({"exp": standalone::mock_oidc::unix_time_secs() - CLOCK_SKEW_S}),
         json!({"sub": ""}),
         json!({"sub": 7}),
     ] {
@@ -192,7 +192,7 @@ async fn id_token_is_bound_to_its_login() {
         assert_eq!(arrival, Err(OidcError::Invalid), "{wrong}");
     }
     provider
-        .set_claims(json!({"iat": support::mock_oidc::unix_time_secs() + 30, "email": "ann@example.com"}));
+        .set_claims(json!({"iat": standalone::mock_oidc::unix_time_secs() + 30, "email": "ann@example.com"}));
     let arrival = complete_login(&provider, &logins, &logins).await.unwrap();
     assert_eq!(&*arrival.login.user, "ann@example.com", "clocks may differ");
 }

@@ -14,7 +14,7 @@ use sha2::Sha256;
 use super::super::keys::SigningKeys;
 use super::super::token::{InvalidProviderToken, UnverifiedToken};
 use super::{AccessTokenError, test_authenticator};
-use support::mock_oidc::{MockOidcProvider, sign, unix_time_secs};
+use standalone::mock_oidc::{MockOidcProvider, sign, unix_time_secs};
 
 /// An RSA signing key that only these tests use.
 const TEST_RSA_KEY_DER: &[u8] = include_bytes!("rsa.der");

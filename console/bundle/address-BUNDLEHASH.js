@@ -1,0 +1,1 @@
+var e=({ip:e,port:t})=>e.includes(`:`)&&!e.startsWith(`[`)?`[${e}]:${t}`:`${e}:${t}`;export{e as withPort};

@@ -1,0 +1,1 @@
+import{require_jsx_runtime as e}from"./index-BUNDLEHASH.js";var t=e(),n=({names:e})=>t.jsx(`thead`,{children:t.jsx(`tr`,{children:e.map((e,n)=>{let[r,i]=typeof e==`string`?[e]:e;return t.jsx(`th`,{scope:`col`,className:i===`hidden`?void 0:i,children:i===`hidden`?t.jsx(`span`,{className:`hidden`,children:r}):r},n)})})});export{n as Columns};

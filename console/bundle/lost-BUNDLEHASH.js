@@ -1,0 +1,1 @@
+import{matches as e}from"./index-BUNDLEHASH.js";var t=(t,n)=>(t??[]).filter(t=>e(`*${n.trim().toLowerCase()}*`,t.name.toLowerCase()));export{t as lostNamed};

@@ -1,0 +1,411 @@
+//! `/v1/auth`, `/v3/auth`: logins, users, roles and permissions (nacos-protocol.md, "Authentication").
+
+mod audit;
+mod extensions;
+mod oidc;
+pub(super) mod openapi;
+mod users;
+
+use std::sync::Arc;
+
+use http::StatusCode;
+use http::header::{AUTHORIZATION, HeaderValue};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::dialect::Dialect;
+use super::handler_output::HandlerOutput;
+use super::pagination::{PageJson, parse_page};
+use super::reply::{self, JSON_UTF8, Reply, TEXT_PLAIN_UTF8};
+use super::routes::{Call, Route, route_table};
+use super::{cookie, guard};
+use domain::model::{Page, PageRequest};
+use engine::error::{Error, Result};
+use rnacos_service::access::accounts::AccessFilter;
+use rnacos_service::access::accounts::RolePermission;
+use rnacos_service::access::users::LoginGrant;
+use rnacos_service::access::{Access, AccessDenied, AccessRequirement, ApiArea, Identity};
+use rnacos_service::{Caller, Services};
+
+/// Routes of this module.
+pub(super) static ROUTE_TABLE: &[&[Route]] = &[
+    AUTH_ROUTE_TABLE,
+    extensions::ROUTE_TABLE,
+    audit::ROUTE_TABLE,
+    oidc::ROUTE_TABLE,
+    users::ROUTE_TABLE,
+];
+
+#[rustfmt::skip]
+static AUTH_ROUTE_TABLE: &[Route] = route_table! {
+    Post   "/v1/auth/login"                     Open        Nothing V1 login;
+    Post   "/v1/auth/users/login"               Open        Nothing V1 login;
+    Post   "/v1/auth/users/admin"               Open        Nothing V1 create_first_admin;
+    Post   "/v1/auth/admin"                     Open        Nothing V1 create_first_admin;
+    Post   "/v1/auth"                           Users       Leader  V1 create_user;
+    Put    "/v1/auth"                           OwnPassword Leader  V1 set_password;
+    Delete "/v1/auth"                           Users       Leader  V1 delete_user;
+    Get    "/v1/auth"                           Users       Nothing V1 list_users;
+    Get    "/v1/auth/search"                    Users       Nothing V1 search_user_names;
+    Post   "/v1/auth/users"                     Users       Leader  V1 create_user;
+    Put    "/v1/auth/users"                     OwnPassword Leader  V1 set_password;
+    Delete "/v1/auth/users"                     Users       Leader  V1 delete_user;
+    Get    "/v1/auth/users"                     Users       Nothing V1 list_users;
+    Get    "/v1/auth/users/search"              Users       Nothing V1 search_user_names;
+    Post   "/v1/auth/roles"                     Users       Leader  V1 assign_role;
+    Delete "/v1/auth/roles"                     Users       Leader  V1 remove_role;
+    Get    "/v1/auth/roles"                     Users       Nothing V1 list_roles;
+    Get    "/v1/auth/roles/search"              Users       Nothing V1 search_role_names;
+    Post   "/v1/auth/permissions"               Users       Leader  V1 grant_permission;
+    Delete "/v1/auth/permissions"               Users       Leader  V1 revoke_permission;
+    Get    "/v1/auth/permissions"               Users       Nothing V1 list_permissions;
+    Post   "/v3/auth/user/login"                Open        Nothing V3 login;
+    Post   "/v3/auth/user/admin"                Open        Nothing V3 create_first_admin;
+    Post   "/v3/auth/user"                      Users       Leader  V3 create_user;
+    Put    "/v3/auth/user"                      OwnPassword Leader  V3 set_password;
+    Delete "/v3/auth/user"                      Users       Leader  V3 delete_user;
+    Get    "/v3/auth/user/list"                 Users       Nothing V3 list_users;
+    Get    "/v3/auth/user/search"               Users       Nothing V3 search_user_names;
+    Post   "/v3/auth/role"                      Users       Leader  V3 assign_role;
+    Delete "/v3/auth/role"                      Users       Leader  V3 remove_role;
+    Get    "/v3/auth/role/list"                 Users       Nothing V3 list_roles;
+    Get    "/v3/auth/role/search"               Users       Nothing V3 search_role_names;
+    Post   "/v3/auth/permission"                Users       Leader  V3 grant_permission;
+    Delete "/v3/auth/permission"                Users       Leader  V3 revoke_permission;
+    Get    "/v3/auth/permission/list"           Users       Nothing V3 list_permissions;
+    Get    "/v3/auth/permission"                Users       Nothing V3 has_permission;
+};
+
+/// POST `/login`: the response is the same in all API versions. The console identifies itself with a header; it gets an
+/// error for a wrong password even while applications need no authentication.
+fn login(call: Call<'_>) -> Result<HandlerOutput> {
+    let (services, request, params) = (call.services, call.request, &call.params);
+    let user = params.required("username")?.to_owned();
+    let password = params.required("password")?.to_owned();
+    let (from, strict) = (
+        guard::trusted_client_ip(request),
+        request.header(cookie::CONSOLE_HEADER).is_some(),
+    );
+    let services = Arc::clone(services);
+    let is_blank = user.trim().is_empty() || password.trim().is_empty();
+    Ok(HandlerOutput::deferred(async move {
+        Ok(
+            match services.access.login(&user, &password, from, strict).await {
+                Ok(welcome) if strict => {
+                    // The token is only sent as a cookie that scripts cannot read.
+                    let mut reply = reply::json(JSON_UTF8, &json!({"username": welcome.user}));
+                    cookie::set_session_cookie(&services, &welcome.token, welcome.ttl_s, reply.headers_mut());
+                    reply
+                }
+                Ok(welcome) => login_success_reply(&welcome),
+                // Nacos 2 returns a different error message for a blank user name or password.
+                Err(AccessDenied::NoUser) if is_blank => reply::reply(
+                    StatusCode::FORBIDDEN,
+                    Some(TEXT_PLAIN_UTF8),
+                    AccessDenied::NoUser.to_string(),
+                ),
+                Err(denied) => login_denied_reply(denied),
+            },
+        )
+    }))
+}
+
+/// The result of a login.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct AccessTokenJson<'a> {
+    /// The bearer token for later requests.
+    access_token: &'a str,
+    global_admin: bool,
+    /// Lifetime of the token, in seconds.
+    token_ttl: u32,
+    username: &'a str,
+}
+
+fn login_success_reply(welcome: &LoginGrant) -> Reply {
+    let mut reply = reply::json(
+        JSON_UTF8,
+        &AccessTokenJson {
+            access_token: &welcome.token,
+            global_admin: welcome.is_administrator,
+            token_ttl: welcome.ttl_s,
+            username: &welcome.user,
+        },
+    );
+    if let Ok(bearer) = HeaderValue::try_from(format!("Bearer {}", welcome.token)) {
+        reply.headers_mut().insert(AUTHORIZATION, bearer);
+    }
+    reply
+}
+
+fn login_denied_reply(denied: AccessDenied) -> Reply {
+    let status = match denied {
+        AccessDenied::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
+        denied if denied.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
+        _ => StatusCode::FORBIDDEN,
+    };
+    let text = match denied {
+        // Same message as in Nacos 3. It does not reveal whether the user exists.
+        AccessDenied::NoUser => "User not found! Please check user exist or password is right!".to_owned(),
+        denied => denied.to_string(),
+    };
+    reply::reply(status, Some(TEXT_PLAIN_UTF8), text)
+}
+
+/// POST `/users/admin`: creates the first administrator. Requires the setup code from the log of a node.
+fn create_first_admin(call: Call<'_>) -> Result<HandlerOutput> {
+    let dialect = call.route.dialect;
+    let password = call.params.get("password").map(str::to_owned);
+    let code = call.params.get("setupCode").unwrap_or_default().to_owned();
+    let (services, from) = (Arc::clone(call.services), guard::trusted_client_ip(call.request));
+    Ok(HandlerOutput::deferred(async move {
+        if services.access.is_initialized() {
+            return Ok(admin_exists_reply(dialect));
+        }
+        if !services.access.is_setup_code(&code) {
+            let text =
+                "the setup code (parameter setupCode) is missing or wrong: every node prints it in its log";
+            return Err(Error::Invalid(text.to_owned()));
+        }
+        let (user, password) = services
+            .access
+            .accounts
+            .create_first_administrator(password.as_deref(), from)
+            .await?;
+        Ok(dialect.reply(json!({"username": user, "password": password})))
+    }))
+}
+
+/// The error response if an administrator already exists.
+fn admin_exists_reply(dialect: Dialect) -> Reply {
+    let (message, data) = match dialect {
+        Dialect::V3 => (Some("have admin user cannot use it."), None),
+        _ => (None, Some("have admin user cannot use it")),
+    };
+    let body = json!({"code": 409, "message": message, "data": data});
+    reply::json(dialect.content_type(), &body)
+}
+
+/// POST `/users`: creates a user.
+fn create_user(call: Call<'_>) -> Result<HandlerOutput> {
+    let (user, password) = (
+        call.params.required("username")?.to_owned(),
+        call.params.required("password")?.to_owned(),
+    );
+    await_change_and_reply(call, "create user ok!", move |services, caller| async move {
+        services
+            .access
+            .accounts
+            .create_user(&user, &password, &caller)
+            .await
+    })
+}
+
+/// PUT `/users`: administrators can set any password, other users only their own. With `keepTokens=true`, existing
+/// tokens stay valid until they expire. With `oldPassword`, the current password must match it. Console users must
+/// provide it to change their own password, because another person may be using their session.
+fn set_password(call: Call<'_>) -> Result<HandlerOutput> {
+    let (user, password) = (
+        call.params.required("username")?.to_owned(),
+        call.params.required("newPassword")?.to_owned(),
+    );
+    let is_own = matches!(&call.identity, Identity::User(name) if **name == *user);
+    let access = &call.services.access;
+    if access.requires_auth(ApiArea::Access)
+        && !is_own
+        && let Err(denied) = access.check_permission(&call.identity, &AccessRequirement::Administrator)
+    {
+        return Err(denied.into());
+    }
+    let keep_tokens = call.params.flag("keepTokens")?.unwrap_or(false);
+    let old = call.params.get("oldPassword").map(str::to_owned);
+    if old.is_none() && is_own && cookie::session_token(call.services, call.request).is_some() {
+        return Err(Error::missing_parameter("oldPassword"));
+    }
+    let from = guard::trusted_client_ip(call.request);
+    await_change_and_reply(call, "update user ok!", move |services, caller| async move {
+        let access = &services.access;
+        if let Some(old) = old {
+            access.confirm_password(&user, &old, from).await?;
+        }
+        access
+            .accounts
+            .set_password(&user, &password, keep_tokens, &caller)
+            .await
+    })
+}
+
+fn delete_user(call: Call<'_>) -> Result<HandlerOutput> {
+    let user = call.params.required("username")?.to_owned();
+    await_change_and_reply(call, "delete user ok!", move |services, caller| async move {
+        services.access.accounts.delete_user(&user, &caller).await
+    })
+}
+
+/// POST `/roles`: assigns a role to a user.
+fn assign_role(call: Call<'_>) -> Result<HandlerOutput> {
+    let (role, user) = (
+        call.params.required("role")?.to_owned(),
+        call.params.required("username")?.to_owned(),
+    );
+    await_change_and_reply(call, "add role ok!", move |services, caller| async move {
+        services.access.accounts.bind_role(&role, &user, &caller).await
+    })
+}
+
+/// DELETE `/roles`: removes a role from a user, or deletes the role.
+fn remove_role(call: Call<'_>) -> Result<HandlerOutput> {
+    let role = call.params.required("role")?.to_owned();
+    let user = call.params.get("username").unwrap_or_default().to_owned();
+    let done = format!("delete role of user {user} ok!");
+    await_change_and_reply(call, done, move |services, caller| async move {
+        services
+            .access
+            .accounts
+            .unbind_role(&role, Some(&user), &caller)
+            .await
+    })
+}
+
+/// POST `/permissions`: grants a permission to a role.
+fn grant_permission(call: Call<'_>) -> Result<HandlerOutput> {
+    set_permission(call, "add permission ok!", true)
+}
+
+/// DELETE `/permissions`: revokes a permission from a role.
+fn revoke_permission(call: Call<'_>) -> Result<HandlerOutput> {
+    set_permission(call, "delete permission ok!", false)
+}
+
+fn set_permission(call: Call<'_>, done: &'static str, there: bool) -> Result<HandlerOutput> {
+    let (role, resource) = (
+        call.params.required("role")?.to_owned(),
+        call.params.required("resource")?.to_owned(),
+    );
+    let actions = call.params.required("action")?.to_owned();
+    await_change_and_reply(call, done, move |services, caller| async move {
+        let permission = RolePermission::new(&role, &resource, &actions);
+        services
+            .access
+            .accounts
+            .set_permission(permission, there, &caller)
+            .await
+    })
+}
+
+/// Waits for a user, role or permission change to complete and responds with `done`.
+fn await_change_and_reply<Work>(
+    call: Call<'_>,
+    done: impl Into<String>,
+    work: impl FnOnce(Arc<Services>, Caller) -> Work + Send + 'static,
+) -> Result<HandlerOutput>
+where
+    Work: Future<Output = Result<()>> + Send + 'static,
+{
+    let done = done.into();
+    let changed = work(Arc::clone(call.services), call.caller());
+    call.await_and_reply_success(changed, done)
+}
+
+fn list_users(call: Call<'_>) -> Result<HandlerOutput> {
+    paginated_list_reply(call, |access, wanted, page| {
+        // Password hashes are never shown. The empty field remains for clients that expect it.
+        let shown = |user: String| json!({"username": user, "password": ""});
+        access.accounts.users(wanted, page).map(shown)
+    })
+}
+
+fn list_roles(call: Call<'_>) -> Result<HandlerOutput> {
+    paginated_list_reply(call, |access, wanted, page| {
+        access
+            .accounts
+            .role_bindings(wanted, page)
+            .map(|(role, user)| json!({"role": role, "username": user}))
+    })
+}
+
+/// GET `/permissions`: a list of permissions, or (v1, without `search`) whether a certain one exists.
+fn list_permissions(call: Call<'_>) -> Result<HandlerOutput> {
+    if call.route.dialect != Dialect::V3 && call.params.get("search").is_none() {
+        return has_permission(call);
+    }
+    paginated_list_reply(call, |access, wanted, page| {
+        let shown = |(role, resource, actions): (String, String, domain::access::Actions)| json!({"role": role, "resource": resource, "action": actions.as_str()});
+        access.accounts.permissions(wanted, page).map(shown)
+    })
+}
+
+/// GET `/permission`: whether a role has exactly the given permission. The response has the v3 format, even in API v1.
+fn has_permission(call: Call<'_>) -> Result<HandlerOutput> {
+    let params = &call.params;
+    let (role, resource) = (params.required("role")?, params.required("resource")?);
+    let actions = params.required("action")?;
+    let has = call
+        .services
+        .access
+        .accounts
+        .has_permission(role, resource, actions);
+    Ok(HandlerOutput::Ready(Dialect::V3.reply(has)))
+}
+
+fn paginated_list_reply(
+    call: Call<'_>,
+    list: impl FnOnce(&Access, &AccessFilter<'_>, PageRequest) -> Page<Value>,
+) -> Result<HandlerOutput> {
+    let wanted = AccessFilter {
+        user: call.params.get("username").unwrap_or_default(),
+        role: call.params.get("role").unwrap_or_default(),
+        is_substring: call.params.get("search") == Some("blur"),
+        ignores_case: call.params.flag("ignoreCase")?.unwrap_or(false),
+    };
+    let page = parse_page(&call.params, None)?;
+    let found = list(&call.services.access, &wanted, page);
+    call.reply(PageJson::from(found))
+}
+
+/// GET `/users/search`: names that contain a substring, for autocompletion.
+fn search_user_names(call: Call<'_>) -> Result<HandlerOutput> {
+    let part = call.params.required("username")?;
+    let wanted = AccessFilter {
+        user: part,
+        is_substring: true,
+        ..AccessFilter::default()
+    };
+    let names = call
+        .services
+        .access
+        .accounts
+        .users(&wanted, autocomplete_page_request())
+        .items;
+    call.reply(names)
+}
+
+fn search_role_names(call: Call<'_>) -> Result<HandlerOutput> {
+    let part = call.params.required("role")?;
+    let wanted = AccessFilter {
+        role: part,
+        is_substring: true,
+        ..AccessFilter::default()
+    };
+    let mut names: Vec<_> = call
+        .services
+        .access
+        .accounts
+        .role_bindings(&wanted, autocomplete_page_request())
+        .items
+        .into_iter()
+        .map(|(role, _)| role)
+        .collect();
+    names.sort_unstable();
+    names.dedup();
+    call.reply(names)
+}
+
+/// The page size for name searches. Forms use the response for autocompletion, and some tools treat it as the complete
+/// list.
+fn autocomplete_page_request() -> PageRequest {
+    PageRequest {
+        number: 1,
+        size: usize::MAX,
+    }
+}

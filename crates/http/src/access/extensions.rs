@@ -1,0 +1,190 @@
+//! `/v3/console/rnacos/access`: access control routes that Nacos does not have. They cover unauthorized requests, the
+//! switch that makes authentication mandatory, API tokens, effective permissions, and recent logins.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use crate::handler_output::HandlerOutput;
+use crate::routes::{Call, Route, route_table};
+use domain::access::{Kind, Resource};
+use domain::model::NamespaceId;
+use engine::clock;
+use engine::error::{Error, Result};
+use rnacos_service::access::ApiArea;
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Get    "/v3/console/rnacos/access/observed"  Users Nothing V3 list_unauthorized_requests;
+    Get    "/v3/console/rnacos/access/logins"    Users Nothing V3 list_logins;
+    Get    "/v3/console/rnacos/access/required"  Users Nothing V3 get_auth_required;
+    Put    "/v3/console/rnacos/access/required"  Users Leader  V3 set_auth_required;
+    Get    "/v3/console/rnacos/access/tokens"    Users Nothing V3 list_tokens;
+    Post   "/v3/console/rnacos/access/tokens"    Users Leader  V3 create_token;
+    Delete "/v3/console/rnacos/access/tokens"    Users Leader  V3 revoke_token;
+    Get    "/v3/console/rnacos/access/effective" Users Nothing V3 effective_permissions;
+};
+
+/// Authentication cannot be made mandatory if an unauthenticated application request was seen within this window, in
+/// milliseconds.
+const UNAUTHENTICATED_LOOKBACK_MS: i64 = 6 * 3_600 * 1_000;
+
+/// Default validity of an API token, in days.
+const DEFAULT_TOKEN_VALIDITY_DAYS: u32 = 90;
+
+/// Requests on all nodes that would be rejected if authentication were required.
+fn list_unauthorized_requests(call: Call<'_>) -> Result<HandlerOutput> {
+    let services = Arc::clone(call.services);
+    call.reply_async(async move {
+        Ok(services
+            .access
+            .cluster_wide(&services.cluster.peers)
+            .cluster_unauthorized_requests()
+            .await)
+    })
+}
+
+/// Successful and failed logins on all nodes.
+fn list_logins(call: Call<'_>) -> Result<HandlerOutput> {
+    let services = Arc::clone(call.services);
+    call.reply_async(async move {
+        Ok(services
+            .access
+            .cluster_wide(&services.cluster.peers)
+            .cluster_logins()
+            .await)
+    })
+}
+
+/// Whether applications must authenticate.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct AuthRequirementJson {
+    required: bool,
+    /// Whether this node's environment sets the authentication requirement, overriding the cluster-wide
+    /// switch.
+    set_by_environment: bool,
+}
+
+/// The new value of the cluster-wide switch that makes authentication mandatory.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+pub(super) struct AuthSwitchJson {
+    required: bool,
+}
+
+fn get_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
+    let access = &call.services.access;
+    call.reply(AuthRequirementJson {
+        required: access.requires_auth(ApiArea::Applications),
+        set_by_environment: access.is_auth_set_locally(),
+    })
+}
+
+/// Sets on all nodes whether applications must authenticate. Without `force=true`, this fails while there are requests
+/// that would be rejected.
+fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
+    let wanted = call
+        .params
+        .flag("required")?
+        .ok_or(Error::missing_parameter("required"))?;
+    let force = call.params.flag("force")?.unwrap_or(false);
+    if call.services.access.is_auth_set_locally() {
+        return Err(Error::Invalid(
+            "RNACOS_ENABLE_OPEN_API_AUTH is set on this node and overrides the cluster-wide authentication setting: \
+             unset the variable first"
+                .to_owned(),
+        ));
+    }
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.reply_async(async move {
+        if wanted && !force {
+            let observed = services
+                .access
+                .cluster_wide(&services.cluster.peers)
+                .cluster_unauthorized_requests()
+                .await;
+            let since = clock::wall_ms() - UNAUTHENTICATED_LOOKBACK_MS;
+            let rejected = observed
+                .requests
+                .iter()
+                .filter(|row| row.last_ms >= since)
+                .count();
+            if rejected > 0 {
+                return Err(Error::Invalid(format!(
+                    "requests from the last 6 hours would have been rejected (distinct kinds: {rejected}); see \
+                     /v3/console/rnacos/access/observed, or set force=true"
+                )));
+            }
+        }
+        services.access.accounts.set_auth_required(wanted, &caller).await?;
+        Ok(AuthSwitchJson { required: wanted })
+    })
+}
+
+fn list_tokens(call: Call<'_>) -> Result<HandlerOutput> {
+    call.reply(call.services.access.accounts.api_tokens())
+}
+
+/// A new API token.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+pub(super) struct CreatedApiTokenJson {
+    name: String,
+    role: String,
+    /// The secret value, which cannot be retrieved later.
+    token: String,
+}
+
+/// Creates a token. Its value is returned only in this response and cannot be retrieved later.
+fn create_token(call: Call<'_>) -> Result<HandlerOutput> {
+    let (name, role) = (
+        call.params.required("name")?.to_owned(),
+        call.params.required("role")?.to_owned(),
+    );
+    let days = call
+        .params
+        .number("days", "int")?
+        .unwrap_or(DEFAULT_TOKEN_VALIDITY_DAYS);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.reply_async(async move {
+        let token = services
+            .access
+            .accounts
+            .create_api_token(&name, &role, days, &caller)
+            .await?;
+        Ok(CreatedApiTokenJson { name, role, token })
+    })
+}
+
+fn revoke_token(call: Call<'_>) -> Result<HandlerOutput> {
+    let name = call.params.required("name")?.to_owned();
+    super::await_change_and_reply(call, "delete token ok!", move |services, caller| async move {
+        services.access.accounts.revoke_api_token(&name, &caller).await
+    })
+}
+
+/// Permissions of a user. With `type`, `namespaceId`, `groupName` and `name`, also whether the user may read and write
+/// this resource.
+fn effective_permissions(call: Call<'_>) -> Result<HandlerOutput> {
+    let params = &call.params;
+    let user = params.required("username")?;
+    let given = |name: &str| params.get(name).map(str::trim).filter(|text| !text.is_empty());
+    let kind = given("type").map(|text| {
+        Kind::parse(text).ok_or_else(|| {
+            Error::Invalid(format!(
+                "invalid type '{text}': expected config, naming, ai or lock"
+            ))
+        })
+    });
+    let namespace = NamespaceId::from(params.get("namespaceId"));
+    let resource = kind.transpose()?.map(|kind| Resource {
+        namespace: namespace.as_str(),
+        group: given("groupName"),
+        kind,
+        name: given("name"),
+    });
+    call.reply(
+        call.services
+            .access
+            .effective_permissions(user, resource.as_ref()),
+    )
+}

@@ -1,0 +1,304 @@
+//! `/v3/admin/ai/prompt`: prompts and their drafts.
+
+use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE, HeaderValue};
+use serde_json::{Value, json};
+
+use super::lifecycle::{self, requested_resource_key};
+use super::request::admin_and_console_routes;
+use super::request::{
+    OK, apply_change, name_pattern, non_blank_param, requested_namespace, required_param, visibility_filter,
+};
+use crate::handler_output::HandlerOutput;
+use crate::pagination::{PageJson, parse_page_v3};
+use crate::reply;
+use crate::routes::{Call, Route};
+use domain::access;
+use domain::ai::prompt::{Prompt, TEMPLATE_BYTES_MAX};
+use domain::ai::resource::{Key, Kind, Resource, StoredVersion, parse_tags};
+use engine::error::{Error, Result};
+use rnacos_service::Services;
+use rnacos_service::ai::resources::check_text_length;
+use rnacos_service::ai::skills::{NewVersion, VersionContent};
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
+    Post "/prompt"                  create_and_publish;
+    Get  "/prompt/list"             list;
+    Get  "/prompt/versions"         list_versions;
+    Get  "/prompt/governance"       get_governance_details;
+    Get  "/prompt/metadata"         get_governance_details;
+    Get  "/prompt/detail"           get_version;
+    Get  "/prompt/version"          get_version;
+    Get  "/prompt/version/download" download;
+    Post "/prompt/draft"            create_draft;
+    Put  "/prompt/draft"            update_draft;
+    Put  "/prompt/description"      set_description;
+};
+
+fn summary_json(name: &str, resource: &Resource) -> Value {
+    let tags = resource.tags.join(",");
+    let newest = resource.versions.iter().map(|stored| stored.modified_ms).max();
+    json!({
+        "schemaVersion": 1,
+        "promptKey": name,
+        "description": resource.description,
+        "enable": !resource.is_disabled,
+        "bizTags": resource.tags,
+        "bizTagsStr": tags,
+        "latestVersion": resource.latest_version().map(|stored| &stored.version),
+        "gmtModified": newest,
+        "editingVersion": resource.draft().map(|stored| &stored.version),
+        "reviewingVersion": null,
+        "onlineCnt": resource.online_versions().count(),
+        "labels": resource.labels_with_latest(),
+        "downloadCount": 0,
+    })
+}
+
+/// Renders a prompt or skill version as a list item.
+pub(super) fn version_json(name_field: &str, name: &str, stored: &StoredVersion) -> Value {
+    json!({
+        name_field: name,
+        "version": stored.version,
+        "status": stored.state.as_str(),
+        "md5": stored.md5.hex().as_str(),
+        "commitMsg": stored.message,
+        "author": stored.author,
+        "srcUser": stored.author,
+        "createTime": stored.created_ms,
+        "updateTime": stored.modified_ms,
+        "gmtModified": stored.modified_ms,
+        "publishPipelineInfo": null,
+        "downloadCount": 0,
+    })
+}
+
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
+    let (namespace, page) = (requested_namespace(&call)?, parse_page_v3(&call.params)?);
+    let (pattern, visible) = (
+        name_pattern(&call.params, "promptKey")?,
+        visibility_filter(&call, &namespace)?,
+    );
+    let tag = non_blank_param(&call.params, "bizTags").map(str::to_owned);
+    call.reply_with_list(move |services, list| {
+        let mut found = services.ai.resources.list(Kind::Prompt, &namespace);
+        found.retain(|(name, resource)| {
+            let has_tag = tag
+                .as_ref()
+                .is_none_or(|tag| resource.tags.iter().any(|one| **one == **tag));
+            has_tag
+                && pattern.matches(name)
+                && visible.is_visible(&access::Resource::for_ai_resource(&namespace, Some(name)))
+        });
+        let found = page.paginate(found);
+        list.reply(PageJson::with_lazy_items(&found, |(name, resource)| {
+            summary_json(name, resource)
+        }))
+    })
+}
+
+fn get_governance_details(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = requested_resource_key(&call)?;
+    let resource = call.services.ai.resources.get(&key, &call.caller())?;
+    let mut shown = summary_json(&key.name, &resource);
+    let versions: Vec<_> = resource.versions.iter().rev().collect();
+    shown["versions"] = versions
+        .iter()
+        .map(|stored| Value::from(&*stored.version))
+        .collect();
+    shown["versionDetails"] = versions
+        .iter()
+        .map(|stored| version_json("promptKey", &key.name, stored))
+        .collect();
+    call.reply(shown)
+}
+
+fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
+    let (key, page) = (requested_resource_key(&call)?, parse_page_v3(&call.params)?);
+    let resource = call.services.ai.resources.get(&key, &call.caller())?;
+    let versions = resource.versions.iter().rev();
+    let versions: Vec<_> = versions
+        .map(|stored| version_json("promptKey", &key.name, stored))
+        .collect();
+    call.reply(PageJson::from(page.paginate(versions)))
+}
+
+/// The prompt or skill version that an operator requests, in any state. Defaults to the draft, or else the
+/// latest version.
+pub(super) fn find_requested_version(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
+    let resource = call.services.ai.resources.get(key, &call.caller())?;
+    let found = match non_blank_param(&call.params, "version") {
+        Some(version) => resource.version(version.trim()),
+        None => resource.draft().or_else(|| resource.latest_version()),
+    };
+    found
+        .cloned()
+        .ok_or_else(|| Error::NotFound(format!("{} {} has no such version", key.kind.as_str(), key.name)))
+}
+
+fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = requested_resource_key(&call)?;
+    let stored = find_requested_version(&call, &key)?;
+    call.reply_blocking(move |services| {
+        let mut shown = version_json("promptKey", &key.name, &stored);
+        if let (Some(shown), Value::Object(content)) = (
+            shown.as_object_mut(),
+            services.ai.resources.prompt_json(&key, &stored)?,
+        ) {
+            shown.extend(content);
+        }
+        Ok(shown)
+    })
+}
+
+/// Downloads the prompt template as a Markdown file.
+fn download(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = requested_resource_key(&call)?;
+    let stored = find_requested_version(&call, &key)?;
+    Ok(HandlerOutput::blocking(
+        call.services,
+        move |services: &Services| {
+            let prompt = services.ai.resources.read_prompt(&key, &stored.version)?;
+            let mut reply = reply::text(prompt.template);
+            let headers = reply.headers_mut();
+            headers.insert(
+                CONTENT_TYPE,
+                HeaderValue::from_static("text/markdown;charset=UTF-8"),
+            );
+            let is_plain = key
+                .name
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'));
+            let name = if is_plain { &*key.name } else { "prompt" };
+            let name = format!("attachment;filename={name}-{}.md", stored.version);
+            headers.extend(
+                HeaderValue::try_from(name)
+                    .ok()
+                    .map(|name| (CONTENT_DISPOSITION, name)),
+            );
+            Ok(reply)
+        },
+    ))
+}
+
+/// Parses a new version of a prompt or skill from the request. `version` names the request parameter that contains the
+/// version number.
+pub(super) fn parse_new_version(call: &Call<'_>, version: &str) -> Result<NewVersion> {
+    let params = &call.params;
+    Ok(NewVersion {
+        version: non_blank_param(params, version).map(|version| version.trim().to_owned()),
+        message: params.get("commitMsg").unwrap_or_default().to_owned(),
+        description: params.get("description").map(str::to_owned),
+        tags: params.get("bizTags").map(parse_tags),
+        overwrites: params.flag("overwrite")?.unwrap_or(false),
+        latest: params.get("latestVersion").map(str::to_owned),
+        publishes: params.flag("publish")?.unwrap_or(false),
+        ..NewVersion::default()
+    })
+}
+
+/// The response after a prompt or skill version is published immediately. No new version is created if the content is
+/// unchanged.
+pub(super) fn published_version_json((stored, is_new): &(StoredVersion, bool)) -> Value {
+    json!({"version": stored.version, "status": stored.state.as_str(), "isNew": is_new})
+}
+
+/// Creates a draft from `body`, or else from the content of `basedOnVersion`. Responds with its version.
+pub(super) fn add_version(
+    call: &Call<'_>,
+    key: Key,
+    body: Option<VersionContent>,
+    new: NewVersion,
+) -> Result<HandlerOutput> {
+    let based_on = non_blank_param(&call.params, "basedOnVersion")
+        .unwrap_or_default()
+        .trim()
+        .to_owned();
+    apply_change(call, |services, caller| async move {
+        let resources = &services.ai.resources;
+        let body = match body {
+            Some(body) => body,
+            None => resources.base_version_content(&key, &based_on, &caller).await?,
+        };
+        let (created, released) = resources.add_version(&key, &body, &new, &caller).await?;
+        Ok((
+            if new.publishes {
+                published_version_json(&created)
+            } else {
+                json!(created.0.version)
+            },
+            released,
+        ))
+    })
+}
+
+/// Parses the prompt content in the request.
+fn parse_prompt_body(call: &Call<'_>) -> Result<VersionContent> {
+    let template = required_param(&call.params, "template")?;
+    if template.len() > TEMPLATE_BYTES_MAX {
+        return Err(Error::TooLarge(format!(
+            "the prompt template exceeds the limit of {} KiB",
+            TEMPLATE_BYTES_MAX >> 10
+        )));
+    }
+    let variables = non_blank_param(&call.params, "variables")
+        .map(serde_json::from_str)
+        .transpose();
+    let variables = variables
+        .map_err(|error| Error::Invalid(format!("variables must be a JSON array of variables: {error}")))?;
+    Ok(VersionContent::Prompt(Prompt {
+        template: template.to_owned(),
+        variables: variables.unwrap_or_default(),
+    }))
+}
+
+/// Nacos 3.2.0 route: creates a prompt version and publishes it.
+fn create_and_publish(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = requested_resource_key(&call)?;
+    required_param(&call.params, "version")?;
+    let (body, mut new) = (parse_prompt_body(&call)?, parse_new_version(&call, "version")?);
+    new.publishes = true;
+    apply_change(&call, |services, caller| async move {
+        Ok((
+            true,
+            services
+                .ai
+                .resources
+                .add_version(&key, &body, &new, &caller)
+                .await?
+                .1,
+        ))
+    })
+}
+
+fn create_draft(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = requested_resource_key(&call)?;
+    let has_body = non_blank_param(&call.params, "template").is_some()
+        || non_blank_param(&call.params, "basedOnVersion").is_none();
+    let body = has_body.then(|| parse_prompt_body(&call)).transpose()?;
+    add_version(&call, key, body, parse_new_version(&call, "targetVersion")?)
+}
+
+fn update_draft(call: Call<'_>) -> Result<HandlerOutput> {
+    let (key, body) = (requested_resource_key(&call)?, parse_prompt_body(&call)?);
+    let message = call.params.get("commitMsg").unwrap_or_default().to_owned();
+    apply_change(&call, |services, caller| async move {
+        Ok((
+            OK,
+            services
+                .ai
+                .resources
+                .update_draft(&key, &body, &message, &caller)
+                .await?,
+        ))
+    })
+}
+
+fn set_description(call: Call<'_>) -> Result<HandlerOutput> {
+    let description = call.params.required("description")?.to_owned();
+    check_text_length("description", &description)?;
+    lifecycle::update_resource(&call, move |resource| {
+        resource.description = description.as_str().into();
+        Ok(Vec::new())
+    })
+}

@@ -1,0 +1,49 @@
+//! `/v2/console/health`.
+
+use http::StatusCode;
+use http::header::USER_AGENT;
+
+use crate::handler_output::HandlerOutput;
+use crate::reply::with_result_code;
+use crate::routes::{Call, Route, route_table};
+use engine::error::Result;
+use rnacos_service::status::Probe;
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Get "/v2/console/health/liveness"  Open Nothing V2 liveness;
+    Get "/v2/console/health/readiness" Open Nothing V2 readiness;
+};
+
+/// Succeeds if the process responds.
+pub(super) fn liveness(call: Call<'_>) -> Result<HandlerOutput> {
+    call.reply("ok")
+}
+
+/// Succeeds if this node should receive new clients.
+pub(super) fn readiness(call: Call<'_>) -> Result<HandlerOutput> {
+    match check_readiness(&call) {
+        Ok(()) => call.reply("ok"),
+        Err(reason) => {
+            let status = StatusCode::INTERNAL_SERVER_ERROR;
+            Ok(HandlerOutput::Ready(with_result_code(
+                status,
+                30_000,
+                "server error",
+                reason,
+            )))
+        }
+    }
+}
+
+/// The check used by all `readiness` routes. The error tells operators why the node is not ready.
+pub(super) fn check_readiness(call: &Call<'_>) -> std::result::Result<(), String> {
+    let agent = call.request.headers.get(USER_AGENT);
+    let is_kubelet = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"kube-probe/"));
+    call.services.check_probe(match call.params.get("probe") {
+        Some("health") => Probe::Health,
+        Some("pod") => Probe::Pod,
+        _ if is_kubelet => Probe::Pod,
+        _ => Probe::LoadBalancer,
+    })
+}

@@ -1,0 +1,178 @@
+//! Publishes and removes several configs atomically.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use crate::handler_output::HandlerOutput;
+use crate::names;
+use crate::routes::{Call, Route, route_table};
+use domain::config::batch::BatchStepPrecondition;
+use domain::config::{VersionSelector, label_expression};
+use domain::model::{ConfigKey, Md5, SecretPins};
+use engine::error::{Error, Result};
+use rnacos_service::Caller;
+use rnacos_service::config::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
+use rnacos_service::release::Release;
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Post "/v3/admin/cs/config/batch"   Checked Leader  V3 change_atomically;
+    Post "/v3/console/cs/config/batch" Checked Leader  V3 change_atomically;
+};
+
+/// One config change in an atomic batch, with the same field names as a publish request.
+#[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub(super) struct ChangeJson {
+    group_name: Option<String>,
+    data_id: Option<String>,
+    /// The gray version to change; `None` for the stable version.
+    gray_name: Option<String>,
+    gray_type: Option<String>,
+    gray_rule_exp: Option<String>,
+    gray_priority: i32,
+    /// The new content. If absent, the config is removed.
+    content: Option<String>,
+    r#type: Option<String>,
+    app_name: Option<String>,
+    config_tags: Option<String>,
+    desc: Option<String>,
+    r#use: Option<String>,
+    effect: Option<String>,
+    schema: Option<String>,
+    encrypted_data_key: Option<String>,
+    /// The attribute of the config from which the content was copied. If it is not empty, the change is rejected unless
+    /// the namespace has the secrets. The version numbers are ignored.
+    secret_versions: SecretPins,
+    /// The expected MD5 of the current content; empty if the config must not exist. If absent, there is no
+    /// precondition.
+    md5: Option<String>,
+    #[serde(flatten)]
+    #[schemars(skip)]
+    pub(super) unknown: BTreeMap<String, IgnoredAny>,
+}
+
+impl ChangeJson {
+    fn name<'a>(&'a self, namespace: Option<&'a str>) -> RawConfigName<'a> {
+        RawConfigName {
+            namespace,
+            group: self.group_name.as_deref(),
+            data_id: self.data_id.as_deref(),
+        }
+    }
+
+    fn key(&self, namespace: Option<&str>) -> Result<ConfigKey> {
+        self.name(namespace).key()
+    }
+
+    fn md5_precondition(&self) -> Result<BatchStepPrecondition> {
+        Ok(match self.md5.as_deref().map(str::trim) {
+            None => BatchStepPrecondition::Any,
+            Some("") => BatchStepPrecondition::Absent,
+            Some(text) => {
+                let md5 = Md5::from_hex(text);
+                BatchStepPrecondition::Content(
+                    md5.ok_or_else(|| Error::Invalid(format!("{text:?} is not a valid MD5 hash")))?,
+                )
+            }
+        })
+    }
+
+    fn gray_version(&self) -> Result<Option<NewGrayVersion<'_>>> {
+        let Some(name) = self.gray_name.as_deref().filter(|name| !name.is_empty()) else {
+            return Ok(None);
+        };
+        let expression = self.gray_rule_exp.as_deref().unwrap_or_default();
+        if self.content.is_some() && expression.trim().is_empty() {
+            return Err(Error::missing_parameter("grayRuleExp"));
+        }
+        let kind = self.gray_type.as_deref().unwrap_or_default();
+        if self.content.is_some() && kind.is_empty() {
+            return Err(Error::missing_parameter("grayType"));
+        }
+        Ok(Some(NewGrayVersion {
+            name,
+            kind,
+            version: label_expression::required_format_version(expression),
+            expression,
+            priority: self.gray_priority,
+        }))
+    }
+
+    /// Adds the change to a release.
+    pub(super) fn add_to_release(
+        &self,
+        release: &mut Release,
+        configs: &Configs,
+        namespace: Option<&str>,
+        caller: &Caller,
+    ) -> Result<()> {
+        let (expected, gray) = (self.md5_precondition()?, self.gray_version()?);
+        let Some(content) = &self.content else {
+            if let Some(name) = self.unknown.keys().find(|name| is_misspelled_content_field(name)) {
+                return Err(Error::Invalid(format!(
+                    "unknown field {name:.64} in a config change"
+                )));
+            }
+            let variant = gray.map(|gray| gray.name.to_owned());
+            let mut removal = configs.removal_step(self.key(namespace)?, &VersionSelector::Formal, caller);
+            removal.gray_name = variant;
+            release.remove(removal, expected);
+            return Ok(());
+        };
+        let new = PublishRequest {
+            name: self.name(namespace),
+            content: Some(Cow::Borrowed(content)),
+            gray,
+            app_name: self.app_name.as_deref(),
+            config_tags: self.config_tags.as_deref().map(Cow::Borrowed),
+            description: self.desc.as_deref(),
+            purpose: self.r#use.as_deref(),
+            effect: self.effect.as_deref(),
+            kind: self.r#type.as_deref(),
+            schema: self.schema.as_deref(),
+            encrypted_data_key: self.encrypted_data_key.as_deref(),
+            is_copy: true,
+            requires_secrets: !self.secret_versions.is_empty(),
+            ..PublishRequest::default()
+        };
+        release.publish(configs.prepare_publish(new, caller)?, expected);
+        Ok(())
+    }
+}
+
+/// Whether an unknown field is probably a misspelling of `content`. Ignoring such a field would delete the config.
+fn is_misspelled_content_field(name: &str) -> bool {
+    let name = name.to_lowercase();
+    (name.len() < 16 && strsim::damerau_levenshtein(&name, "content") <= 2)
+        || ["text", "value", "body"].contains(&&*name)
+}
+
+/// Applies config changes atomically. `changes` is a JSON list of [`ChangeJson`], `changeMessage` the reason
+/// for all of them.
+fn change_atomically(mut call: Call<'_>) -> Result<HandlerOutput> {
+    let changes = call.params.take("changes").filter(|text| !text.trim().is_empty());
+    let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing_parameter("changes"))?)
+        .map_err(|error| Error::Invalid(format!("changes must be a JSON array of changes: {error}")))?;
+    let (mut caller, configs) = (call.caller_for_immediate_publish()?, &call.services.configs);
+    let namespace = names::raw_config_name(&call.params).namespace;
+    let message = call
+        .params
+        .first_present(&["message", "publishMessage", "changeMessage"]);
+    message
+        .unwrap_or_default()
+        .clone_into(&mut caller.release_options.reason);
+    let mut release = Release::default();
+    for change in &changes {
+        change.add_to_release(&mut release, configs, namespace, &caller)?;
+    }
+    let releases = Arc::clone(&configs.releases);
+    call.await_and_reply_success(
+        async move { releases.execute(&caller, release).await.map(drop) },
+        true,
+    )
+}

@@ -1,0 +1,91 @@
+//! Names of a config's attributes in requests and responses.
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use domain::config::ConfigHistoryRow;
+use domain::model::{Attributes, SecretPins};
+
+/// All attributes of a config. A client that copies a config sends them back unchanged.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct AttributesJson<'a> {
+    pub(super) r#type: &'a str,
+    pub(super) app_name: &'a str,
+    pub(super) config_tags: String,
+    pub(super) desc: Option<&'a str>,
+    pub(super) r#use: Option<&'a str>,
+    pub(super) effect: Option<&'a str>,
+    pub(super) schema: Option<&'a str>,
+    pub(super) encrypted_data_key: &'a str,
+    #[serde(skip_serializing_if = "SecretPins::is_empty")]
+    pub(super) secret_versions: &'a SecretPins,
+}
+
+impl<'a> From<&'a Attributes> for AttributesJson<'a> {
+    fn from(attributes: &'a Attributes) -> AttributesJson<'a> {
+        let Attributes {
+            kind,
+            app_name,
+            tags: _,
+            description,
+            purpose,
+            effect,
+            schema,
+            encrypted_data_key,
+            secret_versions,
+        } = attributes;
+        AttributesJson {
+            r#type: kind.as_str(),
+            app_name,
+            config_tags: attributes.tag_list(),
+            desc: description.as_deref(),
+            r#use: purpose.as_deref(),
+            effect: effect.as_deref(),
+            schema: schema.as_deref(),
+            encrypted_data_key,
+            secret_versions,
+        }
+    }
+}
+
+/// The config attributes stored in a history row, as JSON.
+pub(super) fn history_row_attributes(row: &ConfigHistoryRow) -> Value {
+    let mut attributes = json!(AttributesJson::from(&*row.attributes));
+    if let Some(attributes) = attributes.as_object_mut().filter(|_| !row.has_all_attributes) {
+        attributes.retain(|name, _| matches!(name.as_str(), "type" | "appName" | "encryptedDataKey"));
+    }
+    attributes
+}
+
+/// `extInfo` of a history row: a JSON string with the non-blank attributes under their Nacos names, and the author's
+/// message.
+pub(crate) fn ext_info(row: &ConfigHistoryRow) -> String {
+    let AttributesJson {
+        r#type,
+        app_name: _,
+        config_tags,
+        desc,
+        r#use,
+        effect,
+        schema,
+        encrypted_data_key: _,
+        secret_versions: _,
+    } = AttributesJson::from(&*row.attributes);
+    let fields = [
+        ("type", Some(r#type)),
+        ("config_tags", Some(&*config_tags)),
+        ("c_desc", desc),
+        ("c_use", r#use),
+        ("effect", effect),
+        ("c_schema", schema),
+        ("message", Some(&*row.message)),
+    ];
+    let given = fields.into_iter().filter_map(|(name, text)| {
+        Some((
+            name.to_owned(),
+            text.filter(|text| !text.trim().is_empty())?.into(),
+        ))
+    });
+    Value::Object(given.collect()).to_string()
+}

@@ -1,0 +1,75 @@
+//! `/v3/admin/cs/config/gray`, `/v3/console/cs/config/gray`: the gray versions of a config. A gray rule selects clients
+//! by address (`beta`), tag (`tag`) or connection labels (`label`; `tagv2` in the format of Nacos 3.2).
+
+use super::publishing;
+use super::removal::remove_gray_version;
+use super::v3::{self, gray_version_json};
+use crate::handler_output::HandlerOutput;
+use crate::routes::{Call, Route, route_table};
+use domain::config::VersionSelector;
+use domain::model::reserved_names;
+use engine::error::{Error, Result};
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Get    "/v3/admin/cs/config/gray"   ConfigRead  Log     V3 get;
+    Post   "/v3/admin/cs/config/gray"   ConfigWrite Nothing V3 publish;
+    Delete "/v3/admin/cs/config/gray"   ConfigWrite Leader  V3 remove;
+    Get    "/v3/console/cs/config/gray" ConfigRead  Log     V3 get;
+    Post   "/v3/console/cs/config/gray" ConfigWrite Nothing V3 publish;
+    Delete "/v3/console/cs/config/gray" ConfigWrite Leader  V3 remove;
+};
+
+/// Returns the gray version named by `grayName`, or all gray versions in the order in which their rules are
+/// evaluated.
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = call.config_key()?;
+    let variants = call.services.configs.gray_versions(&key);
+    let name = call.params.get("grayName").filter(|name| !name.trim().is_empty());
+    if let Some(name) = name {
+        let Some(gray) = variants.by_name(name.trim()) else {
+            reserved_names::check_gray_name(name).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
+            return Err(Error::NotFound("Config gray version not found".to_owned()));
+        };
+        return call.reply(gray_version_json(gray, Some(gray.attributes.kind)));
+    }
+    let shown: Vec<_> = variants
+        .as_slice()
+        .iter()
+        .map(|gray| gray_version_json(gray, Some(gray.attributes.kind)))
+        .collect();
+    call.reply(shown)
+}
+
+fn publish(call: Call<'_>) -> Result<HandlerOutput> {
+    for names in [&["grayName"][..], &["grayRuleExp", "grayMatchRuleExp"]] {
+        let is_blank = |name: &&str| call.params.get(name).is_none_or(|text| text.trim().is_empty());
+        if names.iter().all(is_blank) {
+            let name = names.first().copied().unwrap_or_default();
+            return Err(Error::Missing { name, kind: "" });
+        }
+    }
+    let key = call.config_key()?;
+    if let Some(gray) = publishing::requested_gray_version(&call.params)? {
+        call.services.configs.check_gray_rule_addresses(&key, gray)?;
+    }
+    v3::publish(call)
+}
+
+fn remove(call: Call<'_>) -> Result<HandlerOutput> {
+    call.config_key()?;
+    let name = call.params.get("grayName").filter(|name| !name.trim().is_empty());
+    let name = name.ok_or(Error::Missing {
+        name: "grayName",
+        kind: "",
+    })?;
+    // Only the name is needed to remove a gray version, so the rule is a placeholder.
+    let variant = match VersionSelector::tag("") {
+        VersionSelector::Gray { rule, .. } => VersionSelector::Gray {
+            name: name.into(),
+            rule,
+        },
+        formal @ VersionSelector::Formal => formal,
+    };
+    remove_gray_version(&call, variant)
+}

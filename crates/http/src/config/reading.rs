@@ -1,0 +1,230 @@
+//! Reads a config for a client, in all versions of the API.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::HeaderMap;
+use http::header::{CONTENT_TYPE, HeaderName, HeaderValue, LAST_MODIFIED};
+
+use crate::form::Params;
+use crate::handler_output::HandlerOutput;
+use crate::reply::{Reply, TEXT_PLAIN_UTF8, disable_caching};
+use crate::request::Request;
+use crate::routes::Call;
+use domain::config::{Client, EntryWithAuthor, GrayVersion, RuleKind};
+use domain::model::{Attributes, ConfigKey, HttpDate, Md5Hex};
+use engine::error::{Error, Result};
+use engine::settings::Consistency;
+use engine::shared_json::{SHARED_JSON_BYTES_MIN, SharedJson};
+use rnacos_service::Services;
+use rnacos_service::access::Identity;
+use rnacos_service::config::ServedVersion;
+
+const CONFIG_TYPE: HeaderName = HeaderName::from_static("config-type");
+const CONTENT_MD5: HeaderName = HeaderName::from_static("content-md5");
+const ENCRYPTED_DATA_KEY: HeaderName = HeaderName::from_static("encrypted-data-key");
+const IS_BETA: HeaderName = HeaderName::from_static("isbeta");
+const TAG: HeaderName = HeaderName::from_static("tag");
+
+/// How an API version renders a config or its absence.
+#[derive(Clone, Copy)]
+pub(super) enum ConfigRenderer {
+    /// The config content is the response body.
+    Plain(fn(Option<ServedVersion>) -> Result<Reply>),
+    /// The content is a JSON string. Large content is passed pre-encoded, so it is encoded once for all clients.
+    InJson(fn(Option<ServedVersion>, Option<SharedJson>) -> Result<Reply>),
+}
+
+impl ConfigRenderer {
+    fn render(
+        self,
+        services: &Arc<Services>,
+        who: &Identity,
+        reading: Option<ServedVersion>,
+    ) -> Result<HandlerOutput> {
+        match (self, reading) {
+            (_, Some(stored)) if stored.uses_secrets() => {
+                let (configs, who) = (Arc::clone(&services.configs), who.clone());
+                Ok(HandlerOutput::deferred(async move {
+                    let resolved = Some(configs.resolve_secrets(&who, stored).await?);
+                    match self {
+                        ConfigRenderer::Plain(show) => show(resolved),
+                        ConfigRenderer::InJson(show) => show(resolved, None),
+                    }
+                }))
+            }
+            (ConfigRenderer::Plain(show), reading) => show(reading).map(HandlerOutput::Ready),
+            (ConfigRenderer::InJson(show), Some(reading))
+                if reading.content().len() >= SHARED_JSON_BYTES_MIN =>
+            {
+                let clients = Arc::clone(&services.clients);
+                Ok(HandlerOutput::deferred(async move {
+                    let json = clients.large_contents.get_or_encode(reading.content()).await;
+                    show(Some(reading), json)
+                }))
+            }
+            (ConfigRenderer::InJson(show), reading) => show(reading, None).map(HandlerOutput::Ready),
+        }
+    }
+}
+
+/// Reads the version of a config that the client sees, and renders it.
+pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: ConfigRenderer) -> Result<HandlerOutput> {
+    let tag = call.params.get("tag");
+    check_tag(tag)?;
+    let client = gray_match_properties(call.request);
+    if !is_linearizable_by_default(call.services, &call.params)? {
+        return show.render(
+            call.services,
+            &call.identity,
+            read_served_version(call.services, client, &key, tag)?,
+        );
+    }
+    let services = Arc::clone(call.services);
+    let (tag, who) = (tag.map(str::to_owned), call.identity.clone());
+    Ok(HandlerOutput::deferred(async move {
+        services.configs.catch_up().await?;
+        match show.render(
+            &services,
+            &who,
+            read_served_version(&services, client, &key, tag.as_deref())?,
+        )? {
+            HandlerOutput::Ready(reply) => Ok(reply),
+            HandlerOutput::Pending(reply) => reply.await,
+        }
+    }))
+}
+
+pub(super) fn check_tag(tag: Option<&str>) -> Result<()> {
+    let checked = tag.map_or(Ok(()), domain::model::validate::tag);
+    checked.map_err(|invalid| Error::Invalid(invalid.to_string()))
+}
+
+/// True if the request has no `consistency` parameter and reads are linearizable by default. With an explicit
+/// `consistency=linearizable`, this node has already caught up before the handler is called.
+fn is_linearizable_by_default(services: &Services, params: &Params<'_>) -> Result<bool> {
+    match params.get("consistency") {
+        None | Some("") => Ok(services.configs.reads_are_linearizable()),
+        Some(text) if Consistency::parse(text).is_some() => Ok(false),
+        Some(text) => Err(Error::Invalid(format!("invalid consistency : {text}"))),
+    }
+}
+
+/// The client properties that gray rules match against.
+struct GrayMatchProperties {
+    ip: String,
+    tag: Option<String>,
+}
+
+fn gray_match_properties(request: &Request) -> GrayMatchProperties {
+    GrayMatchProperties {
+        ip: request.client_ip(),
+        tag: request.header("vipserver-tag").map(str::to_owned),
+    }
+}
+
+fn read_served_version(
+    services: &Services,
+    client: GrayMatchProperties,
+    key: &ConfigKey,
+    tag: Option<&str>,
+) -> Result<Option<ServedVersion>> {
+    let client = Client {
+        ip: &client.ip,
+        tag: client.tag.as_deref(),
+        labels: None,
+    };
+    reject_stale_not_found(services, services.configs.read(key, tag, &client))
+}
+
+/// Reads a config with all its attributes. Must be called on a blocking thread.
+pub(super) fn read_config_details(services: &Services, key: &ConfigKey) -> Result<Option<EntryWithAuthor>> {
+    reject_stale_not_found(services, services.configs.detail(key)?)
+}
+
+/// Rejects a "not found" result if this node has not caught up with the leader, because a client that
+/// receives it deletes its cached config.
+fn reject_stale_not_found<T>(services: &Services, found: Option<T>) -> Result<Option<T>> {
+    match found {
+        None if !services.cluster.readiness.is_up_to_date() => Err(Error::Unavailable(
+            "server is STARTING now: it has not caught up with the leader and may not have this config yet, please \
+             try again later!"
+                .to_owned(),
+        )),
+        found => Ok(found),
+    }
+}
+
+/// Headers and content of a config for HTTP clients.
+pub(super) fn headers_and_content(reading: &ServedVersion) -> (HeaderMap, Bytes) {
+    match reading {
+        ServedVersion::Formal(entry) => {
+            let headers = config_headers(&entry.attributes, entry.md5_hex, entry.last_modified);
+            (headers, entry.content.clone())
+        }
+        ServedVersion::Matched(gray) => {
+            let mut headers = gray_headers(gray);
+            if gray.rule.kind == RuleKind::Beta {
+                headers.insert(IS_BETA, HeaderValue::from_static("true"));
+            }
+            (headers, gray.content.clone())
+        }
+        ServedVersion::Tag(gray, tag) => {
+            let mut headers = gray_headers(gray);
+            if let Ok(tag) = HeaderValue::try_from(tag) {
+                headers.insert(TAG, tag);
+            }
+            (headers, gray.content.clone())
+        }
+    }
+}
+
+fn gray_headers(gray: &GrayVersion) -> HeaderMap {
+    config_headers(&gray.attributes, gray.md5_hex, gray.last_modified)
+}
+
+/// Response headers for a config. As in Nacos, `Encrypted-Data-Key` is always present and usually empty.
+fn config_headers(attributes: &Attributes, md5: Md5Hex, modified: HttpDate) -> HeaderMap {
+    let encrypted_data_key = &attributes.encrypted_data_key;
+    let mut headers = HeaderMap::with_capacity(12);
+    headers.insert(CONTENT_TYPE, TEXT_PLAIN_UTF8);
+    headers.insert(CONFIG_TYPE, HeaderValue::from_static(attributes.kind.as_str()));
+    insert_header(&mut headers, CONTENT_MD5, md5.as_bytes());
+    insert_header(&mut headers, LAST_MODIFIED, modified.as_bytes());
+    disable_caching(&mut headers);
+    if encrypted_data_key.is_empty() {
+        headers.insert(ENCRYPTED_DATA_KEY, HeaderValue::from_static(""));
+    } else {
+        insert_header(&mut headers, ENCRYPTED_DATA_KEY, encrypted_data_key.as_bytes());
+    }
+    headers
+}
+
+fn insert_header(headers: &mut HeaderMap, name: HeaderName, value: &[u8]) {
+    // An encrypted data key with control characters cannot be sent as a header and is omitted.
+    if let Ok(value) = HeaderValue::from_bytes(value) {
+        headers.insert(name, value);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn data_key_invalid_as_header_is_omitted() {
+        let md5 = domain::model::Md5::of(b"").hex();
+        let shown = |key: &str| {
+            let attributes = Attributes {
+                encrypted_data_key: key.into(),
+                ..Attributes::default()
+            };
+            let headers = config_headers(&attributes, md5, HttpDate::from_ms(0));
+            let value = headers.get(ENCRYPTED_DATA_KEY);
+            value.map(|value| value.to_str().expect("a text").to_owned())
+        };
+        assert_eq!(shown("k").as_deref(), Some("k"));
+        assert_eq!(shown("").as_deref(), Some(""));
+        assert_eq!(shown("a\nb"), None);
+    }
+}

@@ -1,0 +1,166 @@
+//! The single route that releases config changes: immediately, as a dry run, as a proposal, at a scheduled time or as
+//! an emergency change.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::atomic_changes::ChangeJson;
+use crate::handler_output::HandlerOutput;
+use crate::routes::{Call, Route, route_table};
+use domain::model::NamespaceId;
+use engine::error::{Error, Result};
+use rnacos_service::Caller;
+use rnacos_service::base::release_options::{MultiPartRelease, ProposalOptions, ProposalRevision};
+use rnacos_service::release::{Release, ReleaseResult};
+use rnacos_service::undo::{UndoResult, UndoTarget};
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Post "/v3/admin/rnacos/releases"   Checked Leader V3 release;
+    Post "/v3/console/rnacos/releases" Checked Leader V3 release;
+};
+
+/// A release request, with either `changes` or `undo`. Unknown fields are rejected, because a request with a misspelled
+/// `dryRun` would publish.
+#[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "ReleaseRequest")]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+pub(super) struct ReleaseJson {
+    changes: Vec<NamespacedChangeJson>,
+    undo: Option<UndoJson>,
+    reason: String,
+    dry_run: bool,
+    propose: bool,
+    /// Scheduled publish time, as Unix time in milliseconds. Until then the release is a proposal.
+    at_ms: Option<i64>,
+    /// The open proposal to update with these changes, and the revision that they are based on.
+    proposal: Option<u64>,
+    revision: u64,
+    emergency_reason: String,
+    /// Adds references to secrets even if current listeners may not read them.
+    force: bool,
+    /// ID of an earlier release to which these changes are added.
+    part_of: Option<u64>,
+}
+
+/// A config change with its namespace.
+#[derive(Debug, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "ConfigChange")]
+pub(super) struct NamespacedChangeJson {
+    #[serde(rename = "namespaceId", default)]
+    namespace: String,
+    #[serde(flatten)]
+    change: ChangeJson,
+}
+
+/// Selects the releases to revert: by ID, or the latest release with a given change message.
+#[derive(Debug, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct UndoJson {
+    /// Reverts only the changes in this namespace.
+    namespace_id: Option<String>,
+    releases: Option<Vec<u64>>,
+    reason: Option<String>,
+}
+
+/// The result of a release request.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(untagged)]
+pub(super) enum ReleaseOutcomeJson {
+    /// The result of a request that reverts releases, or null if there is nothing to revert.
+    Undone(Option<UndoResult>),
+    /// The result of a request that publishes config changes.
+    Released(ReleaseResult),
+}
+
+/// Builds a release from the config changes in a request.
+pub(super) fn build_release(
+    call: &Call<'_>,
+    changes: &[NamespacedChangeJson],
+    caller: &Caller,
+) -> Result<Release> {
+    let mut release = Release::default();
+    for NamespacedChangeJson {
+        namespace, change, ..
+    } in changes
+    {
+        change.add_to_release(&mut release, &call.services.configs, Some(namespace), caller)?;
+    }
+    Ok(release)
+}
+
+/// The caller with its release options, which may be in the body or in parameters.
+fn caller_for_release(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
+    let mut caller = call.caller_with_release_options()?;
+    let routing = &mut caller.release_options;
+    for (given, text) in [
+        (&body.reason, &mut routing.reason),
+        (&body.emergency_reason, &mut routing.emergency),
+    ] {
+        if !given.is_empty() {
+            text.clone_from(given);
+        }
+    }
+    if body.propose || body.at_ms.is_some() || body.proposal.is_some() {
+        let revision = body.revision;
+        routing.proposal = Some(ProposalOptions {
+            at_ms: body.at_ms.or(routing.proposal.and_then(|given| given.at_ms)),
+            replaces: body.proposal.map(|id| ProposalRevision { id, revision }),
+        });
+    }
+    routing.is_dry_run |= body.dry_run;
+    routing.is_forced |= body.force;
+    if body.part_of.is_some() {
+        routing.multi_part = Some(MultiPartRelease::from_id(body.part_of));
+    }
+    Ok(caller)
+}
+
+fn release(call: Call<'_>) -> Result<HandlerOutput> {
+    let body: ReleaseJson = serde_json::from_slice(&call.request.body).map_err(|error| {
+        Error::Invalid(format!(
+            "the request body must be a JSON object with a `changes` field: {error}"
+        ))
+    })?;
+    // Reject a misspelled `content` field, because a change without content would delete its config.
+    if let Some(name) = body
+        .changes
+        .iter()
+        .find_map(|one| one.change.unknown.keys().next())
+    {
+        return Err(Error::Invalid(format!(
+            "unknown field {name:.64} in a config change"
+        )));
+    }
+    let caller = caller_for_release(&call, &body)?;
+    let services = Arc::clone(call.services);
+    match (body.undo, body.changes.is_empty()) {
+        (None, false) => {
+            let release = build_release(&call, &body.changes, &caller)?;
+            call.reply_async(async move {
+                let released = services.configs.releases.execute(&caller, release).await?;
+                Ok(ReleaseOutcomeJson::Released(released))
+            })
+        }
+        (Some(undo), true) => {
+            let target = match (undo.releases, undo.reason) {
+                (Some(ids), None) => UndoTarget::Ids(ids.into_iter().collect()),
+                (None, Some(reason)) => UndoTarget::Reason(reason),
+                _ => {
+                    return Err(Error::Invalid(
+                        "undo requires exactly one of the fields `releases` and `reason`".to_owned(),
+                    ));
+                }
+            };
+            let namespace = undo.namespace_id.as_deref().map(NamespaceId::new);
+            call.reply_async(async move {
+                let undone = services.undo(&caller, namespace, target).await?;
+                Ok(ReleaseOutcomeJson::Undone(undone))
+            })
+        }
+        _ => Err(Error::Invalid(
+            "a release requires exactly one of the fields `changes` and `undo`".to_owned(),
+        )),
+    }
+}

@@ -1,0 +1,403 @@
+//! `/v3/admin/cs/config`, `/v3/console/cs/config`, `/v3/client/cs/config`: configs without their history.
+
+use std::io::Write as _;
+use std::sync::Arc;
+
+use http::StatusCode;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::attributes::AttributesJson;
+use super::{publishing, reading};
+use crate::dialect::Dialect;
+use crate::form::Params;
+use crate::handler_output::HandlerOutput;
+use crate::names;
+use crate::pagination::{PageJson, parse_page_v3};
+use crate::reply::Reply;
+use crate::reply::{self, TEXT_PLAIN_UTF8, empty_to_null, with_result_code};
+use crate::routes::{Call, Route, route_table};
+use domain::access::Kind;
+use domain::config::{Entry, EntryWithAuthor, GrayRule, GrayVersion, Pattern, Query, RuleKind};
+use domain::model::{ConfigType, NamespaceId};
+use engine::error::{Error, Result};
+use engine::shared_json::SharedJson;
+use rnacos_service::api_code;
+use rnacos_service::config::{RawConfigName, ServedVersion};
+use rnacos_service::search::SearchPattern;
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Get  "/v3/client/cs/config"               ConfigRead  Log     V3 get_for_client;
+    Get  "/v3/admin/cs/config"                ConfigRead  Log     V3 get;
+    Post "/v3/admin/cs/config"                ConfigWrite Nothing V3 publish;
+    Get  "/v3/admin/cs/config/beta"           ConfigRead  Log     V3 get_beta;
+    Get  "/v3/admin/cs/config/list"           ConfigList  Log     V3 list;
+    Get  "/v3/admin/cs/config/names"          ConfigList  Log     V3 list_names;
+    Get  "/v3/console/cs/config"              ConfigRead  Log     V3 get;
+    Post "/v3/console/cs/config"              ConfigWrite Nothing V3 publish;
+    Get  "/v3/console/cs/config/beta"         ConfigRead  Log     V3 get_beta;
+    Get  "/v3/console/cs/config/list"         ConfigList  Log     V3 list;
+    Get  "/v3/console/cs/config/searchDetail" ConfigList  Log     V3 list;
+};
+
+/// Maximum length of the change message of a publish request, in characters.
+const MESSAGE_CHARS_MAX: usize = 512;
+
+/// A config in lists (`ConfigBasicInfo`).
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ConfigBasicInfoJson<'a> {
+    id: String,
+    namespace_id: &'a str,
+    group_name: &'a str,
+    data_id: &'a str,
+    md5: &'a str,
+    r#type: &'a str,
+    app_name: &'a str,
+    desc: Option<&'a str>,
+    config_tags: Option<String>,
+    create_time: i64,
+    modify_time: i64,
+}
+
+impl<'a> From<&'a Entry> for ConfigBasicInfoJson<'a> {
+    fn from(entry: &'a Entry) -> ConfigBasicInfoJson<'a> {
+        let attributes = AttributesJson::from(&*entry.attributes);
+        ConfigBasicInfoJson {
+            id: entry.id.0.to_string(),
+            namespace_id: entry.key.public_namespace(),
+            group_name: entry.key.group(),
+            data_id: entry.key.data_id(),
+            md5: entry.md5_hex.as_str(),
+            r#type: attributes.r#type,
+            app_name: attributes.app_name,
+            desc: attributes.desc,
+            config_tags: Some(attributes.config_tags).filter(|tags| !tags.is_empty()),
+            create_time: entry.created_ms,
+            modify_time: entry.modified_ms,
+        }
+    }
+}
+
+fn config_detail_json(detail: &EntryWithAuthor) -> Value {
+    let entry = &detail.entry;
+    let more = json!({
+        "content": String::from_utf8_lossy(&entry.content),
+        "createUser": empty_to_null(&detail.user),
+        "createIp": empty_to_null(&detail.ip),
+    });
+    let attributes = AttributesJson::from(&*entry.attributes);
+    let parts = [json!(attributes), json!(ConfigBasicInfoJson::from(entry)), more];
+    let fields = parts.into_iter().filter_map(|part| match part {
+        Value::Object(fields) => Some(fields),
+        _ => None,
+    });
+    // Nacos does not return `use` and `effect` on this route, so they are included only if they have a value.
+    let is_shown =
+        |(name, value): &(String, Value)| !matches!(name.as_str(), "use" | "effect") || !value.is_null();
+    Value::Object(fields.flatten().filter(is_shown).collect())
+}
+
+/// GET: a config. If it does not exist, consoles get an empty response instead of an error.
+fn get(call: Call<'_>) -> Result<HandlerOutput> {
+    let (key, console) = (call.config_key()?, call.is_for_console());
+    call.reply_blocking(
+        move |services| match super::reading::read_config_details(services, &key)? {
+            Some(found) => Ok(config_detail_json(&found)),
+            None if console => Ok(Value::Null),
+            None => Err(Error::NotFound(
+                "Config not exist, please publish Config first.".to_owned(),
+            )),
+        },
+    )
+}
+
+/// POST: publishes a config.
+pub(super) fn publish(call: Call<'_>) -> Result<HandlerOutput> {
+    call.config_key()?;
+    if call
+        .params
+        .get("content")
+        .is_none_or(|text| text.trim().is_empty())
+    {
+        return Err(Error::Missing {
+            name: "content",
+            kind: "",
+        });
+    }
+    let message = call
+        .params
+        .first_present(&["message", "publishMessage", "changeMessage"]);
+    if message.is_some_and(|message| message.chars().count() > MESSAGE_CHARS_MAX) {
+        return Err(Error::Invalid(format!(
+            "too long changeMessage, over {MESSAGE_CHARS_MAX}"
+        )));
+    }
+    publishing::publish(call)
+}
+
+/// GET `/beta`: the beta version. Consoles also get the type of the stable version.
+fn get_beta(call: Call<'_>) -> Result<HandlerOutput> {
+    let (key, console) = (call.config_key()?, call.is_for_console());
+    call.reply_blocking(move |services| {
+        let Some(gray) = services.configs.beta_version(&key) else {
+            return match console {
+                true => Ok(Value::Null),
+                false => Err(Error::NotFound("Config is not in beta.".to_owned())),
+            };
+        };
+        let formal = if console {
+            services.configs.detail(&key)?
+        } else {
+            None
+        };
+        let kind = formal.map(|formal| formal.entry.attributes.kind);
+        Ok(gray_version_json(&gray, kind))
+    })
+}
+
+/// `grayRule`, a JSON string inside the JSON response.
+#[derive(Debug, Serialize)]
+struct RuleJson<'a> {
+    r#type: &'a str,
+    version: &'a str,
+    expr: &'a str,
+    priority: i32,
+}
+
+/// The rule of a gray version, as a JSON string.
+pub(super) fn gray_rule_json(rule: &GrayRule) -> String {
+    let rule = RuleJson {
+        r#type: rule.kind.as_str(),
+        version: &rule.version,
+        expr: &rule.expression,
+        priority: rule.priority,
+    };
+    serde_json::to_string(&rule).unwrap_or_default()
+}
+
+/// A gray version as JSON. The author is omitted, as in Nacos.
+pub(super) fn gray_version_json(gray: &GrayVersion, kind: Option<ConfigType>) -> Value {
+    let AttributesJson {
+        r#type: _,
+        app_name,
+        config_tags,
+        desc,
+        r#use: purpose,
+        effect,
+        schema,
+        encrypted_data_key,
+        secret_versions,
+    } = AttributesJson::from(&*gray.attributes);
+    let mut shown = json!({
+        "id": gray.id.0.to_string(),
+        "namespaceId": gray.key.public_namespace(),
+        "groupName": gray.key.group(),
+        "dataId": gray.key.data_id(),
+        "md5": gray.md5_hex.as_str(),
+        "type": kind.map(ConfigType::as_str),
+        "appName": app_name,
+        "createTime": 0,
+        "modifyTime": gray.modified_ms,
+        "content": String::from_utf8_lossy(&gray.content),
+        "desc": desc,
+        "encryptedDataKey": empty_to_null(encrypted_data_key),
+        "createUser": null,
+        "createIp": null,
+        "configTags": empty_to_null(&config_tags),
+        "schema": schema,
+        "grayName": &*gray.name,
+        "grayRule": gray_rule_json(&gray.rule),
+    });
+    // Nacos does not return `use` and `effect` on this route. They are included so that consoles can send them back
+    // with the next publish.
+    let more = [("use", purpose), ("effect", effect)];
+    let more = more
+        .into_iter()
+        .filter_map(|(name, text)| Some((name.to_owned(), text?.into())));
+    if let Some(shown) = shown.as_object_mut() {
+        shown.extend(more);
+        shown.extend(
+            (!secret_versions.is_empty()).then(|| ("secretVersions".to_owned(), json!(secret_versions))),
+        );
+    }
+    shown
+}
+
+/// GET `/list`: configs by name, where `*` is a wildcard, and by content.
+fn list(call: Call<'_>) -> Result<HandlerOutput> {
+    let (query, page) = (parse_search_query(&call.params)?, parse_page_v3(&call.params)?);
+    let visible = call.visibility_filter(Kind::Config, Some(&query.namespace))?;
+    call.reply_with_list(move |services, list| {
+        let found = services.configs.search(&query, page, &visible);
+        list.reply(PageJson::with_lazy_items(&found, |entry| {
+            ConfigBasicInfoJson::from(&**entry)
+        }))
+    })
+}
+
+/// GET `/names`: group, Data ID, type and MD5 of each config that `/list` would return, as one array per line. With
+/// `attributes=true`, also all attributes. With `ignoreCase=true`, group and Data ID are matched case-insensitively.
+/// Intended for tools that list or compare all configs.
+fn list_names(call: Call<'_>) -> Result<HandlerOutput> {
+    let mut query = parse_search_query(&call.params)?;
+    let name = names::raw_config_name(&call.params);
+    let (mut group, mut data_id) = (SearchPattern::default(), SearchPattern::default());
+    if call.params.flag("ignoreCase")?.unwrap_or(false) {
+        group = SearchPattern::exact(name.group.unwrap_or_default())?;
+        data_id = SearchPattern::exact(name.data_id.unwrap_or_default())?;
+        (query.group, query.data_id) = (Pattern::Any, Pattern::Any);
+    }
+    let with_attributes = call.params.get("attributes") == Some("true");
+    let visible = call.visibility_filter(Kind::Config, Some(&query.namespace))?;
+    let services = Arc::clone(call.services);
+    call.reply_export(move || {
+        reply::json_lines(move |writer| {
+            services.configs.for_each_config(&query, &visible, |entry| {
+                let key = &entry.key;
+                if !group.matches(key.group()) || !data_id.matches(key.data_id()) {
+                    return Ok(());
+                }
+                let row = [
+                    key.group(),
+                    key.data_id(),
+                    entry.attributes.kind.as_str(),
+                    entry.md5_hex.as_str(),
+                ];
+                if with_attributes {
+                    let [group, data_id, kind, md5] = row;
+                    let attributes = AttributesJson::from(&*entry.attributes);
+                    serde_json::to_writer(&mut *writer, &(group, data_id, kind, md5, attributes))?;
+                } else {
+                    serde_json::to_writer(&mut *writer, &row)?;
+                }
+                writer.write_all(b"\n")
+            })
+        })
+    })
+}
+
+fn parse_search_query(params: &Params<'_>) -> Result<Query> {
+    let pattern = match params.get("search").unwrap_or("blur") {
+        "accurate" => Pattern::accurate,
+        "blur" => Pattern::blur,
+        other => return Err(Error::Invalid(format!("invalid search : {other}"))),
+    };
+    let name = names::raw_config_name(params);
+    // Wildcards are allowed in group and Data ID, but the namespace must be a valid ID.
+    RawConfigName {
+        namespace: name.namespace,
+        ..RawConfigName::default()
+    }
+    .check_characters()?;
+    let text = |name: &str| params.get(name).unwrap_or_default();
+    Ok(Query {
+        namespace: NamespaceId::from(name.namespace),
+        data_id: pattern(name.data_id.unwrap_or_default()),
+        group: pattern(name.group.unwrap_or_default()),
+        app_name: pattern(text("appName")),
+        tags: params
+            .list_elements("configTags")
+            .iter()
+            .map(|tag| pattern(tag))
+            .collect(),
+        kinds: params.list_elements("type"),
+        content: Pattern::blur(text("configDetail")),
+    })
+}
+
+/// GET `/v3/client/cs/config`: the version of a config that the client sees.
+fn get_for_client(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = match call.config_key() {
+        Ok(key) => key,
+        // As in Nacos, this is the only route that reports a missing parameter as plain text.
+        Err(error @ Error::Missing { .. }) => {
+            let text = format!("caused: {};", api_code::to_v3_error(&error).data);
+            return Ok(HandlerOutput::Ready(reply::reply(
+                StatusCode::BAD_REQUEST,
+                Some(TEXT_PLAIN_UTF8),
+                text,
+            )));
+        }
+        Err(error) => return Err(error),
+    };
+    reading::read(&call, key, reading::ConfigRenderer::InJson(render_for_client))
+}
+
+fn render_for_client(reading: Option<ServedVersion>, json: Option<SharedJson>) -> Result<Reply> {
+    let Some(reading) = reading else {
+        // Use status 200, as Nacos does, so that no proxy replaces the response with its own error page.
+        return Ok(with_result_code(
+            StatusCode::OK,
+            20_004,
+            "resource not found",
+            Value::Null,
+        ));
+    };
+    let fields = ConfigQueryJson::from(&reading);
+    match json {
+        Some(json) => Dialect::V3.reply_with_field(fields, "content", &json),
+        None => Ok(Dialect::V3.reply(ConfigQueryJson {
+            content: Some(String::from_utf8_lossy(reading.content())),
+            ..fields
+        })),
+    }
+}
+
+/// `ConfigQueryResponse`, which SDKs also get over gRPC.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ConfigQueryJson<'a> {
+    result_code: u16,
+    error_code: u16,
+    message: Option<()>,
+    request_id: Option<()>,
+    /// The content of the config. Omitted if it is large, because large content is added pre-encoded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    content: Option<std::borrow::Cow<'a, str>>,
+    encrypted_data_key: &'a str,
+    content_type: &'a str,
+    md5: &'a str,
+    last_modified: i64,
+    tag: Option<&'a str>,
+    beta: bool,
+    success: bool,
+}
+
+impl<'a> From<&'a ServedVersion> for ConfigQueryJson<'a> {
+    fn from(reading: &'a ServedVersion) -> ConfigQueryJson<'a> {
+        let read = |key, kind: ConfigType, md5, modified_ms| ConfigQueryJson {
+            result_code: 200,
+            error_code: 0,
+            message: None,
+            request_id: None,
+            content: None,
+            encrypted_data_key: key,
+            content_type: kind.as_str(),
+            md5,
+            last_modified: modified_ms,
+            tag: None,
+            beta: false,
+            success: true,
+        };
+        let variant = |gray: &'a GrayVersion| {
+            let key = &*gray.attributes.encrypted_data_key;
+            read(key, gray.attributes.kind, gray.md5_hex.as_str(), gray.modified_ms)
+        };
+        match reading {
+            ServedVersion::Formal(entry) => {
+                let (key, md5) = (&*entry.attributes.encrypted_data_key, entry.md5_hex.as_str());
+                read(key, entry.attributes.kind, md5, entry.modified_ms)
+            }
+            ServedVersion::Matched(gray) => ConfigQueryJson {
+                beta: gray.rule.kind == RuleKind::Beta,
+                ..variant(gray)
+            },
+            ServedVersion::Tag(gray, tag) => ConfigQueryJson {
+                tag: Some(tag),
+                ..variant(gray)
+            },
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! The callers and dependencies of a service, and the client processes connected to the cluster.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::cluster::ConnectionJson;
+use super::keys::{ConfigKeyJson, ServiceKeyJson};
+use crate::handler_output::HandlerOutput;
+use crate::pagination::parse_page_v3;
+use crate::routes::{Call, Route, route_table};
+use domain::access::{Kind, VisibilityFilter};
+use domain::model::ServiceKey;
+use domain::naming::ServiceCounts;
+use engine::error::Result;
+use rnacos_service::clients::processes::ClientProcess;
+use rnacos_service::dependencies::{CallerGroup, ServiceDependencies};
+
+/// Maximum number of connections listed for a group of client processes that the server cannot tell apart.
+const CONNECTIONS_MAX: usize = 100;
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Get "/v3/console/rnacos/services/neighbours" NamingRead Registry V3 service_dependencies;
+    Get "/v3/console/rnacos/clients/processes"   Operator   Nothing  V3 list_processes;
+};
+
+fn service_dependencies(call: Call<'_>) -> Result<HandlerOutput> {
+    let service = call.service_key()?;
+    let naming = call.visibility_filter(Kind::Naming, None)?;
+    // A user without read permission for any config still sees the service dependencies.
+    let config = call
+        .visibility_filter(Kind::Config, None)
+        .unwrap_or_else(|_| VisibilityFilter::deny_all());
+    call.reply_expensive_read(move |services| {
+        let found = services.service_dependencies(&service, &naming, &config);
+        Ok(dependencies_json(
+            tokio::runtime::Handle::current().block_on(found),
+        ))
+    })
+}
+
+/// The callers and dependencies of a service.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct DependenciesJson {
+    caller_count: usize,
+    callers: Vec<CallersJson>,
+    called: Vec<CalledServiceJson>,
+    configs: Vec<ConfigKeyJson>,
+    is_certain: bool,
+    /// IDs of the nodes that did not respond.
+    silent: Vec<u64>,
+}
+
+/// A group of a service's callers, with their application and SDK.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+struct CallersJson {
+    services: Vec<ServiceKeyJson>,
+    application: String,
+    sdk: String,
+    count: usize,
+    addresses: BTreeSet<String>,
+    configs: Vec<ConfigKeyJson>,
+}
+
+/// A downstream service that this service calls.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+struct CalledServiceJson {
+    #[serde(flatten)]
+    key: ServiceKeyJson,
+    instances: usize,
+    healthy: usize,
+}
+
+fn dependencies_json(found: ServiceDependencies) -> DependenciesJson {
+    DependenciesJson {
+        caller_count: found.caller_count,
+        callers: found.callers.into_iter().map(callers_json).collect(),
+        called: found.called.iter().map(called_service_json).collect(),
+        configs: found.configs.iter().map(Into::into).collect(),
+        is_certain: found.is_certain,
+        silent: found.unresponsive_nodes,
+    }
+}
+
+fn callers_json(callers: CallerGroup) -> CallersJson {
+    CallersJson {
+        services: callers.services.iter().map(Into::into).collect(),
+        application: callers.application,
+        sdk: callers.sdk,
+        count: callers.count,
+        addresses: callers.addresses,
+        configs: callers.configs.iter().map(Into::into).collect(),
+    }
+}
+
+fn called_service_json((key, tally): &(ServiceKey, ServiceCounts)) -> CalledServiceJson {
+    CalledServiceJson {
+        key: key.into(),
+        instances: tally.instances,
+        healthy: tally.serving,
+    }
+}
+
+/// A page of client processes.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ProcessPageJson {
+    /// IDs of the nodes that did not respond.
+    silent: Vec<u64>,
+    total_count: usize,
+    processes: Vec<ProcessJson>,
+}
+
+/// A client process with its connections.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct ProcessJson {
+    ip: String,
+    application: String,
+    sdk: String,
+    count: usize,
+    begun_ms: i64,
+    connections: Vec<ConnectionJson>,
+}
+
+/// A page of the clients connected over gRPC to any node, grouped into processes. `part` filters by
+/// substring, as in the client list. With `id`, only the process that has this connection.
+fn list_processes(call: Call<'_>) -> Result<HandlerOutput> {
+    let text = |name| {
+        call.params
+            .get(name)
+            .map(str::trim)
+            .unwrap_or_default()
+            .to_owned()
+    };
+    let (part, id, page) = (text("part"), text("id"), parse_page_v3(&call.params)?);
+    let services = Arc::clone(call.services);
+    call.reply_async(async move {
+        let (mut all, silent) = services.clients.processes(&part).await;
+        if !id.is_empty() {
+            all.retain(|process| process.connections.iter().any(|(_, client)| client.id == id));
+        }
+        let total_count = all.len();
+        let shown = all.into_iter().skip(page.offset()).take(page.size);
+        Ok(ProcessPageJson {
+            silent,
+            total_count,
+            processes: shown.map(process_json).collect(),
+        })
+    })
+}
+
+fn process_json(process: ClientProcess) -> ProcessJson {
+    let connections = process.connections.into_iter().take(CONNECTIONS_MAX);
+    ProcessJson {
+        ip: process.ip,
+        application: process.application,
+        sdk: process.sdk,
+        count: process.count,
+        begun_ms: process.begun_ms,
+        connections: connections
+            .map(|(node, client)| ConnectionJson { node, client })
+            .collect(),
+    }
+}

@@ -1,0 +1,159 @@
+//! `/v3/console/rnacos/configs/stages`: the configs of several namespaces side by side.
+
+use std::borrow::Cow;
+use std::cell::Cell;
+
+use serde::Serialize;
+
+use crate::handler_output::HandlerOutput;
+use crate::pagination::{PageJson, parse_page_v3};
+use crate::routes::{Call, Route, route_table};
+use domain::access::Kind;
+use domain::model::NamespaceId;
+use engine::error::{Error, Result};
+use rnacos_service::config::environments::{
+    ContentComparison, ENVIRONMENTS_MAX, EnvironmentFilter, EnvironmentRow,
+};
+use rnacos_service::search::SearchPattern;
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Get "/v3/console/rnacos/configs/stages" ConfigList Log V3 compare_environments;
+};
+
+/// Maximum total size of the config contents in a response, in bytes. Configs beyond it are returned without
+/// content.
+const CONTENTS_BYTES_MAX: usize = 4 << 20;
+
+const COMPARISON_NAMES: [(&str, ContentComparison); 5] = [
+    ("same", ContentComparison::Same),
+    ("differs", ContentComparison::Differs),
+    ("missing", ContentComparison::Missing),
+    ("unequal", ContentComparison::Unequal),
+    ("unknown", ContentComparison::Unknown),
+];
+
+/// Compares the configs of several namespaces. `withText=true` adds the contents of configs that differ between
+/// namespaces.
+fn compare_environments(call: Call<'_>) -> Result<HandlerOutput> {
+    let page = parse_page_v3(&call.params)?;
+    let with_text = call.params.flag("withText")?.unwrap_or(false);
+    let ids = call.params.list_elements("namespaces");
+    if ids.is_empty() {
+        return Err(Error::missing_parameter("namespaces"));
+    }
+    if ids.len() > ENVIRONMENTS_MAX {
+        return Err(Error::Invalid(format!(
+            "at most {ENVIRONMENTS_MAX} namespaces can be compared, got {}",
+            ids.len()
+        )));
+    }
+    let mut namespaces = Vec::with_capacity(ids.len());
+    for id in &ids {
+        let id = NamespaceId::from(Some(id.as_str()));
+        let visible = call.visibility_filter(Kind::Config, Some(&id))?;
+        namespaces.push((id, visible));
+    }
+    let wanted = EnvironmentFilter {
+        name: SearchPattern::substring(call.params.get("name").unwrap_or_default())?,
+        is_overlapping: call.params.flag("overlapping")?.unwrap_or(false),
+        without_ai: super::find::excludes_ai_configs(&call.params)?,
+        comparison: match call.params.get("state").unwrap_or_default() {
+            "" => None,
+            text => {
+                let known = COMPARISON_NAMES.iter().find(|(name, _)| *name == text);
+                let (_, agreement) = known.ok_or_else(|| {
+                    Error::Invalid(format!(
+                        "invalid state '{text}': expected same, differs, missing, unequal or unknown"
+                    ))
+                })?;
+                Some(*agreement)
+            }
+        },
+    };
+    call.reply_with_list(move |services, list| {
+        let found = services.configs.compare_environments(&namespaces, &wanted, page);
+        let room = Cell::new(if with_text { CONTENTS_BYTES_MAX } else { 0 });
+        list.reply(EnvironmentsJson {
+            namespaces: namespaces.iter().map(|(id, _)| id.as_public_str()).collect(),
+            same: found.same,
+            differing: found.differing,
+            missing: found.missing,
+            unequal: found.unequal,
+            unknown: found.unknown,
+            configs: PageJson::with_lazy_items(&found.page, |row| config_row_json(row, &room)),
+        })
+    })
+}
+
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "EnvironmentComparison")]
+pub(super) struct EnvironmentsJson<'a, Configs> {
+    /// The namespace IDs, in the same order as the cells of each row.
+    namespaces: Vec<&'a str>,
+    same: usize,
+    differing: usize,
+    missing: usize,
+    unequal: usize,
+    unknown: usize,
+    configs: Configs,
+}
+
+/// One config in all compared namespaces.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct EnvironmentRowJson<'a> {
+    group_name: Option<&'a str>,
+    data_id: Option<&'a str>,
+    /// How the config compares across the namespaces: `same`, `differs`, `missing`, `unequal` or `unknown`.
+    state: Option<&'static str>,
+    differs: bool,
+    is_missing: bool,
+    /// Indexes of the namespaces in which the user may not read the config.
+    unreadable: &'a [usize],
+    /// The config in each namespace; null where it does not exist.
+    cells: Vec<Option<EnvironmentCellJson<'a>>>,
+}
+
+/// A config in one namespace.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct EnvironmentCellJson<'a> {
+    id: String,
+    md5: &'a str,
+    r#type: &'a str,
+    modified_ms: i64,
+    content: Option<Cow<'a, str>>,
+}
+
+/// Renders one config row as JSON. `room` is the remaining budget for contents, in bytes.
+fn config_row_json<'a>(row: &'a EnvironmentRow, room: &Cell<usize>) -> EnvironmentRowJson<'a> {
+    let agreement = row.comparison();
+    let state = COMPARISON_NAMES.iter().find(|(_, one)| *one == agreement);
+    let key = row.first_config().map(|entry| &entry.key);
+    let cells = row.cells.iter().map(|entry| {
+        entry.as_ref().map(|entry| {
+            let rest = room.get().checked_sub(entry.content.len());
+            let text = rest.filter(|_| agreement != ContentComparison::Same).map(|rest| {
+                room.set(rest);
+                String::from_utf8_lossy(&entry.content)
+            });
+            EnvironmentCellJson {
+                id: entry.id.0.to_string(),
+                md5: entry.md5_hex.as_str(),
+                r#type: entry.attributes.kind.as_str(),
+                modified_ms: entry.modified_ms,
+                content: text,
+            }
+        })
+    });
+    EnvironmentRowJson {
+        group_name: key.map(|key| key.group()),
+        data_id: key.map(|key| key.data_id()),
+        state: state.map(|(name, _)| *name),
+        differs: row.has_different_content(),
+        is_missing: agreement == ContentComparison::Missing,
+        unreadable: &row.unreadable,
+        cells: cells.collect(),
+    }
+}

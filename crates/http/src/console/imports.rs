@@ -1,0 +1,193 @@
+//! Imports data from other registries.
+
+use std::io::Cursor;
+use std::sync::Arc;
+
+use client::Credentials;
+use migration::batcher::ImportFilter;
+use migration::item::Item;
+use migration::live_server::SourceProduct;
+use migration::notice::Topic;
+use serde::Serialize;
+
+use super::registry_sync::parse_registry;
+use crate::handler_output::HandlerOutput;
+use crate::routes::{Call, Route, route_table};
+use engine::error::{Error, Result};
+use rnacos_service::imports::{ImportOptions, ImportSource, ItemImportResult};
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Post   "/v3/console/rnacos/import"     Users Leader V3 import;
+    Get    "/v3/console/rnacos/import/job" Users Log V3 get_import_job;
+    Post   "/v3/console/rnacos/import/job" Users Leader V3 start_import;
+    Delete "/v3/console/rnacos/import/job" Users Log V3 cancel;
+};
+
+/// Maximum number of items in an import request.
+const ITEMS_MAX: usize = 10_000;
+/// Maximum length of a remote registry's address, which is recorded in the history of each config.
+const URL_BYTES_MAX: usize = 500;
+
+/// The result of importing a list of items.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ImportResultsJson {
+    /// One result per item, in the order of the request.
+    results: Vec<ItemImportResult>,
+    /// Migration warnings that do not apply, because this server already has the recommended settings.
+    met: Vec<Topic>,
+    /// Whether this server can store the last-synced state of imported items.
+    stores_base: bool,
+}
+
+/// Imports a JSON list of items and returns a result for each. Parameters: `policy` is `SKIP` (the default)
+/// or `OVERWRITE`; with `dryRun=true` nothing is written; `message` is recorded in the history of the
+/// configs; `source` is the address of the registry for which the last-synced state is recorded.
+fn import(call: Call<'_>) -> Result<HandlerOutput> {
+    let mut options = parse_import_options(
+        &call,
+        call.params.get("message").unwrap_or_default(),
+        call.params.get("source"),
+    )?;
+    let since = call.params.get("since").map(str::parse).transpose();
+    options.since =
+        since.map_err(|_| Error::Invalid("the parameter since must be a log index".to_owned()))?;
+    let body = call.request.body.clone();
+    let services = Arc::clone(call.services);
+    call.reply_async(async move {
+        let items = tokio::task::spawn_blocking(move || serde_json::from_slice::<Vec<Item>>(&body)).await;
+        let items = items.map_err(|error| Error::Internal(error.to_string()))?;
+        let items = items.map_err(|error| {
+            Error::Invalid(format!("the request body must be a JSON array of items: {error}"))
+        })?;
+        if items.len() > ITEMS_MAX {
+            let reason = format!(
+                "{} items exceed the limit of {ITEMS_MAX}: send them in batches",
+                items.len()
+            );
+            return Err(Error::Invalid(reason));
+        }
+        let results = services.migration.importer.import(items, &options).await?;
+        let (importer, follow) = (&services.migration.importer, &services.migration.follow);
+        Ok(ImportResultsJson {
+            results,
+            met: importer.suppressed_warning_topics(),
+            stores_base: follow.supports_last_synced_state(),
+        })
+    })
+}
+
+/// Parses the import options from the parameters `policy`, `ignoreBase` and `dryRun`.
+fn parse_import_options(call: &Call<'_>, message: &str, source: Option<&str>) -> Result<ImportOptions> {
+    let overwrites = match call.params.get("policy").map(str::trim).unwrap_or_default() {
+        "" | "SKIP" => false,
+        "OVERWRITE" => true,
+        other => {
+            return Err(Error::Invalid(format!(
+                "invalid policy '{other}': expected SKIP or OVERWRITE"
+            )));
+        }
+    };
+    let caller = call.caller_with_release_options()?;
+    if caller.release_options.proposal.is_some() {
+        return Err(Error::Invalid(
+            "an import cannot be submitted as a proposal: import into another namespace, then open a proposal to \
+             promote its configs"
+                .to_owned(),
+        ));
+    }
+    Ok(ImportOptions {
+        overwrites,
+        message: message.to_owned(),
+        registry: source
+            .filter(|source| !source.is_empty())
+            .map(|source| parse_registry(call, source))
+            .transpose()?,
+        since: None,
+        ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
+        caller,
+        dry_run_accounts: Arc::default(),
+    })
+}
+
+/// The running or most recent import on any node of the cluster; `null` if there was none.
+fn get_import_job(call: Call<'_>) -> Result<HandlerOutput> {
+    let services = Arc::clone(call.services);
+    call.reply_async(async move { Ok(services.migration.imports.status().await) })
+}
+
+/// Starts an import on this node from another registry. Parameters: `from` is `nacos` or `r-nacos`; `url`, or
+/// an r-nacos export file as `file`; `remoteUser` and `remotePassword`, or the r-nacos backup token as
+/// `remoteToken`; comma-separated `namespaces`; `users`; `decrypt`; `policy` and `dryRun` as in [`import`].
+fn start_import(call: Call<'_>) -> Result<HandlerOutput> {
+    let source = parse_import_source(&call)?;
+    let namespaces = call.params.get("namespaces").unwrap_or_default().split(',');
+    let namespaces = namespaces.map(str::trim).filter(|id| !id.is_empty());
+    let wanted = ImportFilter::new(namespaces, !call.params.flag("users")?.unwrap_or(true));
+    let wanted = wanted.with_decryption(call.params.flag("decrypt")?.unwrap_or(false));
+    let options = parse_import_options(&call, &format!("from {source}"), Some(&source.to_string()))?;
+    let services = Arc::clone(call.services);
+    let started = async move {
+        services
+            .migration
+            .imports
+            .start_job(source, wanted, options)
+            .await
+    };
+    call.await_and_reply_success(started, true)
+}
+
+fn parse_import_source(call: &Call<'_>) -> Result<ImportSource> {
+    let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
+    let kind = match given("from") {
+        "nacos" => SourceProduct::Nacos,
+        "r-nacos" => SourceProduct::RNacos,
+        "" => return Err(Error::missing_parameter("from")),
+        other => {
+            let reason =
+                format!("invalid value {other:?} for the parameter `from`: expected `nacos` or `r-nacos`");
+            return Err(Error::Invalid(reason));
+        }
+    };
+    let url = given("url");
+    if url.is_empty() && kind == SourceProduct::RNacos {
+        let large = call.request.upload.clone().filter(|upload| !upload.is_empty());
+        match (large, call.request.file()?) {
+            (Some(upload), _) => return Ok(ImportSource::from_file(upload)),
+            (None, Some(file)) if !file.is_empty() => return Ok(ImportSource::from_file(Cursor::new(file))),
+            _ => {}
+        }
+    }
+    if url.is_empty() {
+        return Err(Error::missing_parameter("url"));
+    }
+    if url.len() > URL_BYTES_MAX {
+        let reason = format!("the URL is longer than {URL_BYTES_MAX} bytes");
+        return Err(Error::Invalid(reason));
+    }
+    let password = call.params.get("remotePassword").unwrap_or_default().to_owned();
+    let source = match (given("remoteToken"), given("remoteUser")) {
+        ("", "") => ImportSource::from_server(url, Credentials::None, kind),
+        ("", user) => {
+            ImportSource::from_server(url, Credentials::Password(user.to_owned(), vec![password]), kind)
+        }
+        (token, _) if kind == SourceProduct::RNacos => {
+            ImportSource::from_backup_endpoint(url, token.to_owned())
+        }
+        (token, _) => ImportSource::from_server(url, Credentials::Token(token.to_owned()), kind),
+    };
+    source.map_err(|error| Error::Invalid(error.to_string()))
+}
+
+/// Cancels the import. Data that was already written is kept.
+fn cancel(call: Call<'_>) -> Result<HandlerOutput> {
+    let services = Arc::clone(call.services);
+    call.await_and_reply_success(
+        async move {
+            services.migration.imports.cancel().await;
+            Ok(())
+        },
+        true,
+    )
+}

@@ -1,0 +1,95 @@
+//! Takes many instances offline with one request, and brings them back online.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::handler_output::HandlerOutput;
+use crate::routes::{Call, Route, route_table};
+use domain::access::{Action, Resource};
+use domain::model::{Endpoint, NamespaceId, ServiceKey};
+use engine::clock;
+use engine::error::{Error, Result};
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Put "/v3/console/rnacos/instances" Checked Leader   V3 set_instances_enabled;
+};
+
+/// Maximum number of instances in a request. A search by host address has the same limit.
+const INSTANCES_MAX: usize = 1_000;
+/// Maximum time for which instances can be taken offline, in seconds (one month).
+const OFFLINE_SECONDS_MAX: i64 = 31 * 86_400;
+
+/// An instance as returned by the search for instances by address. Other fields are ignored.
+#[derive(Debug, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct InstanceRefJson {
+    namespace_id: String,
+    group_name: String,
+    service_name: String,
+    ip: String,
+    port: u16,
+    cluster_name: String,
+}
+
+/// The result of taking instances offline or bringing them online.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct UpdatedInstancesJson {
+    count: usize,
+    /// When the instances come online again, as Unix time in milliseconds.
+    until_ms: Option<i64>,
+}
+
+/// Enables or disables instances. Parameters: `enabled`, `instances` as a JSON list, and optionally `seconds` until the
+/// change expires.
+fn set_instances_enabled(call: Call<'_>) -> Result<HandlerOutput> {
+    let given = |name| {
+        call.params
+            .get(name)
+            .map(str::trim)
+            .filter(|text| !text.is_empty())
+    };
+    let unreadable = |kind, text: &str| Error::Unreadable {
+        kind,
+        text: text.to_owned(),
+    };
+    let enabled = call
+        .params
+        .flag("enabled")?
+        .ok_or(Error::missing_parameter("enabled"))?;
+    let named = given("instances").ok_or(Error::missing_parameter("instances"))?;
+    let named: Vec<InstanceRefJson> = serde_json::from_str(named)
+        .map_err(|error| Error::Invalid(format!("instances must be a JSON array of instances: {error}")))?;
+    if named.len() > INSTANCES_MAX {
+        return Err(Error::Invalid(format!(
+            "{} instances exceed the limit of {INSTANCES_MAX}: update them in batches",
+            named.len()
+        )));
+    }
+    let seconds = given("seconds").map(|text| text.parse::<i64>().map_err(|_| unreadable("long", text)));
+    let seconds = seconds.transpose()?;
+    if seconds.is_some_and(|seconds| enabled || !(1..=OFFLINE_SECONDS_MAX).contains(&seconds)) {
+        return Err(Error::Invalid(format!(
+            "seconds must be from 1 to {OFFLINE_SECONDS_MAX}, and is only valid when taking instances offline"
+        )));
+    }
+    let chosen = named.into_iter().map(|one| {
+        let namespace = NamespaceId::from(Some(&*one.namespace_id));
+        let service = ServiceKey::new(&namespace, &one.group_name, &one.service_name);
+        call.check_permission(&Resource::service(&service), Action::Write)?;
+        Ok((service, Endpoint::new(&one.ip, one.port, &one.cluster_name)))
+    });
+    let chosen: Vec<_> = chosen.collect::<Result<_>>()?;
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.reply_async(async move {
+        let until_ms = seconds.map(|seconds| clock::wall_ms() + seconds * 1_000);
+        let count = services
+            .naming
+            .registry
+            .set_instances_enabled(chosen, enabled, until_ms, &caller)
+            .await?;
+        Ok(UpdatedInstancesJson { count, until_ms })
+    })
+}

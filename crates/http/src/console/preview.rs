@@ -1,0 +1,229 @@
+//! Information that the console shows before a change: the user's permissions, differences between namespaces, clients
+//! that a gray version would reach, and deleted configs. After a change, it shows which clients have the newest
+//! version.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::find::{excludes_ai_configs, namespaces_to_search, optional_namespace};
+use super::keys::ConfigKeyJson;
+use crate::form::Params;
+use crate::handler_output::HandlerOutput;
+use crate::pagination::{PageJson, parse_page_v3};
+use crate::routes::{Call, Route, route_table};
+use domain::access::{Action, Kind, Resource};
+use domain::ai::owner::is_internal_ai_config;
+use domain::config::{ConfigHistoryRow, Entry};
+use domain::model::{ConfigKey, NamespaceId};
+use engine::error::{Error, Result};
+use rnacos_service::config::preview::ConfigDifference;
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Get  "/v3/admin/cs/config/listener/clients" ConfigRead Log     V3 list_listeners;
+    Post "/v3/admin/cs/config/rights"           Checked    Log     V3 list_unwritable_configs;
+    Get  "/v3/console/rnacos/configs/compared"  ConfigList Log     V3 compare_namespaces;
+    Get  "/v3/console/rnacos/configs/deleted"   ConfigList Log     V3 list_deleted_configs;
+    Get  "/v3/console/rnacos/configs/listeners" ConfigRead Log     V3 list_listeners;
+    Put  "/v3/console/rnacos/configs/listeners" ConfigWrite Log    V3 notify_outdated_listeners;
+    Get  "/v3/console/rnacos/configs/reach"     ConfigRead Nothing V3 matching_gray_clients;
+    Get  "/v3/console/rnacos/configs/rights"    ConfigRead Log     V3 config_permissions;
+};
+
+fn required_param<'a>(params: &'a Params<'_>, name: &'static str) -> Result<&'a str> {
+    let given = params.get(name).map(str::trim).filter(|text| !text.is_empty());
+    given.ok_or(Error::missing_parameter(name))
+}
+
+fn compare_namespaces(call: Call<'_>) -> Result<HandlerOutput> {
+    let page = parse_page_v3(&call.params)?;
+    let from = NamespaceId::from(Some(required_param(&call.params, "from")?));
+    let to = NamespaceId::from(Some(required_param(&call.params, "to")?));
+    let (seen_from, seen_to) = (
+        call.visibility_filter(Kind::Config, Some(&from))?,
+        call.visibility_filter(Kind::Config, Some(&to))?,
+    );
+    call.reply_with_list(move |services, list| {
+        let (all, equal) = services
+            .configs
+            .compare_namespaces(&from, &seen_from, &to, &seen_to);
+        let differing = page.paginate(all);
+        list.reply(NamespaceDiffJson {
+            equal,
+            differing: PageJson::with_lazy_items(&differing, diff_json),
+        })
+    })
+}
+
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "NamespaceComparison")]
+pub(super) struct NamespaceDiffJson<Items> {
+    equal: usize,
+    differing: Items,
+}
+
+/// A config that differs between two namespaces. The version for a namespace is null if the config does not exist
+/// there.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ConfigDifferenceJson<'a> {
+    group_name: Option<&'a str>,
+    data_id: Option<&'a str>,
+    from: Option<ComparedVersionJson>,
+    to: Option<ComparedVersionJson>,
+}
+
+/// The version of a config in one of the two compared namespaces.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+struct ComparedVersionJson {
+    id: String,
+    modified_ms: i64,
+}
+
+fn diff_json(found: &ConfigDifference) -> ConfigDifferenceJson<'_> {
+    let side = |entry: &Option<Arc<Entry>>| {
+        entry.as_ref().map(|entry| ComparedVersionJson {
+            id: entry.id.0.to_string(),
+            modified_ms: entry.modified_ms,
+        })
+    };
+    let key = found.from.as_ref().or(found.to.as_ref()).map(|entry| &entry.key);
+    ConfigDifferenceJson {
+        group_name: key.map(|key| key.group()),
+        data_id: key.map(|key| key.data_id()),
+        from: side(&found.from),
+        to: side(&found.to),
+    }
+}
+
+fn list_deleted_configs(call: Call<'_>) -> Result<HandlerOutput> {
+    let (page, one) = (parse_page_v3(&call.params)?, optional_namespace(&call.params));
+    let (visible, without_ai) = (
+        call.visibility_filter(Kind::Config, one.as_ref())?,
+        excludes_ai_configs(&call.params)?,
+    );
+    call.reply_with_list(move |services, list| {
+        let mut all = services
+            .configs
+            .deleted_configs(&namespaces_to_search(services, one), &visible)?;
+        all.retain(|row| !(without_ai && is_internal_ai_config(row.key.group(), &row.attributes)));
+        let deleted = page.paginate(all);
+        list.reply(PageJson::with_lazy_items(&deleted, deleted_config_json))
+    })
+}
+
+/// A deleted config.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct DeletedConfigJson<'a> {
+    #[serde(flatten)]
+    key: ConfigKeyJson,
+    deleted_ms: i64,
+    user: &'a str,
+}
+
+fn deleted_config_json(row: &ConfigHistoryRow) -> DeletedConfigJson<'_> {
+    DeletedConfigJson {
+        key: (&row.key).into(),
+        deleted_ms: row.at_ms,
+        user: &row.user,
+    }
+}
+
+/// Clients that listen to a config, and whether they have the newest version. Lists up to `first` of them, outdated
+/// ones first.
+fn list_listeners(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = call.config_key()?;
+    let first = call.params.number("first", "int")?.unwrap_or(usize::MAX);
+    let services = Arc::clone(call.services);
+    call.reply_async(async move {
+        Ok(services
+            .configs
+            .listeners
+            .delivery_status(&key, first, &services.clients)
+            .await)
+    })
+}
+
+/// The number of listeners that were notified.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+pub(super) struct NotifiedListenersJson {
+    count: usize,
+}
+
+/// Resends the change notification to clients that do not have the latest version.
+fn notify_outdated_listeners(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = call.config_key()?;
+    let services = Arc::clone(call.services);
+    call.reply_async(async move {
+        let count = services.configs.listeners.notify_outdated_listeners(&key).await;
+        Ok(NotifiedListenersJson { count })
+    })
+}
+
+/// A user's permissions on a config.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+pub(super) struct ConfigPermissionsJson {
+    write: bool,
+    /// Number of approvals that a change requires.
+    approvals: u32,
+    /// Whether the user may bypass the required approvals in an emergency.
+    emergency: bool,
+}
+
+/// The user's permissions on a config, other than read.
+fn config_permissions(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = call.config_key()?;
+    let write = call
+        .check_permission(&Resource::config(&key), Action::Write)
+        .is_ok();
+    let proposals = &call.services.proposals;
+    let emergency = proposals.can_bypass_approval(&call.identity);
+    call.reply(ConfigPermissionsJson {
+        write,
+        approvals: proposals.required_approvals(&key),
+        emergency,
+    })
+}
+
+/// Returns the subset of the given configs that the user may not write, for tools that write in bulk.
+/// `configs` is a JSON list of pairs of group and Data ID. The configs need not exist.
+fn list_unwritable_configs(call: Call<'_>) -> Result<HandlerOutput> {
+    let namespace = call.params.namespace().map(str::trim);
+    domain::model::validate::namespace_id(namespace.unwrap_or_default())
+        .map_err(|invalid| Error::Illegal(invalid.to_string()))?;
+    let namespace = NamespaceId::from(namespace);
+    let named: Vec<(String, String)> = serde_json::from_str(required_param(&call.params, "configs")?)
+        .map_err(|error| {
+            Error::Invalid(format!(
+                "configs must be a JSON array of groups and Data IDs: {error}"
+            ))
+        })?;
+    let mut rejected = named;
+    rejected.retain(|(group, data_id)| {
+        let key = ConfigKey::new(&namespace, group, data_id);
+        call.check_permission(&Resource::config(&key), Action::Write)
+            .is_err()
+    });
+    call.reply(rejected)
+}
+
+/// Lists the listeners that the gray rule in the request would match.
+fn matching_gray_clients(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = call.config_key()?;
+    let kind = required_param(&call.params, "grayType")?.to_owned();
+    let of_nacos = required_param(&call.params, "grayMatchRuleExp");
+    let expression = of_nacos
+        .or_else(|_| required_param(&call.params, "grayRuleExp"))?
+        .to_owned();
+    let services = Arc::clone(call.services);
+    call.reply_async(async move {
+        services
+            .configs
+            .listeners
+            .gray_rule_matches(&key, &kind, &expression)
+            .await
+    })
+}

@@ -1,0 +1,325 @@
+//! Routes for syncing with a remote registry.
+
+use std::sync::Arc;
+
+use migration::last_synced::LastSyncedJson;
+use serde::Serialize;
+
+use crate::handler_output::HandlerOutput;
+use crate::routes::{Call, Route, route_table};
+use domain::follow::RegistryId;
+use domain::model::NamespaceId;
+use engine::error::{Error, Result};
+use rnacos_service::follow::finish::RemainingClient;
+use rnacos_service::follow::start::SyncOptions;
+use rnacos_service::follow::{RegistryAddress, SyncPhase, SyncSide, SyncTask};
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Get    "/v3/console/rnacos/follow"           Operator      Log V3 get_sync_status;
+    Post   "/v3/console/rnacos/follow"           OperatorWrite Leader V3 start_sync;
+    Put    "/v3/console/rnacos/follow"           OperatorWrite Leader V3 apply_sync_action;
+    Delete "/v3/console/rnacos/follow"           OperatorWrite Leader V3 finish_sync;
+    Get    "/v3/console/rnacos/follow/base"      Operator      Log V3 get_last_synced_state;
+    Post   "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 store_last_synced_state;
+    Put    "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 merge_last_synced_states;
+    Get    "/v3/console/rnacos/follow/registry"  Operator      Log V3 select_base;
+    Put    "/v3/console/rnacos/follow/registry"  OperatorWrite Leader V3 select_base;
+    Post   "/v3/console/rnacos/follow/registry"  OperatorWrite Log V3 update_base;
+    Get    "/v3/console/rnacos/follow/undecided" Operator      Log V3 list_undecided;
+    Put    "/v3/console/rnacos/follow/undecided" OperatorWrite Leader V3 resolve_undecided;
+    Post   "/v3/console/rnacos/follow/plan"      OperatorWrite Leader V3 preview_sync;
+    Get    "/v3/console/rnacos/follow/remaining" Operator      Log V3 list_unmigrated_clients;
+    Get    "/v3/console/rnacos/follow/site"      Operator      Log V3 get_replication_info;
+};
+
+/// Maximum size of a request that writes the last-synced state of configs and instances.
+const LAST_SYNCED_STATE_BYTES_MAX: usize = 4 << 20;
+
+/// Returns the registry sync task and its progress; `null` if there is none.
+fn get_sync_status(call: Call<'_>) -> Result<HandlerOutput> {
+    call.reply_blocking(|services| services.migration.follow.status())
+}
+
+/// Returns the last-synced state of each config and instance, as a list of [`LastSyncedJson`]s.
+fn get_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
+    let follow = Arc::clone(&call.services.migration.follow);
+    call.reply_async(async move {
+        let base = follow.load_last_synced_state().await?;
+        Ok(Vec::from_iter(base.iter().filter_map(|it| {
+            LastSyncedJson::new(&it.key, Some(it.md5s), it.registry)
+        })))
+    })
+}
+
+/// Updates the last-synced state of configs and instances. The body is a JSON list of [`LastSyncedJson`]s, which are
+/// stored or removed.
+fn store_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
+    if call.request.body.len() > LAST_SYNCED_STATE_BYTES_MAX {
+        return Err(Error::Invalid(format!(
+            "the request body is larger than {LAST_SYNCED_STATE_BYTES_MAX} bytes: send the entries in batches"
+        )));
+    }
+    let invalid = |reason: &dyn std::fmt::Display| {
+        Error::Invalid(format!("invalid list of last-synced state entries: {reason}"))
+    };
+    let rows: Vec<LastSyncedJson> =
+        serde_json::from_slice(&call.request.body).map_err(|error| invalid(&error))?;
+    let entries = rows
+        .iter()
+        .map(|row| row.parse().map_err(|reason| invalid(&reason)));
+    let (entries, services) = (entries.collect::<Result<_>>()?, Arc::clone(call.services));
+    call.await_and_reply_success(
+        async move { services.migration.follow.store_last_synced_state(entries).await },
+        true,
+    )
+}
+
+/// Reassigns the last-synced state recorded for the comma-separated registry IDs in `aliases` to the registry
+/// at the address `source`.
+fn merge_last_synced_states(call: Call<'_>) -> Result<HandlerOutput> {
+    let registry = RegistryAddress::new(
+        call.params
+            .get("source")
+            .ok_or(Error::missing_parameter("source"))?,
+    );
+    let aliases = call
+        .params
+        .get("aliases")
+        .ok_or(Error::missing_parameter("aliases"))?;
+    let aliases = parse_registry_ids("aliases", aliases.split(','))?;
+    let follow = Arc::clone(&call.services.migration.follow);
+    call.await_and_reply_success(
+        async move { follow.merge_last_synced_states(&aliases, registry).await },
+        true,
+    )
+}
+
+fn parse_registry_ids<'a>(name: &str, ids: impl Iterator<Item = &'a str>) -> Result<Vec<RegistryId>> {
+    let ids: Option<Vec<_>> = ids.map(RegistryId::from_hex).collect();
+    ids.ok_or_else(|| Error::Invalid(format!("the parameter {name} contains an invalid registry ID")))
+}
+
+fn parse_address(call: &Call<'_>, name: &'static str) -> Option<RegistryId> {
+    call.params
+        .get(name)
+        .filter(|it| !it.is_empty())
+        .map(RegistryId::from_address)
+}
+
+/// Names the registry at an address, with the parameters `sameAs` and `resembles`.
+pub(super) fn parse_registry(call: &Call<'_>, address: &str) -> Result<RegistryAddress> {
+    let mut named = RegistryAddress::new(address);
+    named.same_as = parse_address(call, "sameAs");
+    named.resembles = call
+        .params
+        .get("resembles")
+        .map(|ids| parse_registry_ids("resembles", ids.split_terminator(',')))
+        .transpose()?;
+    Ok(named)
+}
+
+/// Selects the base for the registry at the address `source`. `PUT` also stores it.
+fn select_base(call: Call<'_>) -> Result<HandlerOutput> {
+    let named = parse_registry(
+        &call,
+        call.params
+            .get("source")
+            .ok_or(Error::missing_parameter("source"))?,
+    )?;
+    let (opens, with_items) = (
+        call.request.method == http::Method::PUT,
+        call.params.flag("items")?.unwrap_or(false),
+    );
+    let follow = Arc::clone(&call.services.migration.follow);
+    call.reply_async(follow.describe_base(named, opens, with_items))
+}
+
+fn update_base(call: Call<'_>) -> Result<HandlerOutput> {
+    let named = RegistryAddress::new(
+        call.params
+            .get("source")
+            .ok_or(Error::missing_parameter("source"))?,
+    );
+    let updates = serde_json::from_slice(&call.request.body)
+        .map_err(|error| Error::Invalid(format!("invalid update of a sync base: {error}")))?;
+    let parts = Arc::clone(&call.services.migration.sync_dependencies);
+    call.reply_async(async move { parts.update_base(&named, updates).await })
+}
+
+fn list_undecided(call: Call<'_>) -> Result<HandlerOutput> {
+    let (follow, registry) = (
+        Arc::clone(&call.services.migration.follow),
+        parse_address(&call, "registry"),
+    );
+    call.reply_async(async move { follow.undecided_items(registry).await })
+}
+
+/// Chooses the side `keep` for the undecided `item`, or for `all`.
+fn resolve_undecided(call: Call<'_>) -> Result<HandlerOutput> {
+    let kept = match call.params.get("keep") {
+        Some("ours") => SyncSide::Local,
+        Some("theirs") => SyncSide::Remote,
+        _ => {
+            return Err(Error::Invalid(
+                "the parameter keep must be `ours` or `theirs`".to_owned(),
+            ));
+        }
+    };
+    let item = call.params.get("item").map(str::to_owned);
+    if !call.params.flag("all")?.unwrap_or(false) && item.is_none() {
+        return Err(Error::missing_parameter("item"));
+    }
+    let (follow, registry) = (
+        Arc::clone(&call.services.migration.follow),
+        parse_address(&call, "registry"),
+    );
+    call.reply_async(async move { follow.resolve(registry, item.as_deref(), kept).await })
+}
+
+/// Previews the initial writes of [`start_sync`] with the same parameters.
+fn preview_sync(call: Call<'_>) -> Result<HandlerOutput> {
+    let (task, options) = parse_sync_task(&call)?;
+    let parts = Arc::clone(&call.services.migration.sync_dependencies);
+    call.reply_async(parts.preview(task, options))
+}
+
+fn start_sync(call: Call<'_>) -> Result<HandlerOutput> {
+    let (task, options) = parse_sync_task(&call)?;
+    let (parts, caller) = (
+        Arc::clone(&call.services.migration.sync_dependencies),
+        call.caller(),
+    );
+    call.await_and_reply_success(
+        async move { parts.start_sync(task, options, &caller).await },
+        true,
+    )
+}
+
+/// Parses a registry sync task. `url` is required. Optional parameters: `remoteUser` and `remotePassword`;
+/// `decrypt`; `configs` (`theirs` or `ours`: the side that wins); comma-separated `namespaces`; `takeOver`
+/// (replace another cluster that is syncing with the registry); `ignoreBase` (ignore the state recorded by
+/// earlier imports, exports and syncs); `readOnly` (the remote registry is another rnacos cluster, and this
+/// cluster gets read-only replicas of the namespaces). `username` and `password` (version 0.3) are aliases
+/// for the remote credentials, and are also used to authenticate the request.
+fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
+    let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
+    let url = given("url");
+    if url.is_empty() {
+        return Err(Error::missing_parameter("url"));
+    }
+    let conflict_winner = match given("configs") {
+        "" | "theirs" => SyncSide::Remote,
+        "ours" => SyncSide::Local,
+        other => {
+            let reason = format!("invalid value {other:?} for configs: expected `theirs` or `ours`");
+            return Err(Error::Invalid(reason));
+        }
+    };
+    let namespaces = given("namespaces").split(',').map(str::trim);
+    let either = |name, older| {
+        call.params
+            .get(name)
+            .or(call.params.get(older))
+            .unwrap_or_default()
+    };
+    let task = SyncTask {
+        url: url.into(),
+        user: either("remoteUser", "username").trim().into(),
+        password: either("remotePassword", "password").into(),
+        decrypts: call.params.flag("decrypt")?.unwrap_or(false),
+        conflict_winner,
+        namespaces: namespaces
+            .filter(|id| !id.is_empty())
+            .map(NamespaceId::new)
+            .collect(),
+        is_read_only: call.params.flag("readOnly")?.unwrap_or(false),
+        ..SyncTask::default()
+    };
+    let options = SyncOptions {
+        same_as: parse_address(call, "sameAs"),
+        take_over: call.params.flag("takeOver")?.unwrap_or(false),
+        ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
+    };
+    Ok((task, options))
+}
+
+/// Controls the registry sync. `action` is `pause`, `resume`, `confirm` (applies pending deletions) or
+/// `dismiss` (discards the config versions overwritten in conflicts).
+fn apply_sync_action(call: Call<'_>) -> Result<HandlerOutput> {
+    let action = call
+        .params
+        .get("action")
+        .ok_or(Error::missing_parameter("action"))?;
+    let action = action.trim().to_owned();
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.await_and_reply_success(
+        async move {
+            let follow = &services.migration.follow;
+            match &*action {
+                "pause" => follow.set_phase(SyncPhase::Paused, &caller).await,
+                "resume" => follow.set_phase(SyncPhase::Running, &caller).await,
+                "confirm" => follow.confirm_removals(&caller).await,
+                "dismiss" => follow.dismiss_conflicts().await,
+                other => Err(Error::Invalid(format!(
+                    "invalid action {other:?}: expected `pause`, `resume`, `confirm` or `dismiss`"
+                ))),
+            }
+        },
+        true,
+    )
+}
+
+/// Returns the information that another rnacos cluster needs before it replicates from this cluster.
+fn get_replication_info(call: Call<'_>) -> Result<HandlerOutput> {
+    call.reply(call.services.migration.follow.site_info())
+}
+
+/// The clients that still use the remote registry.
+fn list_unmigrated_clients(call: Call<'_>) -> Result<HandlerOutput> {
+    let services = Arc::clone(call.services);
+    call.reply_async(async move { services.migration.follow.remaining_clients().await })
+}
+
+/// The result of a request to end the sync with a remote registry.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+pub(super) struct FinishSyncResultJson {
+    done: bool,
+    /// Clients that still use the remote registry, which prevents ending the sync.
+    remaining: Vec<RemainingClient>,
+    /// The items whose conflicts have not been dismissed.
+    conflicts: Vec<String>,
+}
+
+/// Ends the registry sync. With `force`, even if clients still use the remote registry, the two registries
+/// differ, or the remote registry does not respond.
+fn finish_sync(call: Call<'_>) -> Result<HandlerOutput> {
+    let force = call.params.flag("force")?.unwrap_or(false);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.reply_async(async move {
+        let remaining = match force {
+            true => Vec::new(),
+            false => {
+                services
+                    .migration
+                    .follow
+                    .finish_blockers(&services.migration.sync_dependencies)
+                    .await?
+            }
+        };
+        let conflicts = services.migration.follow.conflicts().await?;
+        if remaining.is_empty() {
+            let phase = if force {
+                SyncPhase::Dropping
+            } else {
+                SyncPhase::Ending
+            };
+            services.migration.follow.set_phase(phase, &caller).await?;
+        }
+        Ok(FinishSyncResultJson {
+            done: remaining.is_empty(),
+            remaining,
+            conflicts,
+        })
+    })
+}

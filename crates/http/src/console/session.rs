@@ -1,0 +1,126 @@
+//! The web console session: the current user, and logout.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use crate::handler_output::HandlerOutput;
+use crate::routes::{Call, Route, route_table};
+use crate::{cookie, guard};
+use engine::error::Result;
+use rnacos_service::access::effective_permissions::PermissionRule;
+use rnacos_service::access::sso::LoginMethods;
+use rnacos_service::access::user_list::NoRoleNotice;
+use rnacos_service::access::{AccessRequirement, ApiArea, Credentials, Identity};
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Get    "/v3/console/rnacos/session" Open Nothing V3 get_session;
+    Delete "/v3/console/rnacos/session" Open Nothing V3 logout;
+};
+
+/// The current user, and the server information that the console needs before login.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct SessionJson<'a> {
+    /// Name of the logged-in user; null without a session.
+    user: Option<String>,
+    is_administrator: bool,
+    needs_login: bool,
+    /// Whether the first administrator must be created.
+    needs_setup: bool,
+    /// The notice shown to an SSO or LDAP user who has no role.
+    outsider: Option<NoRoleNotice>,
+    /// Whether the LDAP server is failing.
+    company_is_silent: bool,
+    login_offer: LoginMethods,
+    /// Whether applications must authenticate.
+    logins_required: bool,
+    version: &'static str,
+    node: u64,
+    cluster: &'a str,
+    health_checks: String,
+    /// The user's permissions; absent for administrators. The console offers only the permitted actions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    permissions: Option<Vec<PermissionRule>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cluster_name: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cluster_colour: Option<&'a str>,
+}
+
+/// The console user with their permissions, and whether a login or a first administrator is required. With
+/// `active=true`, the user was recently active, and the session is renewed once half of its lifetime has passed.
+fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
+    let token = cookie::session_token(call.services, call.request).map(str::to_owned);
+    let (services, from) = (Arc::clone(call.services), guard::trusted_client_ip(call.request));
+    let is_used = call.params.flag("active")?.unwrap_or(false);
+    let dialect = call.route.dialect;
+    Ok(HandlerOutput::deferred(async move {
+        // A node that has just started must first load its users from the Raft log. Without a quorum, it responds from
+        // local state after a timeout, so that operators can still see the cluster status.
+        let _late = services.cluster.readiness.wait_until_state_readable().await;
+        let credentials = Credentials {
+            token: token.as_deref(),
+            ..Credentials::default()
+        };
+        let access = &services.access;
+        let mut who = access.authenticate(&credentials, from).await;
+        // Catch up and retry before denying access: the user may have just logged in through another node.
+        if let Err(denied) = who
+            && access.catch_up_before_denial(&credentials, denied).await
+        {
+            who = access.authenticate(&credentials, from).await;
+        }
+        let who = who.unwrap_or_default();
+        let user = (who != Identity::Anonymous).then(|| who.name().to_owned());
+        let needs_login = access.requires_auth(ApiArea::Access);
+        let is_administrator = !needs_login
+            || access
+                .check_permission(&who, &AccessRequirement::Administrator)
+                .is_ok();
+        let node = &services.node;
+        let session = SessionJson {
+            user,
+            is_administrator,
+            needs_login: needs_login && who == Identity::Anonymous,
+            needs_setup: access.needs_first_administrator(),
+            outsider: access.no_role_notice(&who).filter(|_| needs_login),
+            company_is_silent: access.ldap_failure().is_some(),
+            login_offer: access.login_methods(),
+            logins_required: access.requires_auth(ApiArea::Applications),
+            version: env!("CARGO_PKG_VERSION"),
+            node: node.id(),
+            cluster: node.short_cluster_id(),
+            health_checks: services.naming.registry.health_checks().to_string(),
+            permissions: (!is_administrator).then(|| access.permission_rules(&who)),
+            cluster_name: node.cluster.title.as_deref(),
+            cluster_colour: node.cluster.colour.as_deref(),
+        };
+        let mut reply = dialect.reply(session);
+        let renewed = token
+            .filter(|_| is_used)
+            .and_then(|token| access.renew_token(&token));
+        if let Some((token, lifetime_s)) = renewed {
+            cookie::set_session_cookie(&services, &token, lifetime_s, reply.headers_mut());
+        }
+        Ok(reply)
+    }))
+}
+
+fn logout(call: Call<'_>) -> Result<HandlerOutput> {
+    let token = cookie::session_token(call.services, call.request).map(str::to_owned);
+    let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
+    Ok(HandlerOutput::deferred(async move {
+        if let Some(token) = token {
+            services
+                .access
+                .cluster_wide(&services.cluster.peers)
+                .log_out(&token)
+                .await;
+        }
+        let mut reply = dialect.success_reply(true);
+        cookie::set_session_cookie(&services, "", 0, reply.headers_mut());
+        Ok(reply)
+    }))
+}

@@ -1,0 +1,393 @@
+//! Checks the permissions of a client before the handler of a route is called.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use http::StatusCode;
+use http::header::{AUTHORIZATION, HeaderValue, RETRY_AFTER};
+
+use super::dialect::Dialect;
+use super::form::Params;
+use super::reply::{self, JSON, JSON_UTF8, Reply, with_result_code};
+use super::request::Request;
+use super::routes::{Call, Route, RouteAccess, Verb};
+use super::server::proxying::ProxyInfo;
+use super::{cookie, names};
+use domain::access::{Action, Kind, Resource, VisibilityFilter};
+use domain::model::NamespaceId;
+use engine::error::Result;
+use rnacos_service::Services;
+pub(super) use rnacos_service::access::CallerPermissions;
+use rnacos_service::access::unauthorized_requests::UnauthorizedRequest;
+use rnacos_service::access::{
+    self as service, AccessDenied, AccessRequirement, ApiArea, Credentials, Identity,
+};
+use rnacos_service::base::caller::{Authorization, Caller, RequestInfo};
+use rnacos_service::base::release_options::ReleaseOptions;
+
+/// The API area of a route, which determines whether it requires authentication; `None` if the route is open
+/// to everyone. Routes for configs and services need the same permissions everywhere, but the area depends on
+/// the path: `/v3/admin` belongs to administration and `/v3/console` to access control.
+fn api_area(route: &Route) -> Option<ApiArea> {
+    let by_class = match route.access {
+        RouteAccess::Open => return None,
+        RouteAccess::ConfigRead
+        | RouteAccess::ConfigList
+        | RouteAccess::ConfigReadOrList
+        | RouteAccess::ConfigWrite
+        | RouteAccess::NamingRead
+        | RouteAccess::NamingList
+        | RouteAccess::NamingWrite
+        | RouteAccess::Shown
+        | RouteAccess::Checked => ApiArea::Applications,
+        RouteAccess::NamespaceRead
+        | RouteAccess::NamespaceWrite
+        | RouteAccess::Operator
+        | RouteAccess::OperatorWrite => ApiArea::Administration,
+        RouteAccess::Users | RouteAccess::OwnPassword => ApiArea::Access,
+    };
+    Some(match by_class {
+        _ if route.path.starts_with("/v3/console/") => ApiArea::Access,
+        ApiArea::Applications if route.path.starts_with("/v3/admin/") => ApiArea::Administration,
+        area => area,
+    })
+}
+
+/// True for operations of administrators, which are written to the audit log. (Changes of configs are
+/// recorded in their history.)
+pub(super) fn is_audited(route: &Route) -> bool {
+    match route.access {
+        // The Nacos routes that move clients to other nodes use GET, although they are writes.
+        RouteAccess::OperatorWrite => true,
+        RouteAccess::NamespaceWrite | RouteAccess::Users | RouteAccess::OwnPassword => {
+            route.method != Verb::Get
+        }
+        _ => false,
+    }
+}
+
+/// Checks the permissions for a route. Names are parsed by the same functions as in the handlers, so that both refer to
+/// the same resource.
+fn check_route_permissions(
+    access: &service::Access,
+    who: &Identity,
+    class: RouteAccess,
+    params: &Params<'_>,
+) -> std::result::Result<(), AccessDenied> {
+    let permit = |needs: AccessRequirement<'_>| access.check_permission(who, &needs);
+    let one_config = |action| {
+        let name = names::raw_config_name(params);
+        match name.key() {
+            Ok(key) => permit(AccessRequirement::Resource(Resource::config(&key), action)),
+            // The resource name is incomplete or invalid. A missing part (such as the group) then requires
+            // permission for all its possible values.
+            Err(_) => {
+                let given = |text: Option<&'_ str>| {
+                    text.map(str::trim)
+                        .filter(|text| !text.is_empty())
+                        .map(str::to_owned)
+                };
+                let (group, data_id) = (given(name.group), given(name.data_id));
+                let namespace = NamespaceId::from(name.namespace);
+                let resource = Resource {
+                    group: group.as_deref(),
+                    name: data_id.as_deref(),
+                    ..Resource::all_in_namespace(Kind::Config, namespace.as_str())
+                };
+                permit(AccessRequirement::Resource(resource, action))
+            }
+        }
+    };
+    let service = |action| match names::raw_service_name(params).key() {
+        Ok(key) => permit(AccessRequirement::Resource(Resource::service(&key), action)),
+        Err(_) => {
+            let namespace = NamespaceId::from(params.get("namespaceId"));
+            let group = params
+                .get("groupName")
+                .map(str::trim)
+                .filter(|text| !text.is_empty());
+            let resource = Resource {
+                group,
+                ..Resource::all_in_namespace(Kind::Naming, namespace.as_str())
+            };
+            permit(AccessRequirement::Resource(resource, action))
+        }
+    };
+    match class {
+        RouteAccess::Open => Ok(()),
+        RouteAccess::ConfigRead => one_config(Action::Read),
+        RouteAccess::ConfigWrite => one_config(Action::Write),
+        RouteAccess::ConfigReadOrList if names::is_list_request(params) => permit(AccessRequirement::Login),
+        RouteAccess::ConfigReadOrList => one_config(Action::Read),
+        RouteAccess::NamingRead => service(Action::Read),
+        RouteAccess::NamingWrite => service(Action::Write),
+        // Only a login is required here. The handler checks the resource permissions, because only it knows which
+        // resources are accessed.
+        RouteAccess::Checked
+        | RouteAccess::Shown
+        | RouteAccess::ConfigList
+        | RouteAccess::NamingList
+        | RouteAccess::OwnPassword
+        | RouteAccess::NamespaceRead => permit(AccessRequirement::Login),
+        RouteAccess::NamespaceWrite
+        | RouteAccess::Operator
+        | RouteAccess::OperatorWrite
+        | RouteAccess::Users => permit(AccessRequirement::Administrator),
+    }
+}
+
+/// True if only the handler knows which permissions the request needs.
+pub(super) fn is_checked_by_handler(call: &Call<'_>) -> bool {
+    match call.route.access {
+        RouteAccess::Checked | RouteAccess::Shown | RouteAccess::ConfigList | RouteAccess::NamingList => true,
+        RouteAccess::ConfigReadOrList => names::is_list_request(&call.params),
+        _ => false,
+    }
+}
+
+/// Identifies the client and checks that it may use the route.
+///
+/// # Errors
+/// The response that rejects the request, in the format of the route's API version.
+pub(super) async fn authorize_request(
+    services: &Services,
+    route: &'static Route,
+    request: &Request,
+    params: &Params<'_>,
+) -> std::result::Result<(Identity, Option<Authorization>), Box<Reply>> {
+    let Some(area) = api_area(route) else {
+        return Ok((Identity::Anonymous, None));
+    };
+    let check = || authenticate_and_authorize(services, area, route, request, params);
+    match route.method {
+        Verb::Get => check().await.map(|(who, _)| (who, None)),
+        _ => services.access.authorize_write(area, check).await,
+    }
+}
+
+/// Returns the client's identity, and whether it sent a password instead of a token.
+async fn authenticate_and_authorize(
+    services: &Services,
+    area: ApiArea,
+    route: &'static Route,
+    request: &Request,
+    params: &Params<'_>,
+) -> std::result::Result<(Identity, bool), Box<Reply>> {
+    let access = &services.access;
+    let is_observed = area == ApiArea::Applications && access.is_recording_unauthorized_requests();
+    let is_open = !access.requires_auth(area) && !is_observed;
+    if is_open && !services.configs.releases.resolver.is_enabled() {
+        return Ok((Identity::Anonymous, false));
+    }
+    let basic = basic_auth_credentials(request);
+    let credentials = request_credentials(services, request, params, basic.as_ref());
+    let (from, by_password) = (trusted_client_ip(request), credentials.token.is_none());
+    if is_open || (route.access == RouteAccess::Shown && services.ai.store.is_public) {
+        // A client with valid credentials sees more than an anonymous one.
+        let who = access.authenticate(&credentials, from).await;
+        return Ok((who.unwrap_or_default(), by_password));
+    }
+    let attempt = async || match access.authenticate(&credentials, from).await {
+        Ok(who) => {
+            let checked = check_route_permissions(access, &who, route.access, params);
+            let is_outside = area != ApiArea::Applications && access.is_console_login_denied(&who);
+            let checked = match is_outside {
+                true => Err(AccessDenied::OnlyForApplications),
+                false => checked,
+            };
+            (who, checked)
+        }
+        Err(denied) => (Identity::Anonymous, Err(denied)),
+    };
+    let (mut who, mut checked) = attempt().await;
+    if let Err(denied) = checked
+        && Box::pin(access.catch_up_before_denial(&credentials, denied)).await
+    {
+        (who, checked) = attempt().await;
+    }
+    let Err(denied) = checked else {
+        return Ok((who, by_password));
+    };
+    let (user, reason) = access.explain_rejection(&who, &credentials, denied);
+    let refusable = describe_unauthorized_request(route, request, &user);
+    if is_observed {
+        access.unauthorized_requests.record_served(&refusable, reason);
+        return Ok((who, by_password));
+    }
+    if area == ApiArea::Applications {
+        access.unauthorized_requests.record_rejected(&refusable, reason);
+    }
+    // Report a missing administrator, because no user can log in before one exists. Applications get the usual Nacos
+    // error messages instead.
+    let is_early = denied == AccessDenied::NoUser
+        && area != ApiArea::Applications
+        && !access.user_directory().is_initialized();
+    let denied = if is_early {
+        AccessDenied::NoAdministrator
+    } else {
+        denied
+    };
+    Err(Box::new(denied_reply(route, request.uri.path(), denied)))
+}
+
+/// User and password from HTTP Basic authentication, for tools that support nothing else.
+fn basic_auth_credentials(request: &Request) -> Option<(String, String)> {
+    let value = request.headers.get(AUTHORIZATION)?.to_str().ok()?;
+    let (scheme, encoded) = value.split_once(' ')?;
+    let bytes = scheme
+        .eq_ignore_ascii_case("basic")
+        .then(|| STANDARD.decode(encoded.trim()))?;
+    let text = String::from_utf8(bytes.ok()?).ok()?;
+    let (user, password) = text.split_once(':')?;
+    Some((user.to_owned(), password.to_owned()))
+}
+
+/// The credentials of a request. A token may be in a parameter or in a header; user and password can replace it
+/// (nacos-protocol.md, "Authentication").
+fn request_credentials<'a>(
+    services: &Services,
+    request: &'a Request,
+    params: &'a Params<'_>,
+    basic: Option<&'a (String, String)>,
+) -> Credentials<'a> {
+    const BEARER: &str = "Bearer ";
+    let bearer = request
+        .headers
+        .get(AUTHORIZATION)
+        .and_then(|value| value.to_str().ok());
+    let bearer = bearer.map(|text| text.strip_prefix(BEARER).unwrap_or(text));
+    let token = params
+        .get("accessToken")
+        .or_else(|| request.header("accessToken"))
+        .or(bearer.filter(|_| basic.is_none()))
+        .or_else(|| cookie::session_token(services, request));
+    let identity = services.access.identity_header();
+    Credentials {
+        token: token.filter(|token| !token.is_empty()),
+        login: match basic {
+            Some((user, password)) => Credentials::user_and_password(Some(user), Some(password)),
+            None => Credentials::user_and_password(
+                params.get("username").or_else(|| request.header("username")),
+                params.get("password").or_else(|| request.header("password")),
+            ),
+        },
+        server_identity: identity.and_then(|name| request.header(name)),
+    }
+}
+
+/// The token of a request, whether or not its route needs one.
+pub(super) fn request_token<'a>(call: &'a Call<'_>) -> Option<&'a str> {
+    request_credentials(call.services, call.request, &call.params, None).token
+}
+
+/// The response to a client without permission. API v1 and v2 use the error page of Nacos 2; v3 uses
+/// `{code,message,data}` as in Nacos 3.2.
+pub(super) fn denied_reply(route: &Route, path: &str, denied: AccessDenied) -> Reply {
+    let status = match denied {
+        denied if denied.is_temporary() => StatusCode::SERVICE_UNAVAILABLE,
+        AccessDenied::TooManyFailures => StatusCode::TOO_MANY_REQUESTS,
+        _ => StatusCode::FORBIDDEN,
+    };
+    let mut reply = match route.dialect {
+        Dialect::V3 => {
+            let text = match denied {
+                AccessDenied::NoUser => {
+                    "Code: 401, Message: User not found! Please check user exist or password is right!."
+                        .to_owned()
+                }
+                denied => format!("Code: 403, Message: {denied}."),
+            };
+            let (code, message) = match denied {
+                denied if denied.is_temporary() => (30_000, "server error"),
+                _ => (10_001, "access denied"),
+            };
+            with_result_code(status, code, message, text)
+        }
+        Dialect::V1Config => reply::spring_error(status, JSON_UTF8, &denied.to_string(), path),
+        _ => reply::spring_error(status, JSON, &denied.to_string(), path),
+    };
+    if status != StatusCode::FORBIDDEN {
+        reply
+            .headers_mut()
+            .insert(RETRY_AFTER, HeaderValue::from_static("60"));
+    }
+    reply
+}
+
+fn describe_unauthorized_request<'a>(
+    route: &'static Route,
+    request: &'a Request,
+    user: &'a str,
+) -> UnauthorizedRequest<'a> {
+    UnauthorizedRequest {
+        from: trusted_client_ip(request),
+        client: request.header("user-agent").unwrap_or_default(),
+        application: request.application_name(),
+        user,
+        operation: (route.method.as_str(), route.path),
+    }
+}
+
+impl Call<'_> {
+    /// Checks the permission for a resource in a route of class [`RouteAccess::Checked`].
+    pub(super) fn check_permission(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
+        self.permissions().check_permission(resource, action)
+    }
+
+    /// The filter that limits a list to the resources that the client may see, in one namespace or in all.
+    pub(super) fn visibility_filter(
+        &self,
+        kind: Kind,
+        namespace: Option<&NamespaceId>,
+    ) -> Result<VisibilityFilter> {
+        self.permissions().visibility_filter(kind, namespace)
+    }
+
+    /// The client's permissions, for work that continues after the request.
+    pub(super) fn permissions(&self) -> CallerPermissions {
+        CallerPermissions::new(&self.services.access, self.caller())
+    }
+
+    /// The caller's identity, as passed to the service layer.
+    pub(super) fn caller(&self) -> Caller {
+        let access = &self.services.access;
+        let area = api_area(self.route).unwrap_or_default();
+        // `authorize_request` has already recorded anonymous clients and the denials of its own checks, so only the
+        // handler's checks remain to be recorded.
+        let is_recorded = area == ApiArea::Applications
+            && self.identity != Identity::Anonymous
+            && is_checked_by_handler(self)
+            && (access.is_recording_unauthorized_requests() || access.requires_auth(area));
+        let asked = is_recorded.then(|| RequestInfo {
+            client: self.request.header("user-agent").unwrap_or_default().to_owned(),
+            application: self.request.application_name().to_owned(),
+            method: self.route.method.as_str(),
+            request: self.route.path.to_owned(),
+        });
+        Caller {
+            sync_guard: None,
+            identity: self.identity.clone(),
+            address: Some(trusted_client_ip(self.request)),
+            ip: self.request.client_ip(),
+            area,
+            request_info: asked.map(Arc::new),
+            release_options: ReleaseOptions {
+                emergency: self.params.get("emergencyReason").unwrap_or_default().to_owned(),
+                ..ReleaseOptions::default()
+            },
+            queue_time: self.queue_time,
+            authorization: self.authorization.clone(),
+        }
+    }
+}
+
+/// The client address for access checks: the connection's remote address, or the address reported by a trusted proxy.
+/// Headers from other senders are ignored.
+pub(super) fn trusted_client_ip(request: &Request) -> IpAddr {
+    match request.proxying {
+        ProxyInfo::Forwarded(address) => address.to_canonical(),
+        ProxyInfo::Unchecked | ProxyInfo::Direct | ProxyInfo::Nat => request.peer.ip().to_canonical(),
+    }
+}

@@ -1,0 +1,83 @@
+//! Rejects naming requests early if an operator has restricted them, this node is still loading, or another node has
+//! forwarded them to the wrong node.
+
+use http::{Method, StatusCode};
+
+use crate::request::{Request, strip_context_path};
+use domain::model::ServiceKey;
+use engine::error::{Error, Result};
+use rnacos_service::Services;
+
+/// User agent of other nodes in Nacos. Nodes of this server do not use HTTP among themselves, but some tools imitate a
+/// Nacos node.
+const NACOS_SERVER_USER_AGENT: &str = "Nacos-Server";
+
+/// The status and message with which a naming request must be rejected, if an operator has restricted it or this node
+/// is still loading and cannot serve reads. Writes are accepted while loading, because the node learns of instances
+/// through registrations. `reads` comes from the route, because some reads use methods other than GET.
+pub(crate) fn naming_rejection(
+    services: &Services,
+    request: &Request,
+    reads: bool,
+) -> Option<(StatusCode, String)> {
+    let switches = services.naming.registry.switches();
+    let path = request.uri.path();
+    let turns_switches = request.method == Method::PUT && path.ends_with("/switches");
+    if turns_switches {
+        // Never reject a switch update, because an operator must be able to revert a switch that blocks all requests.
+        return None;
+    }
+    if !switches.limited_url_map.is_empty() {
+        let target = request
+            .uri
+            .path_and_query()
+            .map_or(path, |target| target.as_str());
+        let mut limited = switches.limited_url_map.iter();
+        // Routes are also served without the `/nacos` prefix.
+        let is_meant = |beginning: &str| {
+            target.starts_with(beginning) || target.starts_with(strip_context_path(beginning))
+        };
+        if let Some((_, status)) = limited.find(|(beginning, _)| is_meant(beginning)) {
+            let status = StatusCode::from_u16(*status).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
+            return Some((status, String::new()));
+        }
+    }
+    if has_nacos_server_user_agent(request) {
+        return None;
+    }
+    match switches.overridden_server_status {
+        Some(status) if status.allows_request(reads) => None,
+        Some(status) => {
+            let text = format!("server is {} now, please try again later!", status.as_str());
+            Some((StatusCode::SERVICE_UNAVAILABLE, text))
+        }
+        None if !reads => None,
+        // The handler of this route checks the readiness of the requested service itself.
+        None if path.ends_with("/ns/instance/list") => None,
+        None => {
+            let error = services.naming.registry.check_readable().err()?;
+            Some((StatusCode::SERVICE_UNAVAILABLE, error.to_string()))
+        }
+    }
+}
+
+fn has_nacos_server_user_agent(request: &Request) -> bool {
+    let agent = request.header("user-agent").or(request.header("client-version"));
+    agent.is_some_and(|agent| agent.starts_with(NACOS_SERVER_USER_AGENT))
+}
+
+/// Rejects a write that another node forwarded here although this node is not responsible for it. Forwarding it again
+/// could cause a loop.
+pub(super) fn check_no_forwarding_loop(
+    services: &Services,
+    request: &Request,
+    service: &ServiceKey,
+) -> Result<()> {
+    if has_nacos_server_user_agent(request) && !services.naming.registry.is_responsible_for_service(service) {
+        let from = request.peer.ip();
+        return Err(Error::Invalid(format!(
+            "receive invalid redirect request from peer {from}"
+        )));
+    }
+    Ok(())
+}

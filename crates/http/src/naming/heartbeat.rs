@@ -1,0 +1,199 @@
+//! PUT `/v1/ns/instance/beat`: keeps an instance alive (nacos-protocol.md, "Services over HTTP").
+
+use std::sync::Arc;
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use super::admission::check_no_forwarding_loop;
+use super::metadata;
+use super::params::{flag_with_aliases, instance_port, parse_number};
+use crate::form::Params;
+use crate::handler_output::HandlerOutput;
+use crate::reply::{self, JSON, Reply};
+use crate::routes::{Call, Route, route_table};
+use domain::model::Endpoint;
+use domain::naming::{Instance, Metadata};
+use engine::error::{Error, Result};
+use rnacos_service::Services;
+use rnacos_service::naming::NewInstance;
+
+#[rustfmt::skip]
+pub(super) static ROUTE_TABLE: &[Route] = route_table! {
+    Put "/v1/ns/instance/beat" NamingWrite Registry V1Naming handle_heartbeat;
+    Put "/v2/ns/instance/beat" NamingWrite Registry V2       handle_heartbeat;
+};
+
+/// Result code: the heartbeat was accepted.
+const HEARTBEAT_ACCEPTED_CODE: u32 = 10_200;
+/// Result code: the instance is unknown, and the client must register it.
+const UNKNOWN_INSTANCE_CODE: u32 = 20_404;
+
+/// Handles a full heartbeat, which includes the instance's details, or a light one, which does not. The response is the
+/// same in all API versions.
+fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
+    let (services, params) = (call.services, &call.params);
+    let service = call.service_key()?;
+    let (endpoint, full) = parse_heartbeat(params, services.naming.registry.metadata_length_max())?;
+    check_no_forwarding_loop(services, call.request, &service)?;
+    if flag_with_aliases(params, &["ephemeral"]) == Some(false) {
+        let interval_ms = services
+            .naming
+            .registry
+            .persistent_heartbeat(&service, &endpoint)?;
+        return Ok(HandlerOutput::Ready(heartbeat_reply(services, Some(interval_ms))));
+    }
+    let services = Arc::clone(services);
+    Ok(HandlerOutput::deferred(async move {
+        let interval_ms = services
+            .naming
+            .registry
+            .heartbeat(service, endpoint, full)
+            .await?;
+        Ok(heartbeat_reply(&services, interval_ms))
+    }))
+}
+
+/// Whether the request is a heartbeat of a registered instance.
+pub(crate) fn is_for_registered_instance(call: &Call<'_>) -> bool {
+    let registry = &call.services.naming.registry;
+    let named = call
+        .service_key()
+        .ok()
+        .zip(parse_heartbeat(&call.params, registry.metadata_length_max()).ok());
+    named
+        .is_some_and(|(service, (endpoint, _))| call.services.naming.health.has_instance(&service, &endpoint))
+}
+
+/// Builds the response. `interval_ms` is the heartbeat interval of a known instance.
+fn heartbeat_reply(services: &Services, interval_ms: Option<u64>) -> Reply {
+    let switches = services.naming.registry.switches();
+    let (interval_ms, code) = match interval_ms {
+        Some(interval_ms) => (interval_ms, HEARTBEAT_ACCEPTED_CODE),
+        None => (switches.client_beat_interval, UNKNOWN_INSTANCE_CODE),
+    };
+    let light = switches.light_beat_enabled;
+    let body = format!(r#"{{"clientBeatInterval":{interval_ms},"code":{code},"lightBeatEnabled":{light}}}"#);
+    reply::reply(http::StatusCode::OK, Some(JSON), body)
+}
+
+/// The instance in a request and, for a full heartbeat, its description.
+fn parse_heartbeat(params: &Params<'_>, metadata_max: usize) -> Result<(Endpoint, Option<Instance>)> {
+    let port = instance_port(params)?.unwrap_or(0);
+    let ip = params.get("ip").unwrap_or_default();
+    let cluster = params
+        .first_present(&["clusterName", "cluster"])
+        .unwrap_or_default();
+    let place = NewInstance {
+        ip: ip.into(),
+        port,
+        cluster: cluster.into(),
+        ..NewInstance::default()
+    };
+    match params.get("beat").filter(|beat| !beat.trim().is_empty()) {
+        None => Ok((place.endpoint()?, None)),
+        Some(beat) => {
+            let (endpoint, instance) = parse_full_heartbeat(beat, cluster)?.validate(metadata_max)?;
+            Ok((endpoint, Some(instance)))
+        }
+    }
+}
+
+/// Parses the description in a full heartbeat (`RsInfo`). Unknown fields are ignored.
+fn parse_full_heartbeat<'a>(beat: &str, cluster: &'a str) -> Result<NewInstance<'a>> {
+    let unreadable = || {
+        Error::Invalid(format!(
+            "beat must be a JSON object that describes an instance: {beat}"
+        ))
+    };
+    // The metadata is parsed separately, so that its values are preserved verbatim.
+    let mut raw: BTreeMap<String, &RawValue> = serde_json::from_str(beat).map_err(|_| unreadable())?;
+    let metadata = raw.remove("metadata").map(metadata::from_json);
+    let metadata = metadata.map_or(Some(Metadata::default()), |read| read);
+    let fields: serde_json::Map<String, Value> = serde_json::from_str(beat).map_err(|_| unreadable())?;
+    let text = |name: &str| fields.get(name).and_then(Value::as_str).unwrap_or_default();
+    let own_cluster = text("cluster");
+    let port = match fields.get("port") {
+        None | Some(Value::Null) => 0,
+        Some(Value::String(text)) => parse_number(text)?,
+        Some(port) => port
+            .as_u64()
+            .and_then(|port| u16::try_from(port).ok())
+            .ok_or_else(unreadable)?,
+    };
+    let weight = match fields.get("weight") {
+        None | Some(Value::Null) => None,
+        Some(Value::String(text)) => Some(parse_number(text)?),
+        Some(weight) => Some(weight.as_f64().ok_or_else(unreadable)?),
+    };
+    Ok(NewInstance {
+        ip: text("ip").to_owned().into(),
+        port,
+        cluster: if own_cluster.trim().is_empty() {
+            cluster.into()
+        } else {
+            own_cluster.to_owned().into()
+        },
+        weight,
+        enabled: None,
+        metadata: metadata.ok_or_else(unreadable)?,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse_heartbeat_query(query: &str) -> Result<(Endpoint, Option<Instance>)> {
+        parse_heartbeat(&Params::parse(query.as_bytes(), b"").expect("parameters"), 1_024)
+    }
+
+    #[test]
+    fn light_heartbeat_identifies_instance() {
+        let (endpoint, full) = parse_heartbeat_query("ip=10.0.0.1&port=80&beat=").unwrap();
+        assert_eq!((endpoint, full), (Endpoint::new("10.0.0.1", 80, ""), None));
+        assert_eq!(
+            parse_heartbeat_query("port=80"),
+            Err(Error::Missing { name: "ip", kind: "" })
+        );
+        assert!(matches!(
+            parse_heartbeat_query("ip=a&port=-1"),
+            Err(Error::Illegal(_))
+        ));
+    }
+
+    #[test]
+    fn full_heartbeat_needs_no_other_parameters() {
+        let json =
+            r#"{"ip":"10.0.0.2","port":81,"cluster":"c","weight":2,"metadata":{"a":"b"},"rt":1.5,"ak":null}"#;
+        let (endpoint, full) = parse_heartbeat_query(&format!("ip=10.0.0.1&port=80&beat={json}")).unwrap();
+        assert_eq!(endpoint, Endpoint::new("10.0.0.2", 81, "c"));
+        let full = full.unwrap();
+        assert_eq!((full.weight, full.metadata.get("a")), (2.0, Some("b")));
+        let (endpoint, _) =
+            parse_heartbeat_query(r#"clusterName=d&beat={"ip":"10.0.0.2","port":"81"}"#).unwrap();
+        assert_eq!(endpoint, Endpoint::new("10.0.0.2", 81, "d"));
+    }
+
+    #[test]
+    fn malformed_heartbeats_are_rejected() {
+        for beat in [
+            "{nope",
+            "[]",
+            "1",
+            r#"{"port":80}"#,
+            r#"{"ip":"a","port":70000}"#,
+            r#"{"ip":"a","port":-1}"#,
+            r#"{"ip":"a","port":[]}"#,
+            r#"{"ip":"a","weight":{}}"#,
+            r#"{"ip":"a","weight":20000}"#,
+            r#"{"ip":"a","metadata":[]}"#,
+            r#"{"ip":"a b"}"#,
+            r#"{"ip":"a","cluster":"x,y"}"#,
+        ] {
+            assert!(parse_heartbeat_query(&format!("beat={beat}")).is_err(), "{beat}");
+        }
+    }
+}

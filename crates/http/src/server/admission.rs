@@ -1,0 +1,111 @@
+//! Runs admission control before a handler, while the node is under pressure or has limits configured.
+
+use std::time::Duration;
+
+use http::header::{CONNECTION, HeaderValue};
+
+use crate::dialect::error_reply;
+use crate::guard;
+use crate::naming::heartbeat;
+use crate::reply::Reply;
+use crate::routes::{Call, Route, RouteAccess, Verb};
+use rnacos_service::access::Identity;
+use rnacos_service::clients::admission::{Client, ConnectionSlot, ExemptRequest, PendingRequest, Request};
+use rnacos_service::clients::request_stats::ClientCounterKey;
+
+/// Waits until a request is admitted, and returns the time spent waiting.
+///
+/// # Errors
+/// The response that rejects the request.
+pub(super) async fn wait_for_admission(
+    call: &Call<'_>,
+    slot: &ConnectionSlot,
+    counter_key: ClientCounterKey,
+) -> Result<Duration, Box<Reply>> {
+    let (access, admission) = (&call.services.access, &call.services.clients.admission);
+    let exemption = classify_exempt_request(call).filter(|exemption| admission.try_exempt(slot, *exemption));
+    let client = admission_client_key(call.request);
+    let who = match &call.identity {
+        Identity::Anonymous => {
+            access
+                .token_identity(guard::request_token(call), client.address)
+                .await
+        }
+        who => who.clone(),
+    };
+    // Login routes are treated like administrator requests, so that administrators cannot lock themselves out. Failed
+    // logins have a separate limit.
+    let is_administrator = access.is_administrator(&who) || is_login(call.route);
+    if exemption.is_none()
+        && !is_administrator
+        && let Err(error) = admission.check_connection_limit(slot, || counter_key)
+    {
+        let mut reply = error_reply(call.route.dialect, &error);
+        reply
+            .headers_mut()
+            .insert(CONNECTION, HeaderValue::from_static("close"));
+        return Err(Box::new(reply));
+    }
+    let arrival = PendingRequest {
+        request: Request {
+            client,
+            user: who.name(),
+            is_administrator,
+            is_write: is_write(call.route),
+        },
+        exemption,
+        bytes: call.request.body.len(),
+        counter_key,
+    };
+    // The permit need not be held: an HTTP/1 connection has one request at a time, so no other request waits for it.
+    let turn = admission.admit(slot, &arrival).await;
+    turn.map(|turn| turn.queue_time)
+        .map_err(|error| Box::new(error_reply(call.route.dialect, &error)))
+}
+
+/// Identifies the client that admission control charges a request to.
+pub(super) fn admission_client_key(request: &crate::request::Request) -> Client {
+    Client {
+        address: guard::trusted_client_ip(request),
+        connection: None,
+    }
+}
+
+/// True for routes that write.
+pub(super) fn is_write(route: &Route) -> bool {
+    route.method != Verb::Get && route.access != RouteAccess::Open && route.path != "/v1/cs/configs/listener"
+}
+
+/// True for the routes that a user needs in order to log in: the console's files, its session, and the login routes.
+fn is_login(route: &Route) -> bool {
+    if route.access != RouteAccess::Open {
+        return false;
+    }
+    let is_page = matches!(route.path, "/" | "/index.html" | "/rnacos") || route.path.contains("/assets/");
+    let ends = ["/login", "/oidc/callback", "/session", "/server/state"];
+    is_page || ends.iter().any(|end| route.path.ends_with(end))
+}
+
+fn classify_exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {
+    let Route {
+        method, path, access, ..
+    } = *call.route;
+    let is_probe = ["health", "liveness", "readiness", "metrics", "prometheus"];
+    // The limits route is exempt too: without authentication there is no administrator, and a client rate limit must
+    // still be removable.
+    if (access == RouteAccess::Open && is_probe.iter().any(|part| path.contains(part)))
+        || path.ends_with("/rnacos/limits")
+    {
+        return Some(ExemptRequest::Probe);
+    }
+    let is_upkeep = match method {
+        Verb::Delete => path.ends_with("/ns/instance") || path.ends_with("/mcp/endpoints"),
+        Verb::Put if path.ends_with("/instance/beat") => heartbeat::is_for_registered_instance(call),
+        Verb::Put => path.ends_with("/endpoints/heartbeat"),
+        Verb::Post if path == "/v3/client/ns/instance" => {
+            call.params.flag("heartBeat") == Ok(Some(true)) && heartbeat::is_for_registered_instance(call)
+        }
+        Verb::Post | Verb::Get | Verb::Patch => false,
+    };
+    is_upkeep.then_some(ExemptRequest::Lifecycle)
+}

@@ -1,0 +1,59 @@
+//! The table of all routes. Documentation, access control and metrics are based on it.
+
+use std::sync::LazyLock;
+
+use super::routes::Route;
+use super::{access, ai, cluster, config, console, namespace, naming};
+
+/// All routes, sorted by path. They are defined next to their handlers.
+pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
+    let topics = [
+        config::ROUTE_TABLE,
+        naming::ROUTE_TABLE,
+        namespace::ROUTE_TABLE,
+        cluster::ROUTE_TABLE,
+        access::ROUTE_TABLE,
+        ai::ROUTE_TABLE,
+        console::ROUTE_TABLE,
+    ];
+    let mut routes = topics.concat().concat();
+    routes.sort_by_key(|route| (route.path, route.method as usize));
+    routes
+});
+
+/// The OpenAPI descriptions of the routes that Nacos does not have.
+pub fn operations() -> impl Iterator<Item = &'static super::openapi::Operation> {
+    [
+        access::openapi::OPERATIONS,
+        config::openapi::OPERATIONS,
+        console::openapi::OPERATIONS,
+    ]
+    .into_iter()
+    .flatten()
+}
+
+/// GET routes that also accept any other method, as in the Java server. Some probes and scripts call them with POST.
+pub static ANY_METHOD_PATHS: &[&str] = &[
+    "/v1/ns/catalog/instances",
+    "/v1/ns/health/server",
+    "/v1/ns/instance/statuses",
+    "/v1/ns/operator/push/state",
+    "/v1/ns/ops/push/state",
+    "/v1/ns/service/names",
+    "/v2/ns/catalog/instances",
+    "/v2/ns/instance/statuses/{key}",
+];
+
+/// The table of routes in Markdown, for docs/reference/routes.md.
+pub fn routes_markdown() -> String {
+    let mut text = String::from("| Method | Path below `/nacos` | Access |\n|---|---|---|\n");
+    for route in ROUTES.iter() {
+        text.push_str(&format!(
+            "| {} | `{}` | {:?} |\n",
+            route.method.as_str(),
+            route.path,
+            route.access
+        ));
+    }
+    text
+}

@@ -1,0 +1,400 @@
+//! Access control: logins, tokens and permissions.
+//!
+//! Three areas can be protected separately (docs/guides/users-and-permissions.md): applications, administration, and
+//! access control itself. An adapter collects [`Credentials`], turns them into an [`Identity`], and checks the
+//! permission for each resource that a request uses. Users, roles and permissions are part of the replicated state, so
+//! every node decides by itself.
+
+pub mod accounts;
+pub mod api_tokens;
+pub mod audit;
+pub mod bugs;
+pub mod cluster_wide;
+pub mod connection_credentials;
+pub mod effective_permissions;
+pub mod external_accounts;
+mod local_commands;
+mod local_tokens;
+mod login_limiter;
+pub mod logins;
+mod passwords;
+pub mod permission_recheck;
+mod permissions;
+pub mod secrets;
+pub mod sso;
+pub(super) mod tokens;
+pub mod unauthorized_requests;
+pub mod user_list;
+pub mod users;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub use crate::base::caller::{ApiArea, Identity};
+use crate::base::caller::{Authorization, LoginRequirement};
+use crate::base::dependencies::SharedDependencies;
+use crate::base::log::ReplicatedLog;
+use crate::base::read_index::ReadIndexBatcher;
+use accounts::Accounts;
+pub use domain::access::AccessDenied;
+use domain::access::{
+    ADMINISTRATOR_ROLE, Action, Directory, Kind, Resource, TokenError, TokenHash, VisibilityFilter,
+    constant_time_eq,
+};
+use domain::state::{Feature, Reader};
+use engine::clock;
+use engine::settings::{self, Guarded};
+use login_limiter::LoginFailureLimiter;
+use logins::LoginHistory;
+use passwords::PasswordVerifier;
+pub use permissions::CallerPermissions;
+pub use sso::{CallbackParams, LOGIN_COOKIE_TTL_S};
+use tokens::TokenCache;
+use unauthorized_requests::UnauthorizedRequestLog;
+
+/// Timeout for catching up with the leader before a request is denied. Without a leader, this node decides from its
+/// local state.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// Access control of a node.
+#[derive(Debug)]
+pub struct Access {
+    /// Manages users, roles, permissions and API tokens.
+    pub accounts: Accounts,
+    log: ReplicatedLog,
+    state: Arc<Reader>,
+    /// Batches the ReadIndex requests with which this node catches up before it denies a request.
+    read_index: ReadIndexBatcher,
+    settings: settings::Access,
+    tokens: TokenCache,
+    passwords: PasswordVerifier,
+    failures: LoginFailureLimiter,
+    /// Log of requests that were rejected, or would be if authentication were required.
+    pub unauthorized_requests: UnauthorizedRequestLog,
+    logins: LoginHistory,
+    /// Tokens for CLI commands that run on this node's machine.
+    local_tokens: local_tokens::LocalTokens,
+    /// Authenticates external accounts.
+    external_auth: external_accounts::ExternalAuthenticator,
+}
+
+/// The unverified credentials that a client sends.
+#[derive(Clone, Copy, Default)]
+pub struct Credentials<'a> {
+    /// A token from a login, or an API token.
+    pub token: Option<&'a str>,
+    /// User and password, in place of a token.
+    pub login: Option<(&'a str, &'a str)>,
+    /// Value of the header named by `RNACOS_SERVER_IDENTITY_KEY`.
+    pub server_identity: Option<&'a str>,
+}
+
+/// The authentication or permission that a request requires.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AccessRequirement<'a> {
+    /// No authentication is required.
+    Nothing,
+    /// Any authenticated user is allowed.
+    Login,
+    /// Permission for an action on a resource.
+    Resource(Resource<'a>, Action),
+    /// Permission to read at least one resource of a kind in a namespace and, optionally, a group. Results are filtered
+    /// to what the client may read.
+    AnyOf(Kind, &'a str, Option<&'a str>),
+    /// The administrator role is required.
+    Administrator,
+}
+
+impl Access {
+    /// Creates the access control service.
+    pub fn new(
+        shared: &SharedDependencies,
+        settings: settings::Access,
+        external_auth: external_accounts::ExternalAuthenticator,
+    ) -> Access {
+        Access {
+            accounts: Accounts::new(shared, &settings),
+            log: shared.log.clone(),
+            state: Arc::clone(&shared.state),
+            read_index: ReadIndexBatcher::default(),
+            tokens: TokenCache::default(),
+            passwords: PasswordVerifier::new(),
+            failures: LoginFailureLimiter::new(settings.failures_per_minute),
+            unauthorized_requests: UnauthorizedRequestLog::default(),
+            logins: LoginHistory::default(),
+            local_tokens: local_tokens::LocalTokens::default(),
+            external_auth,
+            settings,
+        }
+    }
+
+    /// Whether requests to this API area require authentication.
+    pub fn requires_auth(&self, area: ApiArea) -> bool {
+        match self.login_requirement(area) {
+            LoginRequirement::Never => false,
+            LoginRequirement::Always => true,
+            requirement => requirement.is_required(&self.state.access_directory()),
+        }
+    }
+
+    fn login_requirement(&self, area: ApiArea) -> LoginRequirement {
+        match area {
+            ApiArea::Applications => match self.settings.applications {
+                Some(Guarded::Always) => LoginRequirement::Always,
+                Some(_) => LoginRequirement::Never,
+                None => LoginRequirement::BySwitch,
+            },
+            ApiArea::Administration => match self.settings.administration {
+                Guarded::Never => LoginRequirement::Never,
+                // A password in the settings enables authentication, even before the administrator is created.
+                Guarded::FromFirstAdministrator if self.settings.first_administrator.is_none() => {
+                    LoginRequirement::WithAdministrator
+                }
+                Guarded::Always | Guarded::FromFirstAdministrator => LoginRequirement::Always,
+            },
+            ApiArea::Access if self.settings.access => LoginRequirement::Always,
+            ApiArea::Access => LoginRequirement::Never,
+        }
+    }
+
+    /// Runs the access check of a request that may write. `check` also returns whether the request uses a
+    /// password instead of a token. The returned authorization identifies the access control data that the
+    /// check used, for [`Caller::authorization`].
+    ///
+    /// [`Caller::authorization`]: crate::Caller::authorization
+    pub async fn authorize_write<Refusal, Check>(
+        &self,
+        area: ApiArea,
+        check: impl Fn() -> Check,
+    ) -> Result<(Identity, Option<Authorization>), Refusal>
+    where
+        Check: Future<Output = Result<(Identity, bool), Refusal>>,
+    {
+        let requirement = self.login_requirement(area);
+        loop {
+            let directory = self.state.access_directory();
+            let (who, by_password) = check().await?;
+            if requirement == LoginRequirement::Never {
+                return Ok((who, None));
+            }
+            // The check reads the access control data several times. If the data changed in between, the check may have
+            // seen different revisions and must be repeated.
+            if directory.revision() == self.state.access_revision() {
+                return Ok((
+                    who,
+                    Some(Authorization {
+                        directory,
+                        requirement,
+                        by_password,
+                    }),
+                ));
+            }
+        }
+    }
+
+    /// Returns the authentication mode for applications: the setting of this node or, if that is unset, the
+    /// cluster-wide switch.
+    fn application_auth_mode(&self) -> Guarded {
+        match self.settings.applications {
+            Some(guarded) => guarded,
+            None if self.state.access_directory().requires_authentication() => Guarded::Always,
+            None => Guarded::FromFirstAdministrator,
+        }
+    }
+
+    /// True while a console must ask the user to create the first administrator.
+    pub fn needs_first_administrator(&self) -> bool {
+        self.requires_auth(ApiArea::Access) && !self.state.access_directory().is_initialized()
+    }
+
+    /// Authenticates a client. Missing credentials yield [`Identity::Anonymous`]; invalid ones are an error.
+    ///
+    /// # Errors
+    /// The credentials are invalid.
+    pub async fn authenticate(
+        &self,
+        credentials: &Credentials<'_>,
+        from: IpAddr,
+    ) -> Result<Identity, AccessDenied> {
+        if self.has_server_identity(credentials) {
+            return Ok(Identity::Server);
+        }
+        if let Some(token) = credentials.token {
+            if self.local_tokens.is_valid(token) {
+                return Ok(Identity::LocalCli);
+            }
+            return match TokenHash::from_token(token) {
+                Some(hash) => self.api_token_identity(&hash),
+                None => match self.token_user(token) {
+                    Ok(user) => Ok(Identity::User(user)),
+                    Err(denied @ AccessDenied::Token(_)) => Box::pin(self.authenticate_provider_token(token))
+                        .await
+                        .unwrap_or(Err(denied)),
+                    Err(denied) => Err(denied),
+                },
+            };
+        }
+        match credentials.login {
+            // Boxed to keep the future small, because most requests have a token or no credentials.
+            Some((user, password)) => Box::pin(self.check_password(user, password, from))
+                .await
+                .map(Identity::User),
+            None => Ok(Identity::Anonymous),
+        }
+    }
+
+    /// The identity that a token represents, whether or not logins are required. [`Identity::Anonymous`] if the token
+    /// is invalid.
+    pub async fn token_identity(&self, token: Option<&str>, from: IpAddr) -> Identity {
+        let credentials = Credentials {
+            token,
+            ..Credentials::default()
+        };
+        self.authenticate(&credentials, from).await.unwrap_or_default()
+    }
+
+    /// True for administrators, and for CLI commands that run on this node's machine.
+    pub fn is_administrator(&self, who: &Identity) -> bool {
+        *who != Identity::Anonymous
+            && self
+                .check_permission(who, &AccessRequirement::Administrator)
+                .is_ok()
+    }
+
+    /// Checks that a client has the permission that a request requires.
+    ///
+    /// # Errors
+    /// The client is not logged in, or has no permission.
+    pub fn check_permission(
+        &self,
+        who: &Identity,
+        needs: &AccessRequirement<'_>,
+    ) -> Result<(), AccessDenied> {
+        self.check_permission_in_user_directory(|| self.state.access_directory(), who, needs)
+    }
+
+    fn check_permission_in_user_directory(
+        &self,
+        directory: impl FnOnce() -> Arc<Directory>,
+        who: &Identity,
+        needs: &AccessRequirement<'_>,
+    ) -> Result<(), AccessDenied> {
+        match (needs, who) {
+            (AccessRequirement::Nothing, _)
+            | (_, Identity::Server | Identity::LocalCli | Identity::RegistrySync) => {
+                return Ok(());
+            }
+            (_, Identity::Anonymous) => return Err(self.unauthenticated_error()),
+            (AccessRequirement::Login, _) => return Ok(()),
+            (_, Identity::User(_) | Identity::Token(_) | Identity::OidcClient(_)) => {}
+        }
+        let directory = directory();
+        let mut roles = who.roles(&directory);
+        let allowed = match needs {
+            AccessRequirement::Resource(resource, action) => {
+                directory.permits_action(roles, resource, *action)
+            }
+            AccessRequirement::AnyOf(kind, namespace, group) => {
+                let visible = directory.visibility_filter(roles, *kind, Some(namespace));
+                visible.is_some_and(|visible| group.is_none_or(|group| visible.allows_any_in_group(group)))
+            }
+            _ => roles.any(|role| role == ADMINISTRATOR_ROLE),
+        };
+        if allowed {
+            Ok(())
+        } else {
+            Err(AccessDenied::NotAllowed)
+        }
+    }
+
+    /// Returns a filter for the resources that a client may list, in one namespace or in all. Fails if the client may
+    /// read nothing.
+    ///
+    /// # Errors
+    /// Same as [`Access::check_permission`].
+    pub fn visibility_filter(
+        &self,
+        who: &Identity,
+        kind: Kind,
+        namespace: Option<&str>,
+    ) -> Result<VisibilityFilter, AccessDenied> {
+        if *who == Identity::Anonymous {
+            return Err(self.unauthenticated_error());
+        }
+        let directory = self.state.access_directory();
+        directory
+            .visibility_filter(who.roles(&directory), kind, namespace)
+            .ok_or(AccessDenied::NotAllowed)
+    }
+
+    /// Catches up with the leader before a client is rejected. The user, password or permission may have just
+    /// been changed through another node. All waiting requests share one ReadIndex. Returns whether the check
+    /// must be repeated.
+    pub async fn catch_up_before_denial(&self, credentials: &Credentials<'_>, denied: AccessDenied) -> bool {
+        let may_change = match denied {
+            AccessDenied::NotAllowed
+            | AccessDenied::NoSecretReadPermission
+            | AccessDenied::NoSecretWritePermission
+            | AccessDenied::OnlyForApplications => true,
+            // Password checks catch up with the leader by themselves, so they are not repeated.
+            AccessDenied::NoUser | AccessDenied::Token(TokenError::Expired) => credentials.token.is_some(),
+            AccessDenied::NoAdministrator => true,
+            AccessDenied::NotLoggedIn
+            | AccessDenied::Token(_)
+            | AccessDenied::TooManyFailures
+            | AccessDenied::Locked
+            | AccessDenied::NameTaken
+            | AccessDenied::ProviderUnavailable
+            | AccessDenied::NotStored
+            | AccessDenied::Starting => false,
+        };
+        may_change && self.catch_up().await
+    }
+
+    /// Waits until this node has applied every write that was acknowledged before this call. Returns false if there is
+    /// no leader.
+    async fn catch_up(&self) -> bool {
+        let round = |ends| self.log.consensus().read_index(ends);
+        let deadline = clock::now() + CATCH_UP_TIMEOUT;
+        let caught_up = self
+            .read_index
+            .wait_for_read_index(self.read_index.read_point(), deadline, round);
+        caught_up.await.is_ok()
+    }
+
+    fn has_server_identity(&self, credentials: &Credentials<'_>) -> bool {
+        let given = credentials.server_identity;
+        let known = self.settings.server_identity.as_ref();
+        known
+            .zip(given)
+            .is_some_and(|((_, value), given)| value.forms().any(|value| constant_time_eq(value, given)))
+    }
+
+    /// Name of the header that carries the Nacos server identity (`RNACOS_SERVER_IDENTITY_KEY`).
+    pub fn identity_header(&self) -> Option<&str> {
+        self.settings
+            .server_identity
+            .as_ref()
+            .map(|(header, _)| header.as_str())
+    }
+
+    /// The error for an unauthenticated client.
+    fn unauthenticated_error(&self) -> AccessDenied {
+        let is_awaited =
+            self.settings.first_administrator.is_some() && !self.state.access_directory().is_initialized();
+        if is_awaited
+            || !self.state.has_feature(Feature::AccessControl)
+                && !self.state.access_directory().is_initialized()
+        {
+            AccessDenied::Starting
+        } else {
+            AccessDenied::NoUser
+        }
+    }
+
+    /// An immutable snapshot of the current users, roles and permissions.
+    pub fn user_directory(&self) -> Arc<Directory> {
+        self.state.access_directory()
+    }
+}

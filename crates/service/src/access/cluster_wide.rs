@@ -1,0 +1,135 @@
+//! Aggregates the login history and the unauthorized request log that each node keeps for its own clients, and
+//! propagates logouts to all nodes.
+
+use std::time::Duration;
+
+use serde::Serialize;
+
+use super::Access;
+use super::logins::{self, LoginRecord};
+use super::unauthorized_requests::{UnauthorizedRequestSummary, sort_newest_and_truncate};
+use crate::peer_queries::{PeerQuerier, PeerQuery};
+
+/// Interval at which a node polls its peers for logouts, in case it missed any during a restart or partition.
+const LOGOUT_POLL_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Initial polling interval, used until a peer responds, such as after startup.
+const INITIAL_LOGOUT_POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Requests that would be rejected if logins were required, as recorded on all nodes in the last 24 hours.
+#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClusterUnauthorizedRequests {
+    /// Whether unauthorized requests are being recorded. False if there is no administrator yet or the settings do not
+    /// require recording.
+    pub observing: bool,
+    /// IDs of members that did not respond.
+    pub silent: Vec<u64>,
+    /// Unauthorized requests, newest first, limited to the number that a page can show.
+    pub requests: Vec<UnauthorizedRequestSummary>,
+}
+
+/// Logins on all nodes since each node started.
+#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClusterLogins {
+    /// IDs of members that did not respond.
+    pub silent: Vec<u64>,
+    /// Logins, newest first, limited to the number that a page can show.
+    pub logins: Vec<LoginRecord>,
+}
+
+/// Access control operations that query the other nodes.
+#[derive(Clone, Copy, Debug)]
+pub struct ClusterAccess<'a> {
+    pub(super) access: &'a Access,
+    pub(super) peers: &'a PeerQuerier,
+}
+
+impl Access {
+    /// Returns a handle for access control operations that also query the other nodes.
+    pub fn cluster_wide<'a>(&'a self, peers: &'a PeerQuerier) -> ClusterAccess<'a> {
+        ClusterAccess { access: self, peers }
+    }
+}
+
+impl ClusterAccess<'_> {
+    /// Requests on all nodes that would be rejected if logins were required.
+    pub async fn cluster_unauthorized_requests(&self) -> ClusterUnauthorizedRequests {
+        let (mut requests, mut silent) = (self.access.unauthorized_requests.recent_summaries(), Vec::new());
+        for (member, seen) in self
+            .peers
+            .query::<Vec<UnauthorizedRequestSummary>>(&PeerQuery::Observed {})
+            .await
+        {
+            match seen {
+                Some(seen) => requests.extend(seen),
+                None => silent.push(member.id.0),
+            }
+        }
+        sort_newest_and_truncate(&mut requests);
+        let directory = self.access.user_directory();
+        for request in &mut requests {
+            if let Some(source) = directory.login_source(&request.user) {
+                request.source = source.to_string();
+            }
+        }
+        ClusterUnauthorizedRequests {
+            observing: self.access.is_recording_unauthorized_requests(),
+            silent,
+            requests,
+        }
+    }
+
+    /// Logs out a console session. No reachable node renews its tokens afterwards.
+    pub async fn log_out(&self, token: &str) {
+        let Some(login) = self.access.console_session(token) else {
+            return;
+        };
+        self.access.record_logouts(&[login]);
+        self.peers
+            .broadcast(&PeerQuery::EndLogins { logins: vec![login] })
+            .await;
+    }
+
+    /// Periodically fetches the logouts that other nodes have handled. Never returns.
+    ///
+    /// # Cancel safety
+    /// Nothing is lost if the future is dropped.
+    pub async fn poll_logouts(&self) {
+        let mut pause = INITIAL_LOGOUT_POLL_INTERVAL;
+        loop {
+            let known = self
+                .peers
+                .query_connected::<Vec<(u64, u64)>>(&PeerQuery::EndedLogins {})
+                .await;
+            pause = if known.is_empty() {
+                // Back off: no peer responded, possibly because older versions reject this query.
+                (2 * pause).min(LOGOUT_POLL_INTERVAL)
+            } else {
+                LOGOUT_POLL_INTERVAL
+            };
+            for logins in known {
+                self.access.record_logouts(&logins);
+            }
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Successful and failed logins on all nodes.
+    pub async fn cluster_logins(&self) -> ClusterLogins {
+        let here = self.peers.own_id();
+        let of_node =
+            |node: u64, rows: Vec<LoginRecord>| rows.into_iter().map(move |row| LoginRecord { node, ..row });
+        let mut all: Vec<_> = of_node(here, self.access.logins()).collect();
+        let mut silent = Vec::new();
+        for (member, rows) in self.peers.query::<Vec<LoginRecord>>(&PeerQuery::Logins {}).await {
+            match rows {
+                Some(rows) => all.extend(of_node(member.id.0, rows)),
+                None => silent.push(member.id.0),
+            }
+        }
+        logins::sort_newest_and_truncate(&mut all);
+        ClusterLogins { silent, logins: all }
+    }
+}

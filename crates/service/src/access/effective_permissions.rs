@@ -1,0 +1,90 @@
+//! Shows what a user may do, and which permission allows it.
+
+use serde::Serialize;
+
+use super::{Access, Identity};
+use domain::access::{Action, Resource};
+
+/// Permissions of a user.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct EffectivePermissions {
+    /// Name of the user.
+    pub username: String,
+    /// True if the user exists.
+    pub exists: bool,
+    /// True if the user may do everything.
+    pub is_administrator: bool,
+    /// Roles of the user.
+    pub roles: Vec<String>,
+    /// The permissions of these roles.
+    pub permissions: Vec<PermissionRule>,
+    /// The access decision for the resource in the request, if the request names one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub decision: Option<AccessDecision>,
+}
+
+/// A permission of a role.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "PermissionRule")]
+pub struct PermissionRule {
+    /// The role that has the permission.
+    pub role: String,
+    /// The resource, with `*` as a wildcard.
+    pub resource: String,
+    /// `r`, `w` or `rw`; an administrator's permission covers everything.
+    pub action: String,
+}
+
+/// Whether a resource may be read and written.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, schemars::JsonSchema)]
+pub struct AccessDecision {
+    /// The resource that was checked.
+    pub resource: String,
+    /// The permission that allows reading; `None` if it is not allowed.
+    pub read: Option<PermissionRule>,
+    /// The permission that allows writing; `None` if it is not allowed.
+    pub write: Option<PermissionRule>,
+}
+
+impl Access {
+    /// The permissions of a client's roles.
+    pub fn permission_rules(&self, who: &Identity) -> Vec<PermissionRule> {
+        let directory = self.user_directory();
+        let roles: Vec<&str> = who.roles(&directory).collect();
+        let of_roles = directory.permissions().filter(|(role, ..)| roles.contains(role));
+        let rules = of_roles.map(|(role, resource, actions)| PermissionRule {
+            role: role.to_owned(),
+            resource: resource.to_owned(),
+            action: actions.as_str().to_owned(),
+        });
+        rules.collect()
+    }
+
+    /// Permissions of a user, and whether they allow access to `resource`.
+    pub fn effective_permissions(&self, user: &str, resource: Option<&Resource<'_>>) -> EffectivePermissions {
+        let directory = self.user_directory();
+        let identity = Identity::User(user.into());
+        let roles: Vec<String> = directory.user_roles(user).map(str::to_owned).collect();
+        let by = |resource: &Resource<'_>, action, name: &str| {
+            let found = directory.find_permitting_role(identity.roles(&directory), resource, action);
+            found.map(|(role, resource)| PermissionRule {
+                role: role.to_owned(),
+                resource: resource.to_owned(),
+                action: name.to_owned(),
+            })
+        };
+        EffectivePermissions {
+            username: user.to_owned(),
+            exists: directory.user(user).is_some(),
+            is_administrator: directory.is_administrator(user),
+            permissions: self.permission_rules(&identity),
+            decision: resource.map(|resource| AccessDecision {
+                resource: resource.to_string(),
+                read: by(resource, Action::Read, "r"),
+                write: by(resource, Action::Write, "w"),
+            }),
+            roles,
+        }
+    }
+}

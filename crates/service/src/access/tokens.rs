@@ -1,0 +1,282 @@
+//! Signs login tokens and caches verified ones.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+
+use super::{Access, AccessDenied};
+use domain::access::{
+    Claims, ConsoleSessionClaims, Directory, RevokedSessions, TokenError, TokenKeys, TokenSecrets,
+};
+use engine::clock;
+
+/// Placeholder token returned while applications need no authentication (nacos-protocol.md, "Authentication"). Some
+/// SDKs do not start without a token. It grants no access.
+pub(super) const PLACEHOLDER_TOKEN: &str = "AUTH_DISABLED";
+
+/// Maximum token lifetime for users with an external account, in seconds.
+const EXTERNAL_TOKEN_TTL_MAX_S: u32 = 24 * 3_600;
+
+/// Maximum number of cached tokens. The cache is cleared when this is exceeded.
+const CACHED_TOKENS_MAX: usize = 65_536;
+
+/// Verified tokens, and the keys that verify them.
+#[derive(Debug, Default)]
+pub(super) struct TokenCache {
+    verified: RwLock<HashMap<Box<str>, VerifiedToken>>,
+    cached_keys: RwLock<Option<CachedTokenKeys>>,
+    /// Console sessions that were logged out.
+    revoked_sessions: Mutex<RevokedSessions>,
+}
+
+/// Cached token signing keys, and the secrets in the replicated state from which they were derived.
+#[derive(Clone, Debug)]
+struct CachedTokenKeys {
+    secret: Option<Arc<str>>,
+    secrets: Arc<TokenSecrets>,
+    keys: Arc<TokenKeys>,
+}
+
+impl CachedTokenKeys {
+    fn is_derived_from(&self, directory: &Directory) -> bool {
+        let same = match (&self.secret, directory.generated_signing_secret()) {
+            (Some(one), Some(other)) => Arc::ptr_eq(one, other),
+            (one, other) => one.is_none() && other.is_none(),
+        };
+        same && Arc::ptr_eq(&self.secrets, directory.secrets())
+    }
+}
+
+#[derive(Clone, Debug)]
+struct VerifiedToken {
+    user: Arc<str>,
+    expires_s: u64,
+    created: u64,
+    issued: u64,
+}
+
+impl Access {
+    /// The user to whom a token was issued.
+    pub(super) fn token_user(&self, token: &str) -> Result<Arc<str>, AccessDenied> {
+        if token == PLACEHOLDER_TOKEN {
+            let has_begun = self.user_directory().is_initialized();
+            return Err(if has_begun {
+                AccessDenied::NotLoggedIn
+            } else {
+                AccessDenied::NoAdministrator
+            });
+        }
+        let now_s = now_s();
+        // This call also clears the token cache if the signing keys have changed.
+        let keys = self.current_token_keys();
+        let known = self
+            .tokens
+            .verified
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            .get(token)
+            .cloned();
+        let checked = match known {
+            Some(checked) => checked,
+            None => self.check_token(token, &keys.ok_or(AccessDenied::Starting)?, now_s)?,
+        };
+        if checked.expires_s <= now_s {
+            return Err(TokenError::Expired.into());
+        }
+        let directory = self.user_directory();
+        let user = directory.user(&checked.user).ok_or(AccessDenied::NoUser)?;
+        if user.created != checked.created || user.tokens_since > checked.issued || user.locked {
+            return Err(TokenError::Expired.into());
+        }
+        Ok(checked.user)
+    }
+
+    fn check_token(
+        &self,
+        token: &str,
+        keys: &Arc<TokenKeys>,
+        now_s: u64,
+    ) -> Result<VerifiedToken, AccessDenied> {
+        let claims = keys.verify_token(token, now_s)?;
+        let directory = self.user_directory();
+        let secrets = directory.secrets();
+        // A cluster restored from a backup reuses the log indexes after the backup. A token issued before the restore
+        // is therefore treated as issued at the restore, so that a later password change revokes it.
+        let is_foreign = !secrets.cluster.is_empty() && claims.cluster.as_deref() != Some(&*secrets.cluster);
+        let latest = if is_foreign { secrets.since } else { u64::MAX };
+        let checked = VerifiedToken {
+            user: claims.user.into(),
+            expires_s: claims.expires_s,
+            created: claims.created,
+            issued: claims.issued.min(latest),
+        };
+        let kept = self
+            .tokens
+            .cached_keys
+            .read()
+            .unwrap_or_else(PoisonError::into_inner);
+        let are_current = kept.as_ref().is_some_and(|kept| Arc::ptr_eq(&kept.keys, keys));
+        if !are_current {
+            return Ok(checked);
+        }
+        let mut all = self
+            .tokens
+            .verified
+            .write()
+            .unwrap_or_else(PoisonError::into_inner);
+        if all.len() >= CACHED_TOKENS_MAX {
+            all.clear();
+        }
+        all.insert(token.into(), checked.clone());
+        Ok(checked)
+    }
+
+    /// Issues a token for a user, and returns it with its lifetime in seconds. `None` while the cluster has no token
+    /// signing secret. Tokens of the console can be renewed.
+    pub(super) fn issue_token(&self, user: &str, is_console: bool) -> Option<(String, u32)> {
+        let directory = self.user_directory();
+        let known = directory.user(user)?;
+        let lifetime_s = match is_console {
+            true => self.settings.console_ttl_s,
+            false => self.settings.token_ttl_s,
+        };
+        // Cap the token lifetime, to limit how long a user keeps access after the external account is disabled.
+        let most_s = if known.external.is_some() {
+            EXTERNAL_TOKEN_TTL_MAX_S
+        } else {
+            u32::MAX
+        };
+        let lifetime_s = lifetime_s.min(most_s);
+        let claims = Claims {
+            user: user.to_owned(),
+            expires_s: now_s() + u64::from(lifetime_s),
+            created: known.created,
+            issued: self.state.applied_index().0,
+            cluster: Some(&*directory.secrets().cluster)
+                .filter(|name| !name.is_empty())
+                .map(Into::into),
+            console: is_console.then(|| ConsoleSessionClaims {
+                id: rand::random(),
+                since_s: now_s(),
+                password: known.password.fingerprint(),
+            }),
+        };
+        Some((self.current_token_keys()?.sign(&claims), lifetime_s))
+    }
+
+    /// Returns a new token for a console session, and its lifetime in seconds. `None` while the current token has more
+    /// than half of its lifetime left, or if the session was logged out or revoked.
+    pub fn renew_token(&self, token: &str) -> Option<(String, u32)> {
+        // Validate the token fully, not just its signature: a restore from backup may have revoked it.
+        self.token_user(token).ok()?;
+        let (keys, now_s) = (self.current_token_keys()?, now_s());
+        let claims = keys.verify_token(token, now_s).ok()?;
+        if claims
+            .console
+            .is_some_and(|login| self.lock_logouts().is_revoked(login))
+        {
+            return None;
+        }
+        let directory = self.user_directory();
+        let lifetime_s = self.settings.console_ttl_s;
+        let renewed = claims.renewed_claims(directory.user(&claims.user)?, now_s, lifetime_s.into())?;
+        Some((keys.sign(&renewed), lifetime_s))
+    }
+
+    /// The console session that a token belongs to, and the expiry of its last token as Unix time in seconds.
+    pub(super) fn console_session(&self, token: &str) -> Option<(u64, u64)> {
+        let now_s = now_s();
+        let claims = self.current_token_keys()?.verify_token(token, now_s).ok()?;
+        // Assume the latest possible expiry, because another request may have just renewed the token.
+        let until_s = claims
+            .expires_s
+            .max(now_s + u64::from(self.settings.console_ttl_s));
+        Some((claims.console?.id, until_s))
+    }
+
+    /// Records console logouts: this node no longer renews the tokens of those sessions.
+    pub(crate) fn record_logouts(&self, logins: &[(u64, u64)]) {
+        let (mut ended, now_s) = (self.lock_logouts(), now_s());
+        for (login, until_s) in logins {
+            ended.record_logout(*login, *until_s, now_s);
+        }
+    }
+
+    /// Console sessions that were logged out, for reporting to another node.
+    pub(crate) fn logouts(&self) -> Vec<(u64, u64)> {
+        self.lock_logouts().session_expiries().collect()
+    }
+
+    fn lock_logouts(&self) -> MutexGuard<'_, RevokedSessions> {
+        self.tokens
+            .revoked_sessions
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The keys that sign and verify tokens; `None` while there is no signing secret. When the signing secrets in the
+    /// replicated state change, new keys are derived and the token cache is cleared.
+    pub(super) fn current_token_keys(&self) -> Option<Arc<TokenKeys>> {
+        let directory = self.user_directory();
+        let kept = self
+            .tokens
+            .cached_keys
+            .read()
+            .unwrap_or_else(PoisonError::into_inner);
+        if let Some(kept) = kept.as_ref().filter(|kept| kept.is_derived_from(&directory)) {
+            return Some(Arc::clone(&kept.keys));
+        }
+        drop(kept);
+        let keys = Arc::new(derive_token_keys(
+            self.settings.token_keys.as_deref(),
+            &directory,
+        )?);
+        let mut kept = self
+            .tokens
+            .cached_keys
+            .write()
+            .unwrap_or_else(PoisonError::into_inner);
+        *kept = Some(CachedTokenKeys {
+            secret: directory.generated_signing_secret().cloned(),
+            secrets: Arc::clone(directory.secrets()),
+            keys: Arc::clone(&keys),
+        });
+        let mut checked = self
+            .tokens
+            .verified
+            .write()
+            .unwrap_or_else(PoisonError::into_inner);
+        checked.clear();
+        Some(keys)
+    }
+}
+
+/// Derives this node's token keys. The first configured secret is used for signing once the other nodes know
+/// it. Until then, or if none is configured, the cluster secret is used.
+fn derive_token_keys(own: Option<&TokenKeys>, directory: &Directory) -> Option<TokenKeys> {
+    let (created, secrets) = (directory.generated_signing_secret(), directory.secrets());
+    let own = own.map(TokenKeys::secrets).unwrap_or_default();
+    let is_known =
+        |secret: &str| secrets.cluster.is_empty() || secrets.configured.iter().any(|set| **set == *secret);
+    let signing = own.first().map(AsRef::as_ref).filter(|secret| is_known(secret));
+    let signing = signing
+        .or(created.map(AsRef::as_ref))
+        .or(own.first().map(AsRef::as_ref))?;
+    let mut keys = TokenKeys::parse(signing).ok()?;
+    let set = secrets.configured.iter().map(AsRef::as_ref);
+    let lasting = own
+        .iter()
+        .map(AsRef::as_ref)
+        .chain(created.map(AsRef::as_ref))
+        .chain(set);
+    for secret in lasting.filter(|secret| *secret != signing) {
+        keys.add_accepted_secret(secret, u64::MAX);
+    }
+    for former in &secrets.former {
+        keys.add_accepted_secret(&former.secret, former.until_s);
+    }
+    Some(keys)
+}
+
+pub(super) fn now_s() -> u64 {
+    u64::try_from(clock::wall_ms() / 1_000).unwrap_or(0)
+}

@@ -1,0 +1,362 @@
+//! Records application requests that are rejected, or would be if logins were required. This shows operators which
+//! clients must be updated before they require logins, and which still need updating afterwards.
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher as _, RandomState};
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Access, AccessDenied, Credentials, Identity};
+use domain::access::TokenError;
+use engine::clock;
+use engine::cluster::FailureLogLimiter;
+use engine::settings::Guarded;
+
+/// Maximum number of entries in the unauthorized request log. Additional requests are only counted.
+const UNAUTHORIZED_ENTRIES_MAX: usize = 10_000;
+
+/// Maximum number of unauthorized request entries that a node returns, latest first.
+pub const LISTED_REQUESTS_MAX: usize = 1_000;
+
+/// Maximum length of each string that a client reports about itself, in bytes.
+const CLIENT_FIELD_BYTES_MAX: usize = 128;
+
+/// Time after which an idle entry of the unauthorized request log is removed, in milliseconds.
+const RETENTION_MS: i64 = 24 * 3_600 * 1_000;
+
+/// A request that is rejected, or would be if logins were required.
+#[derive(Clone, Copy, Debug)]
+pub struct UnauthorizedRequest<'a> {
+    /// Remote address of the connection.
+    pub from: IpAddr,
+    /// Name and version of the SDK, as sent by the client.
+    pub client: &'a str,
+    /// Name of the application; may be empty.
+    pub application: &'a str,
+    /// The user, or the name that the client claims.
+    pub user: &'a str,
+    /// HTTP method and path, or `gRPC` and the type of the request.
+    pub operation: (&'static str, &'a str),
+}
+
+/// Summary of the unauthorized requests of one kind from one client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct UnauthorizedRequestSummary {
+    /// Address of the client.
+    pub address: String,
+    /// SDK and version.
+    pub client: String,
+    /// Name of the application; may be empty.
+    pub application: String,
+    /// The user; may be empty.
+    pub user: String,
+    /// Authentication source of the user: `ldap`, or the URL of an identity provider. Empty for local users and
+    /// anonymous requests.
+    #[serde(default)]
+    pub source: String,
+    /// Kind of request.
+    pub request: String,
+    /// Reason for the rejection.
+    pub reason: String,
+    /// True if the requests were rejected; false if they were served because no login was required.
+    #[serde(default)]
+    pub refused: bool,
+    /// Number of requests.
+    pub count: u64,
+    /// Time of the first request, as Unix time in milliseconds.
+    pub first_ms: i64,
+    /// Time of the last request, as Unix time in milliseconds.
+    pub last_ms: i64,
+}
+
+/// Unauthorized requests recorded on this node.
+#[derive(Debug)]
+pub struct UnauthorizedRequestLog {
+    rows: Mutex<HashMap<u64, UnauthorizedRequestSummary>>,
+    hasher: RandomState,
+    /// Number of served requests that would be rejected if logins were required.
+    would_reject: AtomicU64,
+    /// Number of rejected requests.
+    rejected: AtomicU64,
+    /// Addresses whose rejected requests were logged recently.
+    log_limiter: FailureLogLimiter<IpAddr>,
+}
+
+impl Default for UnauthorizedRequestLog {
+    fn default() -> UnauthorizedRequestLog {
+        UnauthorizedRequestLog {
+            rows: Mutex::default(),
+            hasher: RandomState::default(),
+            would_reject: AtomicU64::new(0),
+            rejected: AtomicU64::new(0),
+            log_limiter: FailureLogLimiter::new(),
+        }
+    }
+}
+
+/// Whether an unauthorized request was served or rejected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum RequestDisposition {
+    /// Served, because no login was required.
+    Served,
+    /// Rejected, because logins are required.
+    Rejected,
+}
+
+impl UnauthorizedRequestLog {
+    /// Records a request that was served, but would be rejected if logins were required.
+    pub fn record_served(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
+        self.record(request, RequestDisposition::Served, denied, clock::wall_ms());
+    }
+
+    /// Records a rejected request. Also logs it, at most once a minute per address.
+    pub fn record_rejected(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
+        self.record(request, RequestDisposition::Rejected, denied, clock::wall_ms());
+        if let Some(silent) = self.log_limiter.record(request.from, clock::now()) {
+            let UnauthorizedRequest {
+                from,
+                client,
+                application,
+                user,
+                operation: (verb, what),
+            } = *request;
+            tracing::warn!(
+                target: "rnacos::audit", %from, client, application, user, silent,
+                "denied request: {verb} {what}: {denied}"
+            );
+        }
+    }
+
+    /// Records that a client still has a subscription or similar state that would now be rejected. The request count is
+    /// not incremented, because the original request may be old.
+    pub fn record_existing_subscription(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
+        self.increment_request_count(request, RequestDisposition::Served, denied, clock::wall_ms(), 0);
+    }
+
+    /// Total number of served requests that would be rejected if logins were required.
+    pub fn unenforced_denial_count(&self) -> u64 {
+        self.would_reject.load(Ordering::Relaxed)
+    }
+
+    /// Total number of rejected application requests.
+    pub fn rejected_count(&self) -> u64 {
+        self.rejected.load(Ordering::Relaxed)
+    }
+
+    /// Unauthorized requests on this node from the last day, latest first.
+    pub fn recent_summaries(&self) -> Vec<UnauthorizedRequestSummary> {
+        self.list(clock::wall_ms())
+    }
+
+    fn record(
+        &self,
+        request: &UnauthorizedRequest<'_>,
+        answered: RequestDisposition,
+        denied: AccessDenied,
+        now_ms: i64,
+    ) {
+        let count = match answered {
+            RequestDisposition::Served => &self.would_reject,
+            RequestDisposition::Rejected => &self.rejected,
+        };
+        count.fetch_add(1, Ordering::Relaxed);
+        self.increment_request_count(request, answered, denied, now_ms, 1);
+    }
+
+    /// Adds `more` to the request count of an unauthorized request log entry, creating the entry if necessary.
+    fn increment_request_count(
+        &self,
+        request: &UnauthorizedRequest<'_>,
+        answered: RequestDisposition,
+        denied: AccessDenied,
+        now_ms: i64,
+        more: u64,
+    ) {
+        let UnauthorizedRequest {
+            from,
+            client,
+            application,
+            user,
+            operation,
+        } = *request;
+        let key = self
+            .hasher
+            .hash_one((from, client, application, user, operation, answered));
+        let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(seen) = rows.get_mut(&key) {
+            seen.count += more;
+            seen.last_ms = now_ms;
+            if answered == RequestDisposition::Rejected {
+                seen.reason = denied.to_string();
+            }
+            return;
+        }
+        if rows.len() >= UNAUTHORIZED_ENTRIES_MAX {
+            rows.retain(|_, seen| now_ms - seen.last_ms < RETENTION_MS);
+            if rows.len() >= UNAUTHORIZED_ENTRIES_MAX {
+                return;
+            }
+        }
+        let seen = UnauthorizedRequestSummary {
+            address: from.to_string(),
+            client: truncate(client),
+            application: truncate(application),
+            user: truncate(user),
+            source: String::new(),
+            request: format!("{} {}", operation.0, operation.1),
+            reason: denied.to_string(),
+            refused: answered == RequestDisposition::Rejected,
+            count: 1,
+            first_ms: now_ms,
+            last_ms: now_ms,
+        };
+        rows.insert(key, seen);
+    }
+
+    fn list(&self, now_ms: i64) -> Vec<UnauthorizedRequestSummary> {
+        let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
+        rows.retain(|_, seen| now_ms - seen.last_ms < RETENTION_MS);
+        let mut list: Vec<_> = rows.values().cloned().collect();
+        drop(rows);
+        sort_newest_and_truncate(&mut list);
+        list
+    }
+}
+
+/// Sorts request summaries, newest first, and keeps the first [`LISTED_REQUESTS_MAX`].
+pub fn sort_newest_and_truncate(rows: &mut Vec<UnauthorizedRequestSummary>) {
+    rows.sort_by(|one, other| {
+        let place = |row: &UnauthorizedRequestSummary| (row.address.clone(), row.request.clone());
+        other
+            .last_ms
+            .cmp(&one.last_ms)
+            .then_with(|| place(one).cmp(&place(other)))
+    });
+    rows.truncate(LISTED_REQUESTS_MAX);
+}
+
+fn truncate(text: &str) -> String {
+    text.get(..text.floor_char_boundary(CLIENT_FIELD_BYTES_MAX))
+        .unwrap_or_default()
+        .to_owned()
+}
+
+impl Access {
+    /// True while applications are served without a login and such requests are recorded.
+    pub fn is_recording_unauthorized_requests(&self) -> bool {
+        self.state.access_directory().is_initialized()
+            && self.application_auth_mode() == Guarded::FromFirstAdministrator
+    }
+
+    /// The user and the reason to record for a rejected request. The user is the authenticated one, the subject of the
+    /// token, or else the one that the client claims. A locked user receives a token-expired error, so that SDKs log in
+    /// again; operators see the real reason.
+    pub fn explain_rejection(
+        &self,
+        who: &Identity,
+        credentials: &Credentials<'_>,
+        denied: AccessDenied,
+    ) -> (String, AccessDenied) {
+        let has_ended = matches!(
+            denied,
+            AccessDenied::NoUser | AccessDenied::Token(TokenError::Expired)
+        );
+        // Verify the token at time 0, so that its signature is checked but its expiry is ignored.
+        let claims = credentials
+            .token
+            .filter(|_| has_ended)
+            .and_then(|token| self.current_token_keys()?.verify_token(token, 0).ok());
+        match (who, claims, credentials.login) {
+            (Identity::Anonymous, Some(claims), _) => {
+                let directory = self.user_directory();
+                let is_locked = directory
+                    .user(&claims.user)
+                    .is_some_and(|user| user.locked && user.created == claims.created);
+                (claims.user, if is_locked { AccessDenied::Locked } else { denied })
+            }
+            (Identity::Anonymous, None, Some((user, _))) => (user.to_owned(), denied),
+            _ => (who.name().to_owned(), denied),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+
+    fn unauthorized_request(client: &str, last: u8) -> UnauthorizedRequest<'_> {
+        UnauthorizedRequest {
+            from: IpAddr::V4(Ipv4Addr::new(10, 0, 0, last)),
+            client,
+            application: "",
+            user: "",
+            operation: ("GET", "/v1/cs/configs"),
+        }
+    }
+
+    #[test]
+    fn identical_requests_merge_and_expire_after_one_day() {
+        let observed = UnauthorizedRequestLog::default();
+        observed.record(
+            &unauthorized_request("a", 1),
+            RequestDisposition::Served,
+            AccessDenied::NoUser,
+            10,
+        );
+        observed.record(
+            &unauthorized_request("a", 1),
+            RequestDisposition::Served,
+            AccessDenied::NoUser,
+            20,
+        );
+        observed.record(
+            &unauthorized_request("a", 2),
+            RequestDisposition::Rejected,
+            AccessDenied::NotAllowed,
+            30,
+        );
+        let list = observed.list(30);
+        let rows: Vec<_> = list
+            .iter()
+            .map(|seen| (seen.address.as_str(), seen.refused, seen.count, seen.first_ms))
+            .collect();
+        assert_eq!(rows, [("10.0.0.2", true, 1, 30), ("10.0.0.1", false, 2, 10)]);
+        assert_eq!(observed.list(RETENTION_MS + 25).len(), 1);
+    }
+
+    #[test]
+    fn memory_is_bounded() {
+        let observed = UnauthorizedRequestLog::default();
+        for number in 0..UNAUTHORIZED_ENTRIES_MAX + 10 {
+            observed.record(
+                &unauthorized_request(&number.to_string(), 1),
+                RequestDisposition::Served,
+                AccessDenied::NoUser,
+                1,
+            );
+        }
+        let last = "ä".repeat(100);
+        observed.record(
+            &unauthorized_request(&last, 2),
+            RequestDisposition::Served,
+            AccessDenied::NoUser,
+            RETENTION_MS + 1,
+        );
+        let list = observed.list(RETENTION_MS + 1);
+        assert_eq!(list.len(), 1, "a new row takes the place of old ones");
+        assert!(
+            list.iter()
+                .all(|seen| seen.client.len() <= CLIENT_FIELD_BYTES_MAX)
+        );
+        assert_eq!(
+            observed.would_reject.load(Ordering::Relaxed),
+            UNAUTHORIZED_ENTRIES_MAX as u64 + 11
+        );
+    }
+}

@@ -1,0 +1,415 @@
+//! A2A agents: releasing, reading, listing and deleting their cards.
+
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use super::store::{AiConfigDocument, AiStore, ai_rejection_error, check_version, retry_on_conflict};
+use crate::base::caller::Caller;
+use crate::naming::ServiceName;
+use crate::release::{Release, ReleaseResult};
+use domain::access::{Action, Resource, VisibilityFilter};
+use domain::ai::agent::{self, AgentSummary, InvalidAgentCard};
+use domain::ai::{JsonObject, resource_name_from_service_name, string_field};
+use domain::config::batch::BatchStepPrecondition;
+use domain::config::{Entry, Pattern, Query};
+use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
+use domain::naming::Filter;
+use engine::clock;
+use engine::error::{AiRejection, Error, Result};
+
+/// An agent card as submitted by a client.
+#[derive(Clone, Debug)]
+pub struct AgentRelease {
+    /// Namespace of the agent.
+    pub namespace: NamespaceId,
+    /// The agent card.
+    pub card: JsonObject,
+    /// Source of the agent's addresses: `URL` for those in the card, or `SERVICE` for the registered instances. Blank
+    /// keeps the previous value.
+    pub registration_type: String,
+    /// Whether the version becomes the latest one.
+    pub as_latest: bool,
+    /// Upsert mode: a missing agent is created, and an existing version is not an error. SDKs rely on this;
+    /// operators use separate requests to create and update agents.
+    pub is_by_client: bool,
+}
+
+fn invalid_card_error(error: &InvalidAgentCard) -> Error {
+    Error::Invalid(error.to_string())
+}
+
+fn agent_not_found(name: &str) -> Error {
+    ai_rejection_error(AiRejection::NoAgent, format!("agent {name} not found"))
+}
+
+fn version_not_found(name: &str, version: &str) -> Error {
+    ai_rejection_error(
+        AiRejection::NoAgentVersion,
+        format!("agent {name} has no version {version}"),
+    )
+}
+
+/// The agents of the AI registry.
+#[derive(Debug)]
+pub struct Agents {
+    pub(super) store: AiStore,
+}
+
+impl Agents {
+    /// Creates an agent, or, for an SDK request, adds a version to an existing agent.
+    ///
+    /// # Errors
+    /// The card is invalid, an operator creates an agent that already exists, or the release fails.
+    pub async fn release(&self, new: &AgentRelease, caller: &Caller) -> Result<ReleaseResult> {
+        let card = &self.validated_card(new, caller)?;
+        let [name, version] = ["name", "version"].map(|field| string_field(card, field).unwrap_or_default());
+        retry_on_conflict(|| async move {
+            let release = match self.agent_summary(&new.namespace, name) {
+                Some(_) if !new.is_by_client => {
+                    let text = format!("agent {name} already exists: update it instead");
+                    return Err(ai_rejection_error(AiRejection::Exists, text));
+                }
+                Some((_, summary)) if summary.versions().any(|found| found == version) => Release::default(),
+                known => self.plan_release(new, card, known, caller)?,
+            };
+            self.store.releases.execute(caller, release).await
+        })
+        .await
+    }
+
+    /// Updates an existing agent: adds a version, or marks an existing one as the latest.
+    ///
+    /// # Errors
+    /// The agent does not exist, or the version exists with different content; for other errors, see
+    /// [`Agents::release`].
+    pub async fn update(&self, new: &AgentRelease, caller: &Caller) -> Result<ReleaseResult> {
+        let card = &self.validated_card(new, caller)?;
+        let [name, version] = ["name", "version"].map(|field| string_field(card, field).unwrap_or_default());
+        retry_on_conflict(|| async move {
+            let known = self
+                .agent_summary(&new.namespace, name)
+                .ok_or_else(|| agent_not_found(name))?;
+            if let Ok(stored) = self.stored_card(&new.namespace, name, version)
+                && card.iter().any(|(field, value)| stored.get(field) != Some(value))
+            {
+                let text = format!("agent {name} already has version {version} with different content");
+                return Err(ai_rejection_error(AiRejection::AgentVersionExists, text));
+            }
+            let release = self.plan_release(new, card, Some(known), caller)?;
+            self.store.releases.execute(caller, release).await
+        })
+        .await
+    }
+
+    /// Validates an agent card and returns it with the fields of both A2A card formats.
+    fn validated_card(&self, new: &AgentRelease, caller: &Caller) -> Result<JsonObject> {
+        self.store.check_write_permission(
+            caller,
+            &new.namespace,
+            string_field(&new.card, "name").unwrap_or_default(),
+        )?;
+        let card = agent::normalize_card(new.card.clone()).map_err(|error| invalid_card_error(&error))?;
+        check_version(string_field(&card, "version").unwrap_or_default())?;
+        Ok(card)
+    }
+
+    fn plan_release(
+        &self,
+        release: &AgentRelease,
+        card: &JsonObject,
+        known: Option<(Arc<Entry>, AgentSummary)>,
+        caller: &Caller,
+    ) -> Result<Release> {
+        let namespace = &release.namespace;
+        let expected = known
+            .as_ref()
+            .map_or(BatchStepPrecondition::Absent, |(entry, _)| {
+                BatchStepPrecondition::Content(entry.md5)
+            });
+        let mut summary = known.map(|(_, summary)| summary).unwrap_or_default();
+        let before = summary.registration_type().unwrap_or("SERVICE").to_owned();
+        let registration_type = match release.registration_type.trim() {
+            "" => before,
+            kind if kind.eq_ignore_ascii_case("URL") => "URL".to_owned(),
+            kind if kind.eq_ignore_ascii_case("SERVICE") => "SERVICE".to_owned(),
+            kind => {
+                return Err(Error::Invalid(format!(
+                    "invalid registrationType {kind}: expected URL or SERVICE"
+                )));
+            }
+        };
+        let (name, version) = ["name", "version"]
+            .map(|field| string_field(card, field).unwrap_or_default())
+            .into();
+        if self.is_card_of_another_agent(namespace, name, version) {
+            let text = format!(
+                "the card of another agent is already stored as {name}-{version}: choose a different version"
+            );
+            return Err(ai_rejection_error(AiRejection::AgentVersionExists, text));
+        }
+        summary.release_version(card, &registration_type, release.as_latest, clock::wall_ms());
+        let mut stored = card.clone();
+        stored.insert("registrationType".to_owned(), registration_type.into());
+        let mut changes = Release::for_mcp_server_or_agent(namespace, name);
+        let card = AiConfigDocument {
+            key: ConfigKey::new(
+                namespace,
+                agent::AGENT_CARD_GROUP,
+                &agent::card_data_id(name, version),
+            ),
+            content: Value::Object(stored).to_string(),
+            name,
+            tags: agent::CARD_TAG.to_owned(),
+            expected: BatchStepPrecondition::Any,
+        };
+        self.store.add_publish_step(&mut changes, card, caller)?;
+        self.store.add_publish_step(
+            &mut changes,
+            agent_summary_config(namespace, name, &summary, expected),
+            caller,
+        )?;
+        Ok(changes)
+    }
+
+    fn agent_summary(&self, namespace: &NamespaceId, name: &str) -> Option<(Arc<Entry>, AgentSummary)> {
+        let key = ConfigKey::new(
+            namespace,
+            agent::AGENT_SUMMARY_GROUP,
+            &agent::encode_agent_name(name),
+        );
+        let entry = self.store.configs.state.get(&key)?;
+        let summary = AgentSummary::parse(&entry.content)?;
+        Some((entry, summary))
+    }
+
+    /// Whether the config for this version belongs to another agent. For example, version `b-1` of agent `a` and
+    /// version `1` of agent `a-b` have the same Data ID.
+    fn is_card_of_another_agent(&self, namespace: &NamespaceId, name: &str, version: &str) -> bool {
+        let key = ConfigKey::new(
+            namespace,
+            agent::AGENT_CARD_GROUP,
+            &agent::card_data_id(name, version),
+        );
+        let entry = self.store.configs.state.get(&key);
+        let card = entry.and_then(|entry| serde_json::from_slice::<JsonObject>(&entry.content).ok());
+        card.is_some_and(|card| {
+            let owner = string_field(&card, "name").zip(string_field(&card, "version"));
+            owner.is_some_and(|(owner, version)| {
+                owner != name && agent::card_data_id(owner, version) == key.data_id()
+            })
+        })
+    }
+
+    fn stored_card(&self, namespace: &NamespaceId, name: &str, version: &str) -> Result<JsonObject> {
+        let key = ConfigKey::new(
+            namespace,
+            agent::AGENT_CARD_GROUP,
+            &agent::card_data_id(name, version),
+        );
+        let entry = self.store.configs.state.get(&key);
+        let entry = entry.filter(|_| !self.is_card_of_another_agent(namespace, name, version));
+        let entry = entry.ok_or_else(|| version_not_found(name, version))?;
+        serde_json::from_slice(&entry.content).map_err(|_| {
+            Error::Internal(format!(
+                "the card of agent {name} is not valid JSON: config {} was edited directly",
+                key.data_id()
+            ))
+        })
+    }
+
+    /// Returns the card of an agent with its addresses. The version defaults to the latest. `registration_type` selects
+    /// the source of the addresses; blank uses the type stored with the card.
+    ///
+    /// # Errors
+    /// The card does not exist, this node has not loaded all instances yet, or [`Agents::endpoint_service`]
+    /// fails.
+    pub fn card(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        version: Option<&str>,
+        registration_type: Option<&str>,
+        caller: &Caller,
+    ) -> Result<JsonObject> {
+        self.store.check_read_permission(caller, namespace, name)?;
+        let (_, summary) = self
+            .agent_summary(namespace, name)
+            .ok_or_else(|| agent_not_found(name))?;
+        let version = version.map(str::trim).filter(|version| !version.is_empty());
+        let version = version
+            .or(summary.latest_version())
+            .ok_or_else(|| version_not_found(name, "latest"))?;
+        let stored = self.stored_card(namespace, name, version)?;
+        let stored_type = string_field(&stored, "registrationType")
+            .unwrap_or("SERVICE")
+            .to_owned();
+        // Normalize the agent card, because Nacos servers store only one of the two A2A card formats.
+        let mut card = agent::normalize_card(stored).map_err(|error| Error::Internal(error.to_string()))?;
+        let asked = registration_type.map(str::trim).filter(|kind| !kind.is_empty());
+        if asked.unwrap_or(&stored_type).eq_ignore_ascii_case("SERVICE") {
+            let service = self.endpoint_service(namespace, name, version, Action::Read, caller)?;
+            let filter = Filter {
+                healthy_only: true,
+                ..Filter::default()
+            };
+            let hosts = self
+                .store
+                .registry
+                .consumer_view(&service, &filter)?
+                .hosts
+                .into_iter();
+            let endpoints = hosts.map(|(endpoint, seen)| agent::Endpoint {
+                address: endpoint.ip.to_string(),
+                port: endpoint.port,
+                metadata: seen
+                    .instance
+                    .metadata
+                    .iter()
+                    .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                    .collect(),
+            });
+            agent::apply_registered_endpoints(&mut card, &endpoints.collect::<Vec<_>>());
+        }
+        card.insert("registrationType".to_owned(), stored_type.into());
+        if summary.latest_version() == Some(version) {
+            card.insert("latestVersion".to_owned(), true.into());
+        }
+        Ok(card)
+    }
+
+    /// A page of the agents of a namespace that the client may see.
+    pub fn list(
+        &self,
+        namespace: &NamespaceId,
+        pattern: &Pattern,
+        visible: &VisibilityFilter,
+        page: PageRequest,
+    ) -> Page<JsonObject> {
+        let query = Query {
+            group: Pattern::Exact(agent::AGENT_SUMMARY_GROUP.into()),
+            ..Query::all(namespace.clone())
+        };
+        let mut found = Vec::new();
+        self.store
+            .configs
+            .state
+            .for_each(&query, &VisibilityFilter::allow_all(), |entry| {
+                let summary = AgentSummary::parse(&entry.content);
+                let summary = summary.filter(|summary| pattern.matches(summary.name()));
+                found.extend(summary.filter(|summary| {
+                    visible.is_visible(&Resource::for_ai_resource(namespace, Some(summary.name())))
+                }));
+            });
+        found.sort_by(|one, other| one.name().cmp(other.name()));
+        let total = found.len();
+        let items = found.into_iter().skip(page.offset()).take(page.size);
+        Page::new(page, total, items.map(|summary| summary.0).collect())
+    }
+
+    /// The versions of an agent.
+    ///
+    /// # Errors
+    /// There is no such agent.
+    pub fn versions(&self, namespace: &NamespaceId, name: &str, caller: &Caller) -> Result<Value> {
+        self.store.check_read_permission(caller, namespace, name)?;
+        let (_, summary) = self
+            .agent_summary(namespace, name)
+            .ok_or_else(|| agent_not_found(name))?;
+        Ok(summary.0.get("versionDetails").cloned().unwrap_or_default())
+    }
+
+    /// Deletes one version of an agent, or the entire agent. Succeeds if it does not exist.
+    ///
+    /// # Errors
+    /// The release fails.
+    pub async fn delete(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        version: Option<&str>,
+        caller: &Caller,
+    ) -> Result<ReleaseResult> {
+        self.store.check_write_permission(caller, namespace, name)?;
+        retry_on_conflict(|| async move {
+            let mut release = Release::for_mcp_server_or_agent(namespace, name);
+            if let Some((entry, mut summary)) = self.agent_summary(namespace, name) {
+                let all = || summary.versions().map(str::to_owned).collect();
+                for version in version.map_or_else(all, |version| vec![version.to_owned()]) {
+                    summary.remove_version(&version);
+                    if !self.is_card_of_another_agent(namespace, name, &version) {
+                        let key = ConfigKey::new(
+                            namespace,
+                            agent::AGENT_CARD_GROUP,
+                            &agent::card_data_id(name, &version),
+                        );
+                        self.store
+                            .add_removal_step(&mut release, key, BatchStepPrecondition::Any, caller);
+                    }
+                }
+                let expected = BatchStepPrecondition::Content(entry.md5);
+                if summary.versions().next().is_none() {
+                    self.store
+                        .add_removal_step(&mut release, entry.key.clone(), expected, caller);
+                } else {
+                    self.store.add_publish_step(
+                        &mut release,
+                        agent_summary_config(namespace, name, &summary, expected),
+                        caller,
+                    )?;
+                }
+            }
+            self.store.commit_deletion(release, caller).await
+        })
+        .await
+    }
+
+    /// Returns the service in which the endpoints of an agent version are registered. The agent need not
+    /// exist.
+    ///
+    /// # Errors
+    /// A name is invalid, or colons in the version produce the service name of another agent and the caller has no
+    /// permission for that service.
+    pub fn endpoint_service(
+        &self,
+        namespace: &NamespaceId,
+        name: &str,
+        version: &str,
+        action: Action,
+        caller: &Caller,
+    ) -> Result<ServiceKey> {
+        agent::check_name(name).map_err(|error| invalid_card_error(&error))?;
+        check_version(version)?;
+        let service = ServiceName {
+            namespace: Some(namespace.as_str()),
+            group: Some(agent::AGENT_ENDPOINT_GROUP),
+            service: Some(&agent::service_name(name, version)),
+        }
+        .key()?;
+        if resource_name_from_service_name(service.name()) != Some(&agent::encode_agent_name(name)) {
+            self.store
+                .releases
+                .check_permission(caller, Resource::service(&service), action)?;
+        }
+        Ok(service)
+    }
+}
+
+fn agent_summary_config<'a>(
+    namespace: &NamespaceId,
+    name: &'a str,
+    summary: &AgentSummary,
+    expected: BatchStepPrecondition,
+) -> AiConfigDocument<'a> {
+    AiConfigDocument {
+        key: ConfigKey::new(
+            namespace,
+            agent::AGENT_SUMMARY_GROUP,
+            &agent::encode_agent_name(name),
+        ),
+        content: summary.to_config_content(),
+        name,
+        tags: agent::AGENT_TAG.to_owned(),
+        expected,
+    }
+}

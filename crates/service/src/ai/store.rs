@@ -1,0 +1,201 @@
+//! Storage access and permission checks shared by all parts of the AI registry.
+//!
+//! The permission for an MCP server or an agent covers the services that the registry creates for its versions. Any
+//! other service needs its own permission. A reference is checked each time it is resolved, not only when it is
+//! released, because any user who may write the config of a server can insert a reference.
+
+use std::sync::Arc;
+
+use crate::base::caller::Caller;
+use crate::base::log::ReplicatedLog;
+use crate::config::{Configs, PublishRequest, RawConfigName};
+use crate::naming::{ServiceName, ServiceRegistry};
+use crate::release::{Release, ReleaseResult, Releases};
+use domain::access::{Action, Resource};
+use domain::ai::mcp::{self, ServiceRef};
+use domain::config::VersionSelector;
+use domain::config::batch::BatchStepPrecondition;
+use domain::model::{ConfigKey, NamespaceId, ServiceKey, validate};
+use engine::error::{AiRejection, Error, Result};
+
+/// Maximum number of attempts when a change conflicts with concurrent changes.
+const CONFLICT_ATTEMPTS_MAX: usize = 5;
+
+/// The components through which the AI registry reads and writes its data.
+#[derive(Clone, Debug)]
+pub struct AiStore {
+    /// Stores MCP servers and agents.
+    pub configs: Arc<Configs>,
+    /// Stores the addresses of MCP servers and agents as service instances.
+    pub registry: Arc<ServiceRegistry>,
+    /// Commits all changes.
+    pub releases: Arc<Releases>,
+    /// Reports the feature level, and whether this node is the leader.
+    pub log: ReplicatedLog,
+    /// Whether resources with the scope `PUBLIC` can be read without permission.
+    pub is_public: bool,
+}
+
+/// A config of the AI registry.
+pub(super) struct AiConfigDocument<'a> {
+    pub(super) key: ConfigKey,
+    pub(super) content: String,
+    /// Name of the server or agent.
+    pub(super) name: &'a str,
+    pub(super) tags: String,
+    pub(super) expected: BatchStepPrecondition,
+}
+
+impl AiStore {
+    /// Checks read permission. Call this before any lookup, so that the response does not reveal whether a private
+    /// entry exists.
+    pub(super) fn check_read_permission(
+        &self,
+        caller: &Caller,
+        namespace: &NamespaceId,
+        name: &str,
+    ) -> Result<()> {
+        self.releases.check_permission(
+            caller,
+            Resource::for_ai_resource(namespace, Some(name)),
+            Action::Read,
+        )
+    }
+
+    /// Like [`AiStore::check_read_permission`], for write routes.
+    pub(super) fn check_write_permission(
+        &self,
+        caller: &Caller,
+        namespace: &NamespaceId,
+        name: &str,
+    ) -> Result<()> {
+        self.releases.check_permission(
+            caller,
+            Resource::for_ai_resource(namespace, Some(name)),
+            caller.release_options.required_action(),
+        )
+    }
+
+    /// Whether the caller may read a resource, which may have the scope `PUBLIC`.
+    pub fn is_visible(&self, caller: &Caller, namespace: &NamespaceId, name: &str, is_public: bool) -> bool {
+        (is_public && self.is_public) || self.check_read_permission(caller, namespace, name).is_ok()
+    }
+
+    /// Checks the permission for a service that an MCP server refers to.
+    pub(super) fn check_service_permission(
+        &self,
+        caller: &Caller,
+        service: &ServiceKey,
+        action: Action,
+    ) -> Result<()> {
+        let namespace = service.namespace_id();
+        let owner = mcp::owning_server_name(service);
+        let server = owner
+            .as_deref()
+            .map(|name| Resource::for_ai_resource(&namespace, Some(name)));
+        if server.is_some_and(|server| self.releases.check_permission(caller, server, action).is_ok()) {
+            return Ok(());
+        }
+        self.releases
+            .check_permission(caller, Resource::service(service), action)
+    }
+
+    /// Adds a config publish step to the release.
+    pub(super) fn add_publish_step(
+        &self,
+        release: &mut Release,
+        document: AiConfigDocument<'_>,
+        caller: &Caller,
+    ) -> Result<()> {
+        let new = PublishRequest {
+            name: RawConfigName::from_key(&document.key),
+            content: Some(document.content.into()),
+            app_name: Some(document.name),
+            config_tags: Some(document.tags.into()),
+            kind: Some("json"),
+            is_copy: true,
+            ..PublishRequest::default()
+        };
+        release.publish(self.configs.prepare_publish(new, caller)?, document.expected);
+        Ok(())
+    }
+
+    /// Adds a config removal step to the release, if the config exists.
+    pub(super) fn add_removal_step(
+        &self,
+        release: &mut Release,
+        key: ConfigKey,
+        expected: BatchStepPrecondition,
+        caller: &Caller,
+    ) {
+        if self.configs.state.get(&key).is_some() {
+            release.remove(
+                self.configs.removal_step(key, &VersionSelector::Formal, caller),
+                expected,
+            );
+        }
+    }
+
+    /// Commits a release that deletes MCP server or agent versions. The deletions may span several log entries, so the
+    /// summary config must be updated last.
+    pub(super) async fn commit_deletion(&self, release: Release, caller: &Caller) -> Result<ReleaseResult> {
+        if !caller.release_options.is_immediate() {
+            return self.releases.execute(caller, release).await;
+        }
+        let mut released = ReleaseResult::default();
+        for part in release.into_parts() {
+            released = self.releases.execute(caller, part).await?;
+        }
+        Ok(released)
+    }
+}
+
+/// Parses the namespace of a request.
+///
+/// # Errors
+/// The value is not a valid namespace ID.
+pub fn parse_namespace(text: Option<&str>) -> Result<NamespaceId> {
+    let text = text.map(str::trim).unwrap_or_default();
+    validate::namespace_id(text).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
+    Ok(NamespaceId::new(text))
+}
+
+/// The key of a service that an MCP server specification refers to.
+pub(super) fn referenced_service_key(service: &ServiceRef) -> Result<ServiceKey> {
+    let name = ServiceName {
+        namespace: Some(&service.namespace),
+        group: Some(&service.group),
+        service: Some(&service.service),
+    };
+    name.key()
+}
+
+/// Builds an AI registry rejection error.
+pub(super) fn ai_rejection_error(refusal: AiRejection, text: String) -> Error {
+    Error::Ai { refusal, text }
+}
+
+/// Validates an MCP server or agent version, which becomes part of Data IDs.
+pub(super) fn check_version(version: &str) -> Result<()> {
+    let max = domain::ai::version::VERSION_LENGTH_MAX;
+    if version.len() <= max && validate::data_id(version).is_ok() {
+        return Ok(());
+    }
+    Err(Error::Invalid(format!(
+        "invalid version {version:?}: it must be 1 to {max} characters long and contain only letters, digits and - \
+         _ . :"
+    )))
+}
+
+/// Retries a change that conflicts with concurrent changes.
+pub(super) async fn retry_on_conflict<T, F: Future<Output = Result<T>>>(
+    attempt: impl Fn() -> F,
+) -> Result<T> {
+    for _ in 1..CONFLICT_ATTEMPTS_MAX {
+        match attempt().await {
+            Err(Error::Conflict(_)) => {}
+            result => return result,
+        }
+    }
+    attempt().await
+}

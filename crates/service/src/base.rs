@@ -1,0 +1,14 @@
+//! The infrastructure that all use cases share: the caller, the Raft log, and the state of this node.
+
+pub(super) mod bugs;
+pub mod caller;
+pub(super) mod dependencies;
+pub(super) mod documents;
+pub(super) mod error_mapping;
+pub mod failure_log;
+pub mod log;
+pub mod node;
+pub mod read_index;
+pub mod readiness;
+pub mod release_options;
+pub mod wall_clock;

@@ -1,0 +1,238 @@
+//! The replicated log, as used by the parts of [`Services`](crate::Services). All their writes go through
+//! `ReplicatedLog::propose`, which rejects changes to read-only namespaces that are synced from another site.
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use super::caller::{Caller, Identity};
+use super::readiness::Readiness;
+use super::release_options::MultiPartRelease;
+use domain::model::NamespaceId;
+use domain::proposal::EMERGENCY_ROLE;
+use domain::seeded::{self, Bug};
+use domain::state::{Author, AuthorType, Command, Feature, Outcome, Reader};
+use engine::clock;
+use engine::consensus::{Handle, ProposeError};
+use engine::error::{Error, Result};
+
+/// Writes to the replicated state, and orders local reads after writes.
+#[derive(Clone, Debug)]
+pub struct ReplicatedLog {
+    consensus: Handle,
+    state: Arc<Reader>,
+    readiness: Arc<Readiness>,
+    /// Timeout for a write or a linearizable read.
+    write_timeout: Duration,
+}
+
+impl ReplicatedLog {
+    /// Creates a handle to this node's Raft log, whose commands are applied to `state`.
+    pub fn new(
+        consensus: Handle,
+        state: Arc<Reader>,
+        readiness: Arc<Readiness>,
+        write_timeout: Duration,
+    ) -> ReplicatedLog {
+        ReplicatedLog {
+            consensus,
+            state,
+            readiness,
+            write_timeout,
+        }
+    }
+
+    /// Proposes a command and waits until it is applied on this node, so that local reads see the result.
+    pub(crate) async fn propose(&self, caller: &Caller, command: Command) -> Result<Outcome> {
+        self.check_command_namespaces_writable(caller, &command)?;
+        self.submit_command(caller, self.audit_author(caller, &command), command)
+            .await
+    }
+
+    /// Like [`ReplicatedLog::propose`], but also assigns the release ID. Requires feature level 4. Later
+    /// parts of a multi-part release wait until the first part has its ID.
+    pub(crate) async fn propose_release_part(
+        &self,
+        caller: &Caller,
+        series: &MultiPartRelease,
+        command: Command,
+    ) -> Result<Outcome> {
+        self.check_command_namespaces_writable(caller, &command)?;
+        let mut id = series.id.lock().await;
+        let author = Author {
+            release: Some(id.unwrap_or_default()),
+            reason: match command {
+                Command::Resource(_) => caller.release_options.reason.clone(),
+                _ => String::new(),
+            },
+            ..caller.author()
+        };
+        if id.is_some() {
+            drop(id);
+            return self.submit_command(caller, Some(author), command).await;
+        }
+        let outcome = self.submit_command(caller, Some(author), command).await?;
+        if let Outcome::Released(first) = outcome {
+            *id = Some(first);
+        }
+        Ok(outcome)
+    }
+
+    async fn submit_command(
+        &self,
+        caller: &Caller,
+        author: Option<Author>,
+        command: Command,
+    ) -> Result<Outcome> {
+        // Subtract the queueing time from the timeout. Otherwise an SDK would retry a delayed write that is still in
+        // progress.
+        let left = self.write_timeout.saturating_sub(caller.queue_time);
+        let deadline = clock::now() + left.max(self.write_timeout / 5);
+        let guard = caller
+            .sync_guard
+            .as_ref()
+            .and_then(|it| it.lock().unwrap_or_else(PoisonError::into_inner).take());
+        let guarded = guard.map(|guard| Box::new(Command::SyncWrite(Box::new((guard, command.clone())))));
+        loop {
+            self.readiness.check_not_lagging()?;
+            let revision = self.recheck_authorization(caller, &command)?;
+            match self
+                .consensus
+                .propose_with_access_revision(
+                    author.as_ref(),
+                    revision,
+                    guarded.as_deref().unwrap_or(&command),
+                    deadline,
+                )
+                .await?
+            {
+                // The write was authorized against outdated permissions. This node now has the new ones, so
+                // retry.
+                Outcome::AccessOutdated if clock::now() < deadline => {}
+                Outcome::AccessOutdated => return Err(ProposeError::Overloaded.into()),
+                Outcome::CasMismatch if guarded.is_some() => return Err(Error::CasMismatch),
+                outcome => return Ok(outcome),
+            }
+        }
+    }
+
+    /// Checks that the caller may still write the command. Returns the revision of the access control data
+    /// that was checked, if the state machine can verify it.
+    fn recheck_authorization(&self, caller: &Caller, command: &Command) -> Result<Option<u64>> {
+        let Some(authorization) = &caller.authorization else {
+            return Ok(None);
+        };
+        if !self.state.has_feature(Feature::AccessRevisions) || seeded::is_enabled(Bug::RevokedWrites) {
+            return Ok(None);
+        }
+        let directory = self.state.access_directory();
+        authorization.recheck_write(&caller.identity, command, &directory)?;
+        Ok(Some(directory.revision()))
+    }
+
+    /// The author to store with a command, if the audit log or an approval rule needs one. The server's own
+    /// actions are not audited.
+    fn audit_author(&self, caller: &Caller, command: &Command) -> Option<Author> {
+        let level = self.state.feature_level();
+        let is_copy = caller.identity == Identity::RegistrySync && matches!(command, Command::Resource(_));
+        let is_audited = (caller.address.is_some() || is_copy)
+            && Feature::AuditLog.is_enabled_at_level(level)
+            && command.is_administrative_change();
+        let is_proposal = matches!(command, Command::Proposal(_));
+        let is_guarded = self.state.has_approval_rules() && command.may_require_approval();
+        if !(is_audited || is_proposal || is_guarded) {
+            return None;
+        }
+        if Feature::AuditReasons.is_enabled_at_level(level) {
+            return Some(caller.author());
+        }
+        // Clear the author type and the emergency reason, which older nodes do not support.
+        Some(Author {
+            author_type: AuthorType::Program,
+            emergency: String::new(),
+            ..caller.author()
+        })
+    }
+
+    /// Rejects commands that change read-only namespaces synced from another site.
+    fn check_command_namespaces_writable(&self, caller: &Caller, command: &Command) -> Result<()> {
+        match self.state.sync_task() {
+            Some(task) if task.is_read_only => {
+                let changed = command.changed_namespaces();
+                changed
+                    .iter()
+                    .try_for_each(|id| self.check_namespace_writable(caller, id))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Rejects changes to a read-only namespace that is synced from another site. A node that has not yet applied the
+    /// start of the sync may accept a change; the sync then reverts and reports it.
+    pub(crate) fn check_namespace_writable(&self, caller: &Caller, namespace: &NamespaceId) -> Result<()> {
+        let owner = self
+            .state
+            .sync_task()
+            .filter(|task| task.is_namespace_read_only(namespace));
+        match owner {
+            Some(task) if caller.identity != Identity::RegistrySync => Err(Error::Invalid(format!(
+                "namespace {namespace} is a read-only copy: change it at {}",
+                task.address()
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    /// For dry runs: the rejection that a release would currently get; `None` if it would succeed.
+    pub(crate) async fn predict_rejection(
+        &self,
+        caller: &Caller,
+        command: &Command,
+    ) -> Result<Option<Outcome>> {
+        self.catch_up().await?;
+        self.check_command_namespaces_writable(caller, command)?;
+        let author = caller.author();
+        self.consensus.check(Some(&author), command)?;
+        let is_emergency = author.author_type == AuthorType::Person
+            && !author.emergency.is_empty()
+            && self
+                .state
+                .access_directory()
+                .has_role(&author.user, EMERGENCY_ROLE);
+        if self.state.approval_rules().command_requires_approval(command) && !is_emergency {
+            return Ok(Some(Outcome::ApprovalMissing));
+        }
+        Ok(self.state.predict_rejection(command))
+    }
+
+    /// Waits until local reads see every write that was acknowledged before this call.
+    ///
+    /// # Errors
+    /// No leader with a quorum responded in time. The read can safely be retried.
+    pub async fn catch_up(&self) -> Result<()> {
+        self.readiness.check_not_lagging()?;
+        let deadline = clock::now() + self.write_timeout;
+        Ok(self.consensus.read_index(deadline).await?)
+    }
+
+    /// Rejects a feature that not all nodes support yet. `what` is a plural noun phrase that names the
+    /// feature.
+    pub(crate) fn require_feature(&self, feature: Feature, what: &str) -> Result<()> {
+        if self.state.has_feature(feature) {
+            return Ok(());
+        }
+        let level = feature.level();
+        Err(Error::Unavailable(format!(
+            "{what} need feature level {level}, which is enabled once every node of the cluster runs this version"
+        )))
+    }
+
+    /// Timeout for a write or a linearizable read.
+    pub(crate) fn write_timeout(&self) -> Duration {
+        self.write_timeout
+    }
+
+    /// The Raft core.
+    pub(crate) fn consensus(&self) -> &Handle {
+        &self.consensus
+    }
+}

@@ -1,0 +1,246 @@
+//! Decides whether this node may serve reads from the replicated state. Routes, gRPC, DNS, probes, `cluster status`,
+//! the console and the metrics all read the [`ReplicaState`] that is computed here.
+//!
+//! A starting node may be missing changes that were acknowledged while it was down, changes that a crash removed from
+//! its state or, as a new member, all data. That is dangerous: a client that receives "not found" deletes its own copy
+//! of a config, and one that receives an empty list loses its providers. Configs, namespaces and persistent instances
+//! are therefore served only after this node has caught up with a leader. If it finds no leader but has local data, it
+//! serves that data after a while, because a stale config is better than none. It then knows that it may be stale
+//! ([`Readiness::is_up_to_date`]) and never returns "not found".
+//!
+//! Ephemeral instances do not depend on the log. A node that was a member before accepts gRPC clients immediately, and
+//! they can register and keep their instances alive. (The registry itself decides when consumers may see them.)
+//! Meanwhile, requests for replicated data wait briefly, since a leader is usually found soon, and then fail with
+//! "starting".
+//!
+//! A running node can also become stale, and recover. `staleness` detects both.
+
+pub mod staleness;
+
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::Duration;
+
+use raft::Index;
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+use self::staleness::Staleness;
+use engine::clock;
+use engine::cluster::ReplicaState;
+use engine::consensus::Handle;
+use engine::error::{Error, Result};
+
+/// Time that a starting node waits for a leader before it serves its local data. An election takes a second.
+const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time without progress after which a starting node stops waiting to catch up with the leader. Progress
+/// stops if its disk is full or if it cannot reach the leader.
+const NO_PROGRESS_TIMEOUT: Duration = Duration::from_secs(15);
+/// Timeout for applying the entries that were known to be committed at startup. They are on the local disk, and there
+/// are few.
+const APPLY_COMMITTED_TIMEOUT: Duration = Duration::from_secs(30);
+/// Delay between attempts to catch up. An attempt fails only once it is certain that there is no leader.
+const RETRY_DELAY: Duration = Duration::from_millis(50);
+/// Time for which requests for replicated data wait for this node to catch up. SDKs wait 3 s for a response.
+const CATCH_UP_WAIT: Duration = Duration::from_secs(2);
+
+const STAGE_LOADING: u8 = 0;
+const STAGE_NAMING_ONLY: u8 = 1;
+const STAGE_LEADERLESS: u8 = 2;
+const STAGE_UP_TO_DATE: u8 = 3;
+
+/// Tracks whether the state of this node is up to date.
+#[derive(Debug, Default)]
+pub struct Readiness {
+    /// Startup stage. It never decreases.
+    stage: AtomicU8,
+    /// The current [`Staleness`], stored as an integer.
+    staleness: AtomicU8,
+    /// Wakes long polls when this node begins to lag.
+    lagging: Notify,
+    /// Wakes waiting requests when the startup stage changes.
+    stage_changed: Notify,
+}
+
+impl Readiness {
+    fn stage(&self) -> u8 {
+        self.stage.load(Ordering::Acquire)
+    }
+
+    fn advance_stage(&self, stage: u8) {
+        self.stage.fetch_max(stage, Ordering::AcqRel);
+        self.stage_changed.notify_waiters();
+    }
+
+    /// True while clients may not connect yet.
+    pub fn is_loading(&self) -> bool {
+        self.stage() == STAGE_LOADING
+    }
+
+    /// Returns the replica state that is reported to operators and peers.
+    pub fn state(&self) -> ReplicaState {
+        if self.is_lagging() {
+            ReplicaState::Lagging
+        } else if !self.has_caught_up() {
+            ReplicaState::Starting
+        } else if self.has_staleness(Staleness::None) {
+            ReplicaState::Current
+        } else {
+            ReplicaState::Isolated
+        }
+    }
+
+    /// True once this node has applied all writes that were acknowledged before it started.
+    pub fn has_caught_up(&self) -> bool {
+        self.stage() == STAGE_UP_TO_DATE
+    }
+
+    /// Whether this node may return "not found": it has caught up, and knows of no log entry that it is missing.
+    pub fn is_up_to_date(&self) -> bool {
+        self.has_caught_up()
+            && (self.has_staleness(Staleness::None) || self.has_staleness(Staleness::Isolated))
+    }
+
+    /// True while this node is behind the cluster, so clients should use another node. A node that does not
+    /// serve replicated data yet counts as starting, not as lagging.
+    pub fn is_lagging(&self) -> bool {
+        self.has_staleness(Staleness::Lagging) && self.stage() >= STAGE_LEADERLESS
+    }
+
+    /// Rejects a request if this node is lagging, so that the client tries another node.
+    ///
+    /// # Errors
+    /// This node is lagging.
+    pub fn check_not_lagging(&self) -> Result<()> {
+        match self.is_lagging() {
+            true => Err(lagging_error()),
+            false => Ok(()),
+        }
+    }
+
+    /// Completes when this node is lagging, with the error for its clients.
+    ///
+    /// # Cancel safety
+    /// Nothing is lost if the future is dropped.
+    pub async fn wait_until_lagging(&self) -> Error {
+        loop {
+            let notified = self.lagging.notified();
+            if self.is_lagging() {
+                return lagging_error();
+            }
+            notified.await;
+        }
+    }
+
+    fn has_staleness(&self, staleness: Staleness) -> bool {
+        self.staleness.load(Ordering::Acquire) == staleness as u8
+    }
+
+    /// Stores the latest result of the staleness detector.
+    pub fn set_staleness(&self, staleness: Staleness) {
+        self.staleness.store(staleness as u8, Ordering::Release);
+        if self.is_lagging() {
+            self.lagging.notify_waiters();
+        }
+    }
+
+    /// Checks that replicated data may be served.
+    ///
+    /// # Errors
+    /// This node is still starting.
+    pub fn check_state_readable(&self) -> Result<()> {
+        if self.stage() >= STAGE_LEADERLESS {
+            return Ok(());
+        }
+        Err(Error::Unavailable(
+            "server is STARTING now, it has not caught up with its leader, please try again later!"
+                .to_owned(),
+        ))
+    }
+
+    /// Waits briefly until replicated data may be served.
+    ///
+    /// # Errors
+    /// Same as [`Readiness::check_state_readable`].
+    ///
+    /// # Cancel safety
+    /// Nothing is lost if the future is dropped.
+    pub async fn wait_until_state_readable(&self) -> Result<()> {
+        let risen = async {
+            loop {
+                let mut risen = std::pin::pin!(self.stage_changed.notified());
+                // Registers for notifications before the check, so that no change in between is missed.
+                risen.as_mut().enable();
+                if self.check_state_readable().is_ok() {
+                    return;
+                }
+                risen.await;
+            }
+        };
+        if self.check_state_readable().is_err() {
+            // Ignore a timeout: readiness is checked again below.
+            let _late = timeout(CATCH_UP_WAIT, risen).await;
+        }
+        self.check_state_readable()
+    }
+
+    /// Marks this node as up to date.
+    pub fn set_up_to_date(&self) {
+        self.advance_stage(STAGE_UP_TO_DATE);
+    }
+
+    /// Allows clients to connect, while replicated data is not available yet.
+    pub fn allow_naming_requests(&self) {
+        self.advance_stage(STAGE_NAMING_ONLY);
+    }
+
+    /// Catches up with the leader and advances the startup stage; returns when this node is up to date.
+    /// `committed` is the index that this node knew to be committed at its start.
+    ///
+    /// # Cancel safety
+    /// Nothing is lost if the future is dropped.
+    pub async fn run(&self, consensus: &Handle, read_timeout: Duration, committed: Index) {
+        let started = clock::now();
+        let (mut applied, mut moved) = (consensus.applied(), started);
+        loop {
+            // An empty node must not accept clients early: it may be about to join a cluster that has data.
+            if consensus.applied().0 > 0 {
+                self.allow_naming_requests();
+            }
+            if consensus.read_index(clock::now() + read_timeout).await.is_ok() {
+                tracing::info!(
+                    ms = started.elapsed().as_millis() as u64,
+                    "caught up with the leader"
+                );
+                return self.set_up_to_date();
+            }
+            if consensus.applied() > applied {
+                (applied, moved) = (consensus.applied(), clock::now());
+            }
+            let leader = consensus.status().raft.leader;
+            let until = match leader {
+                None => started + LEADER_WAIT_TIMEOUT,
+                Some(_) => moved + NO_PROGRESS_TIMEOUT,
+            };
+            if clock::now() >= until && self.stage() == STAGE_NAMING_ONLY {
+                let reason = match leader {
+                    None => "no leader found",
+                    Some(_) => "no updates received from the leader",
+                };
+                tracing::warn!("{reason}; serving locally committed data, which may be stale");
+                // An error means that the node is stopping, in which case no requests are served.
+                let _stopping = consensus
+                    .wait_applied(committed, clock::now() + APPLY_COMMITTED_TIMEOUT)
+                    .await;
+                self.advance_stage(STAGE_LEADERLESS);
+            }
+            sleep(RETRY_DELAY).await;
+        }
+    }
+}
+
+fn lagging_error() -> Error {
+    Error::Unavailable(
+        "this node is lagging behind the cluster and did not process the request; retry on another node"
+            .to_owned(),
+    )
+}

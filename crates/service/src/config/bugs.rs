@@ -1,0 +1,57 @@
+//! Fault injection for tests: deliberate bugs in config requests. See `service/base/bugs.rs`.
+
+use std::borrow::Cow;
+
+use super::listen::{ConfigStateSource, ListenedConfig};
+use super::request::PublishRequest;
+use crate::secret_resolver::ServedMd5;
+use domain::config::ClientConfigVersion;
+use domain::model::{ConfigKey, NamespaceId};
+use domain::seeded::{Bug, is_enabled};
+use engine::push::ConfigWatcher;
+
+/// Length to which [`Bug::ContentChanged`] truncates content, in bytes.
+const TRUNCATED_CONTENT_BYTES: usize = 150_000;
+
+/// Fault injection: alters a validated publish request ([`Bug::CasIgnored`], [`Bug::GrayIsFormal`],
+/// [`Bug::ContentChanged`]).
+#[inline]
+pub(super) fn inject_publish_bug(new: &mut PublishRequest<'_>) {
+    if is_enabled(Bug::CasIgnored) {
+        new.cas_md5 = None;
+    }
+    if is_enabled(Bug::GrayIsFormal) {
+        (new.gray, new.beta_ips, new.tag) = (None, None, None);
+    }
+    if is_enabled(Bug::ContentChanged) {
+        let mut content = new.content.take().unwrap_or_default().replace('\r', "");
+        content.truncate(content.floor_char_boundary(TRUNCATED_CONTENT_BYTES));
+        new.content = Some(Cow::Owned(content));
+    }
+}
+
+/// Fault injection: redirects a removal to a config that does not exist ([`Bug::RemoveIgnored`]).
+#[inline]
+pub(super) fn inject_removal_bug(key: &mut ConfigKey) {
+    if is_enabled(Bug::RemoveIgnored) {
+        *key = ConfigKey::new(&NamespaceId::default(), "no-such-group", "no-such-config");
+    }
+}
+
+/// Fault injection: alters a gRPC listen request as if the client had the current versions
+/// ([`Bug::ListenBlind`]).
+#[inline]
+pub(super) fn inject_listen_bug(
+    truth: &impl ConfigStateSource,
+    watcher: &ConfigWatcher,
+    entries: &mut [ListenedConfig],
+) {
+    if !is_enabled(Bug::ListenBlind) {
+        return;
+    }
+    for entry in entries {
+        if let ServedMd5::Stored(current) = truth.md5_for_watcher(&entry.key, watcher) {
+            entry.seen = current.map_or(ClientConfigVersion::Absent, ClientConfigVersion::Md5);
+        }
+    }
+}

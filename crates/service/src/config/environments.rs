@@ -1,0 +1,182 @@
+//! Compares the configs of several namespaces side by side, for namespaces that represent environments such as test and
+//! production.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+use super::Configs;
+use crate::search::SearchPattern;
+use domain::access::{Resource, VisibilityFilter};
+use domain::ai::owner::is_internal_ai_config;
+use domain::config::{Entry, Query};
+use domain::model::{NamespaceId, Page, PageRequest};
+
+/// Maximum number of namespaces in one comparison; a wider table would be unreadable.
+pub const ENVIRONMENTS_MAX: usize = 12;
+
+/// How the content of a config compares across the namespaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ContentComparison {
+    /// Every namespace has the same content.
+    Same,
+    /// The content differs, and the config is not known to be missing from any namespace.
+    Differs,
+    /// The config is missing from a namespace.
+    Missing,
+    /// Either `Differs` or `Missing`. Only used as a filter.
+    Unequal,
+    /// The client may not read the config in some namespaces. The readable ones have the same content.
+    Unknown,
+}
+
+/// One config across all compared namespaces.
+#[derive(Clone, Debug)]
+pub struct EnvironmentRow {
+    /// The config in each namespace, in namespace order; `None` where it does not exist or the client may not read it.
+    pub cells: Vec<Option<Arc<Entry>>>,
+    /// Positions of the namespaces in which the client may not read the config, regardless of whether it exists there.
+    pub unreadable: Vec<usize>,
+}
+
+impl EnvironmentRow {
+    /// Compares the config's content across the namespaces.
+    pub fn comparison(&self) -> ContentComparison {
+        let empty = self.cells.iter().filter(|cell| cell.is_none()).count();
+        if empty > self.unreadable.len() {
+            ContentComparison::Missing
+        } else if self.has_different_content() {
+            ContentComparison::Differs
+        } else if empty > 0 {
+            ContentComparison::Unknown
+        } else {
+            ContentComparison::Same
+        }
+    }
+
+    /// Whether the content differs between the namespaces that have the config.
+    pub fn has_different_content(&self) -> bool {
+        let mut texts = self.cells.iter().flatten().map(|entry| entry.md5);
+        let first = texts.next();
+        texts.any(|md5| Some(md5) != first)
+    }
+
+    /// The config in the first namespace that has it.
+    pub fn first_config(&self) -> Option<&Arc<Entry>> {
+        self.cells.iter().flatten().next()
+    }
+}
+
+/// Filter for the cross-namespace config comparison.
+#[derive(Clone, Debug)]
+pub struct EnvironmentFilter {
+    /// Substring of the Data ID or the group.
+    pub name: SearchPattern,
+    /// Include only configs with this comparison result; `None` for all.
+    pub comparison: Option<ContentComparison>,
+    /// Whether a config that is missing from a namespace also counts as different if its content differs
+    /// among the other namespaces.
+    pub is_overlapping: bool,
+    /// Whether to exclude the configs that store MCP servers and agents.
+    pub without_ai: bool,
+}
+
+/// A page of configs, with totals over all pages.
+#[derive(Clone, Debug)]
+pub struct EnvironmentComparison {
+    /// The configs, sorted by group and Data ID.
+    pub page: Page<EnvironmentRow>,
+    /// Number of configs that are the same everywhere.
+    pub same: usize,
+    /// Number of configs whose content differs.
+    pub differing: usize,
+    /// Number of configs that are missing from a namespace.
+    pub missing: usize,
+    /// Number of configs that differ or are missing.
+    pub unequal: usize,
+    /// Number of configs that cannot be compared because the client may not read them in some namespaces.
+    pub unknown: usize,
+}
+
+impl Configs {
+    /// Compares the configs in the given namespaces that match the filter and that the client may see. This visits
+    /// every config, so call it from a blocking thread.
+    pub fn compare_environments(
+        &self,
+        namespaces: &[(NamespaceId, VisibilityFilter)],
+        wanted: &EnvironmentFilter,
+        page: PageRequest,
+    ) -> EnvironmentComparison {
+        let mut all = Vec::new();
+        for (stage, (namespace, visible)) in namespaces.iter().enumerate() {
+            self.state
+                .for_each(&Query::all(namespace.clone()), visible, |entry| {
+                    if [entry.key.data_id(), entry.key.group()]
+                        .iter()
+                        .any(|name| wanted.name.matches(name))
+                        && !(wanted.without_ai && is_internal_ai_config(entry.key.group(), &entry.attributes))
+                    {
+                        all.push((stage, entry));
+                    }
+                });
+        }
+        all.sort_unstable_by(|(stage, one), (other_stage, other)| {
+            compare_by_name(one, other).then(stage.cmp(other_stage))
+        });
+        let (mut same, mut differing, mut missing, mut unequal, mut unknown) = (0, 0, 0, 0, 0);
+        let mut shown = Vec::new();
+        for places in all.chunk_by(|(_, one), (_, other)| compare_by_name(one, other).is_eq()) {
+            let row = build_environment_row(places, namespaces);
+            let is = |one: ContentComparison| match one {
+                ContentComparison::Differs if wanted.is_overlapping => row.has_different_content(),
+                ContentComparison::Unequal => matches!(
+                    row.comparison(),
+                    ContentComparison::Differs | ContentComparison::Missing
+                ),
+                one => row.comparison() == one,
+            };
+            unequal += usize::from(is(ContentComparison::Unequal));
+            unknown += usize::from(is(ContentComparison::Unknown));
+            same += usize::from(is(ContentComparison::Same));
+            differing += usize::from(is(ContentComparison::Differs));
+            missing += usize::from(is(ContentComparison::Missing));
+            if wanted.comparison.is_none_or(is) {
+                shown.push(row);
+            }
+        }
+        EnvironmentComparison {
+            page: page.paginate(shown),
+            same,
+            differing,
+            missing,
+            unequal,
+            unknown,
+        }
+    }
+}
+
+/// Builds the comparison row of one config. `places` contains the config's entry in each namespace that has it, with
+/// the index of that namespace.
+fn build_environment_row(
+    places: &[(usize, Arc<Entry>)],
+    namespaces: &[(NamespaceId, VisibilityFilter)],
+) -> EnvironmentRow {
+    let (mut cells, mut unreadable) = (Vec::with_capacity(namespaces.len()), Vec::new());
+    for (stage, (namespace, visible)) in namespaces.iter().enumerate() {
+        let found = places.iter().find(|(place, _)| *place == stage);
+        let is_hidden = |(_, entry): &(usize, Arc<Entry>)| {
+            !visible.is_visible(&Resource {
+                namespace: namespace.as_str(),
+                ..Resource::config(&entry.key)
+            })
+        };
+        if found.is_none() && places.first().is_some_and(is_hidden) {
+            unreadable.push(stage);
+        }
+        cells.push(found.map(|(_, entry)| Arc::clone(entry)));
+    }
+    EnvironmentRow { cells, unreadable }
+}
+
+fn compare_by_name(one: &Entry, other: &Entry) -> Ordering {
+    (one.key.group(), one.key.data_id()).cmp(&(other.key.group(), other.key.data_id()))
+}

@@ -1,0 +1,429 @@
+//! Bulk export, import and cloning of configs.
+//!
+//! Each imported config is a single-step release, and all of them share one release ID. As a proposal, they form one
+//! release. A config that must not be overwritten is published on the condition that none exists
+//! (`PublishPrecondition::Md5` with an MD5 that no content has), so a config that a client publishes concurrently is
+//! never lost.
+
+use std::collections::{BTreeSet, HashSet};
+use std::io::{self, Write};
+
+use futures_util::future::join_all;
+use serde::Serialize;
+
+use super::Configs;
+use super::{PublishRequest, RawConfigName};
+use crate::base::caller::Caller;
+use crate::release::{Release, ReleaseResult, ValidatedPublish};
+use domain::access::{Action, Resource, VisibilityFilter};
+use domain::ai::mcp;
+use domain::archive::{Archive, ConfigDescriptor, ManifestFormat, Writer};
+use domain::config::batch::BatchStepPrecondition;
+use domain::config::{ConfigId, Entry, Query};
+use domain::kinds::CopyOperation;
+use domain::model::{ConfigKey, NamespaceId, reserved_names};
+use engine::error::{Error, Result};
+
+/// Number of configs that are written concurrently.
+const WRITE_CONCURRENCY: usize = 64;
+
+/// How existing configs are treated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ImportConflictPolicy {
+    /// The import aborts at the first existing config. Neither that config nor any later one is written.
+    Abort,
+    /// Existing configs are not changed.
+    Skip,
+    /// Existing configs are replaced.
+    Overwrite,
+}
+
+impl ImportConflictPolicy {
+    /// Parses the name of a policy.
+    pub fn from_name(name: &str) -> Option<ImportConflictPolicy> {
+        match name {
+            "ABORT" => Some(ImportConflictPolicy::Abort),
+            "SKIP" => Some(ImportConflictPolicy::Skip),
+            "OVERWRITE" => Some(ImportConflictPolicy::Overwrite),
+            _ => None,
+        }
+    }
+}
+
+/// Target and options of an import.
+#[derive(Clone, Debug)]
+pub struct ImportTarget {
+    /// The target namespace.
+    pub namespace: NamespaceId,
+    /// How existing configs are treated.
+    pub policy: ImportConflictPolicy,
+    /// The caller, including its release options.
+    pub caller: Caller,
+    /// The author to record if the caller is not authenticated.
+    pub source_user: String,
+}
+
+impl ImportTarget {
+    /// ID of the release, once a config has been written.
+    pub async fn release_id(&self) -> Option<u64> {
+        self.caller.release_options.multi_part.as_ref()?.id().await
+    }
+}
+
+/// A config in the result of an import.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ImportItem {
+    /// Data ID of the config.
+    pub data_id: String,
+    /// Group of the config.
+    pub group: String,
+    /// The reason why the config was not written or, in a dry run, what would happen to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+}
+
+/// Result of an import.
+#[derive(Debug, Default)]
+pub struct TransferResult {
+    /// Number of configs that were written or, in a dry run, would be.
+    pub written: usize,
+    /// Configs that were skipped because they exist, or because the import aborted before them.
+    pub skipped: Vec<ImportItem>,
+    /// Configs that could not be written.
+    pub failed: Vec<ImportItem>,
+    /// Entries of the file that are not configs.
+    pub unrecognized: Vec<String>,
+    /// In a dry run, the configs that would be written.
+    pub planned: Vec<ImportItem>,
+    /// Configs that were written, or would be, although their content has a syntax error.
+    pub warned: Vec<ImportItem>,
+    /// The proposal that contains the configs, if the caller requested one.
+    pub released: ReleaseResult,
+    /// Other resources in the source namespaces, each with the reason why it is not copied.
+    pub not_copied: Vec<String>,
+    /// The config changes collected so far for the proposal.
+    proposed: Release,
+}
+
+/// A config to write, with its content.
+type ConfigWithContent = (ConfigDescriptor, String);
+
+/// Import result for one config.
+enum ItemOutcome {
+    /// Written, with an optional syntax warning.
+    Written(Option<String>),
+    Planned(&'static str, Option<String>),
+    /// The config will be added to the proposal instead of being written.
+    Proposed(ValidatedPublish, BatchStepPrecondition),
+    Exists,
+    Refused(String),
+}
+
+impl Configs {
+    /// Writes an archive of the configs that match a query and that the client may see.
+    ///
+    /// # Errors
+    /// The writer fails, or reading from storage fails.
+    pub fn export(
+        &self,
+        query: &Query,
+        visible: &VisibilityFilter,
+        form: ManifestFormat,
+        into: impl Write,
+    ) -> io::Result<()> {
+        let mut writer = Writer::new(into, form);
+        self.state
+            .try_for_each(query, visible, |entry| add_to_archive(&mut writer, &entry))?;
+        writer.finish()
+    }
+
+    /// Checks that the configs with these IDs can be exported to one file.
+    ///
+    /// # Errors
+    /// Two of the configs have the same name in different namespaces, which the file format cannot represent.
+    pub fn check_exportable(&self, ids: &[ConfigId]) -> Result<()> {
+        let mut names = HashSet::new();
+        for entry in ids.iter().filter_map(|id| self.state.config_by_id(*id)) {
+            let name = (entry.key.group().to_owned(), entry.key.data_id().to_owned());
+            if let Some((group, data_id)) = names.replace(name) {
+                return Err(Error::Invalid(format!(
+                    "{data_id} in group {group} is selected in more than one namespace: export one namespace at a \
+                     time"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes an archive of the configs with these IDs. Unknown IDs are ignored.
+    ///
+    /// # Errors
+    /// Same as [`Configs::export`].
+    pub fn export_configs_by_id(
+        &self,
+        ids: &[ConfigId],
+        form: ManifestFormat,
+        into: impl Write,
+    ) -> io::Result<()> {
+        let mut writer = Writer::new(into, form);
+        for entry in ids.iter().filter_map(|id| self.state.config_by_id(*id)) {
+            add_to_archive(&mut writer, &entry)?;
+        }
+        writer.finish()
+    }
+
+    /// Publishes the configs of a file.
+    ///
+    /// # Errors
+    /// The namespace does not exist. Errors for individual configs are part of the result.
+    pub async fn import(&self, archive: Archive, target: &ImportTarget) -> Result<TransferResult> {
+        self.namespaces.get(target.namespace.as_public_str())?;
+        let configs = archive.configs();
+        let names: Vec<_> = configs.iter().map(|(_, about)| about).collect();
+        let mut result = TransferResult {
+            unrecognized: archive.unrecognized_entries().to_vec(),
+            ..TransferResult::default()
+        };
+        let end = self.count_configs_to_write(&names, target, &mut result);
+        let mut archive = Some(archive);
+        let bytes_max = self.settings.content_bytes_max;
+        for begin in (0..end).step_by(WRITE_CONCURRENCY) {
+            let places = begin..end.min(begin + WRITE_CONCURRENCY);
+            let Some(mut opened) = archive.take() else { break };
+            // Contents are unpacked on a blocking thread.
+            let read = tokio::task::spawn_blocking(move || {
+                let read: Vec<_> = places.map(|place| opened.read_config(place, bytes_max)).collect();
+                (opened, read)
+            });
+            let (opened, read) = read.await.map_err(|error| Error::Internal(error.to_string()))?;
+            archive = Some(opened);
+            let some = names.iter().skip(begin).zip(read);
+            let some: Vec<_> = some.map(|(about, item)| (*about, item)).collect();
+            self.write_batch(some.into_iter(), target, &mut result).await;
+        }
+        self.open_proposal_if_requested(result, target).await
+    }
+
+    /// Copies configs to a namespace, optionally with a different group and Data ID.
+    ///
+    /// # Errors
+    /// Same as [`Configs::import`].
+    pub async fn clone_configs(
+        &self,
+        wanted: &[(ConfigId, Option<String>, Option<String>)],
+        target: &ImportTarget,
+    ) -> Result<TransferResult> {
+        self.namespaces.get(target.namespace.as_public_str())?;
+        let (mut items, mut sources) = (Vec::new(), BTreeSet::new());
+        for (id, group, data_id) in wanted {
+            let Some(entry) = self.state.config_by_id(*id) else {
+                continue;
+            };
+            self.releases
+                .check_permission(&target.caller, Resource::config(&entry.key), Action::Read)?;
+            sources.insert(entry.key.namespace_id());
+            let mut about = archive_metadata(&entry);
+            let given = |text: &Option<String>| text.clone().filter(|text| !text.trim().is_empty());
+            about.group = given(group).unwrap_or(about.group);
+            about.data_id = given(data_id).unwrap_or(about.data_id);
+            let content = String::from_utf8_lossy(&entry.content);
+            let moved = mcp::relocate_config_content(
+                &about.group,
+                &content,
+                Some(&entry.key.namespace_id()),
+                &target.namespace,
+            );
+            items.push((about, moved.unwrap_or_else(|| content.into_owned())));
+        }
+        let names: Vec<_> = items.iter().map(|(about, _)| about.clone()).collect();
+        let names: Vec<_> = names.iter().collect();
+        let mut result = TransferResult {
+            not_copied: self.describe_uncloned_resources(sources).await?,
+            ..TransferResult::default()
+        };
+        let end = self.count_configs_to_write(&names, target, &mut result);
+        let mut items = items.into_iter();
+        for part in names.get(..end).unwrap_or_default().chunks(WRITE_CONCURRENCY) {
+            let next = part.iter().zip(items.by_ref());
+            let next: Vec<_> = next.map(|(about, item)| (*about, Ok(item))).collect();
+            self.write_batch(next.into_iter(), target, &mut result).await;
+        }
+        self.open_proposal_if_requested(result, target).await
+    }
+
+    async fn describe_uncloned_resources(&self, sources: BTreeSet<NamespaceId>) -> Result<Vec<String>> {
+        let namespaces = self.namespaces.clone();
+        let counted = tokio::task::spawn_blocking(move || {
+            let mut named = BTreeSet::new();
+            for source in sources {
+                let counts = namespaces.resource_counts(&source)?;
+                let found = CopyOperation::Clone
+                    .skipped_kinds()
+                    .filter(|(kind, _)| counts.get(kind) > Some(&0));
+                named.extend(found.map(|(kind, reason)| format!("{}: {reason}", kind.name())));
+            }
+            Ok(named.into_iter().collect())
+        });
+        counted
+            .await
+            .map_err(|error| Error::Internal(error.to_string()))?
+    }
+
+    /// Opens a proposal for the imported configs, if the caller requested one.
+    async fn open_proposal_if_requested(
+        &self,
+        mut result: TransferResult,
+        target: &ImportTarget,
+    ) -> Result<TransferResult> {
+        let (caller, proposed) = (&target.caller, std::mem::take(&mut result.proposed));
+        result.released = self.releases.execute(caller, proposed).await?;
+        Ok(result)
+    }
+
+    /// Number of configs to write: all, unless the policy is to stop at the first existing config.
+    fn count_configs_to_write(
+        &self,
+        names: &[&ConfigDescriptor],
+        target: &ImportTarget,
+        result: &mut TransferResult,
+    ) -> usize {
+        let exists = |about: &&ConfigDescriptor| self.state.get(&target_key(about, target)).is_some();
+        if target.policy != ImportConflictPolicy::Abort {
+            return names.len();
+        }
+        let Some(first) = names.iter().position(exists) else {
+            return names.len();
+        };
+        let mut rest = names.iter().skip(first).map(|about| import_item(about, None));
+        result.failed.extend(rest.next());
+        result.skipped.extend(rest);
+        first
+    }
+
+    async fn write_batch<'a>(
+        &self,
+        some: impl Iterator<
+            Item = (
+                &'a ConfigDescriptor,
+                std::result::Result<ConfigWithContent, String>,
+            ),
+        >,
+        target: &ImportTarget,
+        result: &mut TransferResult,
+    ) {
+        let written = some.map(|(about, item)| async move {
+            let came = match item {
+                Ok(item) => self.import_one_config(item, target).await,
+                Err(reason) => ItemOutcome::Refused(reason),
+            };
+            (about, came)
+        });
+        for (about, came) in join_all(written).await {
+            match came {
+                ItemOutcome::Written(warning) => {
+                    result.written += 1;
+                    result
+                        .warned
+                        .extend(warning.map(|warning| import_item(about, Some(warning))));
+                }
+                ItemOutcome::Planned(what, warning) => {
+                    result.written += 1;
+                    result.planned.push(import_item(about, Some(what.to_owned())));
+                    result
+                        .warned
+                        .extend(warning.map(|warning| import_item(about, Some(warning))));
+                }
+                ItemOutcome::Proposed(publication, expected) => {
+                    result
+                        .planned
+                        .push(import_item(about, Some("propose".to_owned())));
+                    result.proposed.publish(publication, expected);
+                }
+                ItemOutcome::Exists => result.skipped.push(import_item(about, None)),
+                ItemOutcome::Refused(reason) => result.failed.push(import_item(about, Some(reason))),
+            }
+        }
+    }
+
+    async fn import_one_config(
+        &self,
+        (about, content): ConfigWithContent,
+        target: &ImportTarget,
+    ) -> ItemOutcome {
+        let old = self.state.get(&target_key(&about, target));
+        if target.policy != ImportConflictPolicy::Overwrite && old.is_some() {
+            return ItemOutcome::Exists;
+        }
+        let content =
+            mcp::relocate_config_content(&about.group, &content, None, &target.namespace).unwrap_or(content);
+        let what = match &old {
+            None => "create",
+            Some(old) if *old.content == *content.as_bytes() && *old.attributes == about.attributes => {
+                "same content"
+            }
+            Some(_) => "overwrite",
+        };
+        // No content has this MD5, so the config is only written if it does not exist.
+        let only_new = (target.policy != ImportConflictPolicy::Overwrite).then_some("0");
+        let name = RawConfigName {
+            namespace: Some(target.namespace.as_str()),
+            group: Some(&about.group),
+            data_id: Some(&about.data_id),
+        };
+        let new = PublishRequest {
+            cas_md5: only_new,
+            source_user: Some(&target.source_user),
+            ..PublishRequest::with_attributes(name, content.into(), &about.attributes)
+        };
+        let publication = match self.prepare_publish(new, &target.caller) {
+            Ok(publication) => publication,
+            Err(error) => return ItemOutcome::Refused(error.to_string()),
+        };
+        let routing = &target.caller.release_options;
+        if routing.proposal.is_some() {
+            return ItemOutcome::Proposed(
+                publication,
+                old.map_or(BatchStepPrecondition::Absent, |old| {
+                    BatchStepPrecondition::Content(old.md5)
+                }),
+            );
+        }
+        match self.publish(publication, &target.caller).await {
+            Ok(warning) if routing.is_dry_run => ItemOutcome::Planned(what, warning),
+            Ok(warning) => ItemOutcome::Written(warning),
+            Err(Error::CasMismatch) => ItemOutcome::Exists,
+            Err(error) => ItemOutcome::Refused(error.to_string()),
+        }
+    }
+}
+
+/// Adds a config to an archive. A config whose group or Data ID denotes a directory is skipped, because it would be
+/// extracted outside the target directory.
+fn add_to_archive(writer: &mut Writer<impl Write>, entry: &Entry) -> io::Result<()> {
+    let is_folder = [entry.key.group(), entry.key.data_id()].map(reserved_names::is_dot_segment);
+    if is_folder.contains(&true) {
+        return Ok(());
+    }
+    writer.add(&archive_metadata(entry), &entry.content)
+}
+
+fn archive_metadata(entry: &Entry) -> ConfigDescriptor {
+    ConfigDescriptor {
+        group: entry.key.group().to_owned(),
+        data_id: entry.key.data_id().to_owned(),
+        attributes: entry.attributes.as_ref().clone(),
+    }
+}
+
+fn target_key(about: &ConfigDescriptor, target: &ImportTarget) -> ConfigKey {
+    ConfigKey::new(&target.namespace, &about.group, &about.data_id)
+}
+
+fn import_item(about: &ConfigDescriptor, message: Option<String>) -> ImportItem {
+    ImportItem {
+        data_id: about.data_id.clone(),
+        group: about.group.clone(),
+        message,
+    }
+}

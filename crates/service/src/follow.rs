@@ -1,0 +1,353 @@
+//! Syncs with a remote registry. There are two use cases:
+//!
+//! * Live migration: applications move from a running Nacos or r-nacos to this cluster, one by one. Configs, services
+//!   and instances are synced in both directions.
+//! * Replication from another site: the remote registry is an rnacos cluster, of which this one keeps read-only copies
+//!   (`site_replication`).
+//!
+//! The replicated state contains the registry sync task and its sync state. `domain::follow` makes all
+//! decisions. The leader executes them ([`leader`]) in these loops:
+//!
+//! | loop | purpose |
+//! |---|---|
+//! | `sync_loop`, once for `configs` and once for `instances` | reads changes, compares, and copies |
+//! | `persistent` | syncs the persistent instances in the lists of `instances` |
+//! | `watch`, for each of these | maintains the connections for notifications |
+//! | `heartbeats` | sends heartbeats for the instances that were synced to the remote registry |
+//! | `consistency_check` | compares what applications receive on both sides |
+//! | `periodic_sync` | syncs gray versions, prompts, skills, and implicit namespaces |
+//! | `progress` | stores the report |
+
+mod ai_resources;
+mod attributes;
+mod bases;
+mod configs;
+mod consistency_check;
+mod error;
+mod final_comparison;
+pub mod finish;
+mod full_listing;
+mod gray_versions;
+mod heartbeats;
+mod instance_counts;
+mod instances;
+mod item_sync;
+mod keys;
+mod last_synced;
+pub mod leader;
+mod local_items;
+mod namespaces;
+pub mod pending_changes;
+mod periodic_sync;
+mod persistent;
+mod plan_execution;
+mod pool;
+pub mod preview;
+mod progress;
+mod registries;
+mod remote_configs;
+mod report;
+mod secrets;
+mod selection;
+mod services;
+mod site_replication;
+pub mod start;
+mod sync_loop;
+mod sync_ownership;
+mod sync_state;
+pub mod undecided;
+mod watch;
+mod worker;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use serde::Serialize;
+
+pub(crate) use self::bases::{Bases, BasesByItem};
+use self::pending_changes::LocalChanges;
+pub use self::registries::{RegistryAddress, Selection};
+pub use self::report::{PendingRemovals, SyncReport};
+pub use self::site_replication::SiteInfo;
+pub(crate) use self::site_replication::is_same_cluster;
+pub use self::worker::SyncDependencies;
+use super::base::dependencies::SharedDependencies;
+use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
+use super::base::failure_log::FailureLog;
+use super::base::log::ReplicatedLog;
+use super::base::node::ThisNode;
+use crate::base::caller::Caller;
+use domain::follow::{ItemBase, SyncEdit, SyncEditRejection, SyncKey, SyncKeyRange, SyncRecord};
+pub use domain::follow::{SyncPhase, SyncSide, SyncTask};
+use domain::state::{Command, NAMING_BATCH_MAX, Outcome, Reader};
+use engine::clock;
+use engine::error::{Error, Result};
+use engine::metrics::{MetricsWriter, names};
+
+/// Manages syncing with a remote registry, and reports its progress.
+#[derive(Debug)]
+pub struct RegistrySync {
+    log: ReplicatedLog,
+    state: Arc<Reader>,
+    node: Arc<ThisNode>,
+    /// Wakes the registry sync loops.
+    changes: Arc<LocalChanges>,
+    /// The latest registry sync task and progress report that this node has read, for metrics.
+    cached_task: Mutex<Option<(SyncTask, SyncReport)>>,
+    /// Logs failures to read the registry sync task from storage.
+    task_failures: FailureLog,
+    state_failures: FailureLog,
+}
+
+/// Status of the registry sync task, for operators.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "SyncStatus")]
+#[serde(rename_all = "camelCase")]
+pub struct SyncStatus {
+    /// Address of the remote registry.
+    pub url: Box<str>,
+    /// User name at the remote registry.
+    pub user: Box<str>,
+    /// Phase of the registry sync: `running`, `paused` or `finish`.
+    pub phase: &'static str,
+    /// The side that wins if both have changed a config: `theirs` (the remote registry) or `ours` (this cluster).
+    pub decides: &'static str,
+    /// The namespaces to sync; empty for all.
+    pub namespaces: Vec<String>,
+    /// Whether the remote registry is another site, whose configs and persistent instances are read-only locally.
+    pub is_read_only: bool,
+    /// Whether configs that the remote registry can decrypt are stored as plain text.
+    pub decrypts: bool,
+    /// Whether the registry sync has paused because the cluster ID of the remote site has changed, probably
+    /// after a restore from a backup.
+    pub is_restored: bool,
+    /// Time since the last full comparison of both registries, in milliseconds; `None` before the first one.
+    pub lag_ms: Option<i64>,
+    /// Whether the remote registry has been unresponsive for so long that the instances synced from it may be stale.
+    pub is_stale: bool,
+    /// Progress of the registry sync.
+    #[serde(flatten)]
+    pub report: SyncReport,
+    /// Config conflicts that were resolved in favour of one registry. The overwritten content is in the
+    /// history.
+    pub lost: Vec<OverwrittenContent>,
+    /// Persistent instances that both registries have changed, each with its service.
+    pub instance_conflicts: Vec<String>,
+    /// The items that are not synced until a user chooses a side, because it is unknown which one changed them.
+    pub undecided: Vec<String>,
+    /// Whether the sync task began with a known last-synced state. Without it, any initial difference between
+    /// the two registries counts as a conflict.
+    pub has_base: bool,
+}
+
+/// Config content that was overwritten with the other registry's version in a sync conflict.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct OverwrittenContent {
+    /// Namespace of the config.
+    pub namespace_id: String,
+    /// Group of the config.
+    pub group_name: String,
+    /// Data ID of the config.
+    pub data_id: String,
+    /// MD5 of the content.
+    pub md5: String,
+}
+
+impl RegistrySync {
+    /// Creates the registry sync service.
+    pub fn new(shared: &SharedDependencies, changes: Arc<LocalChanges>) -> RegistrySync {
+        RegistrySync {
+            log: shared.log.clone(),
+            state: Arc::clone(&shared.state),
+            node: Arc::clone(&shared.node),
+            changes,
+            cached_task: Mutex::default(),
+            task_failures: FailureLog::new("reading the registry sync task"),
+            state_failures: FailureLog::new("reading the registry sync state"),
+        }
+    }
+
+    /// Pauses, resumes or ends the registry sync. Resuming accepts a remote site that was restored from a
+    /// backup.
+    ///
+    /// # Errors
+    /// There is no registry sync task, or the Raft write fails.
+    pub async fn set_phase(&self, phase: SyncPhase, caller: &Caller) -> Result<()> {
+        let is_restored = |(_, report): (SyncTask, SyncReport)| report.kept.restored.is_some();
+        if phase == SyncPhase::Running && self.task_and_report()?.is_some_and(is_restored) {
+            self.confirm_removals(caller).await?;
+        }
+        self.apply_sync_edit(SyncEdit::SetPhase(phase), caller).await
+    }
+
+    /// Confirms the deletions that the registry sync is holding back for operator confirmation.
+    ///
+    /// # Errors
+    /// Same as [`RegistrySync::set_phase`].
+    pub async fn confirm_removals(&self, caller: &Caller) -> Result<()> {
+        self.apply_sync_edit(SyncEdit::Confirm, caller).await
+    }
+
+    /// Clears the list of config contents that were overwritten in sync conflicts. They remain in the
+    /// history.
+    ///
+    /// # Errors
+    /// Same as [`RegistrySync::set_phase`].
+    pub async fn dismiss_conflicts(self: &Arc<Self>) -> Result<()> {
+        match self.state.sync_task() {
+            Some(task) => self.dismiss_conflicts_of(&task).await,
+            None => Ok(()),
+        }
+    }
+
+    /// The items that have had a conflict in the running sync.
+    ///
+    /// # Errors
+    /// Reading from storage fails.
+    pub async fn conflicts(self: &Arc<Self>) -> Result<Vec<String>> {
+        let Some(task) = self.state.sync_task() else {
+            return Ok(Vec::new());
+        };
+        let all = Bases::of_task(self, &task).load(vec![SyncKeyRange::All]).await?;
+        Ok(all
+            .iter()
+            .filter_map(|(key, it)| it.own.conflict.map(|_| key.to_string()))
+            .collect())
+    }
+
+    async fn dismiss_conflicts_of(self: &Arc<Self>, task: &SyncTask) -> Result<()> {
+        let bases = Bases::of_task(self, task);
+        let conflicts = bases
+            .load(vec![SyncKeyRange::All])
+            .await?
+            .into_iter()
+            .filter(|(_, it)| it.own.conflict.is_some());
+        let updates = conflicts
+            .map(|(key, it)| {
+                (
+                    key,
+                    ItemBase {
+                        conflict: None,
+                        ..it.own
+                    },
+                )
+            })
+            .collect();
+        bases.store(updates).await.map(drop)
+    }
+
+    /// The registry sync task and its progress; `None` if there is none. Reads from storage, so call it from
+    /// a blocking thread.
+    ///
+    /// # Errors
+    /// Reading from storage fails.
+    pub fn status(self: &Arc<Self>) -> Result<Option<SyncStatus>> {
+        let Some((task, mut report)) = self.task_and_report()? else {
+            return Ok(None);
+        };
+        let (mut lost, mut instance_conflicts, mut undecided) = (Vec::new(), Vec::new(), Vec::new());
+        let read = Bases::of_task(self, &task).for_each(&[SyncKeyRange::All], |key, bases| {
+            if bases.own.undecided.is_some() && task.includes_namespace(&key.namespace_id()) {
+                undecided.push(key.to_string());
+            }
+            match (key, bases.own.conflict) {
+                (SyncKey::Config(key), Some(md5)) => lost.push(OverwrittenContent {
+                    namespace_id: key.namespace_id().to_string(),
+                    group_name: key.group().to_owned(),
+                    data_id: key.data_id().to_owned(),
+                    md5: md5.to_string(),
+                }),
+                (SyncKey::Persistent(service, at), Some(_)) => {
+                    instance_conflicts.push(format!("{at} of {}", keys::service_path(&service)))
+                }
+                _ => {}
+            }
+        });
+        read.map_err(table_read_error)?;
+        let now_ms = clock::wall_ms();
+        Ok(Some(SyncStatus {
+            url: task.redacted_url().into(),
+            user: task.user,
+            phase: task.phase.as_str(),
+            decides: match task.conflict_winner {
+                SyncSide::Remote => "theirs",
+                SyncSide::Local => "ours",
+            },
+            namespaces: task.namespaces.iter().map(ToString::to_string).collect(),
+            is_read_only: task.is_read_only,
+            decrypts: task.decrypts,
+            is_restored: std::mem::take(&mut report.kept).restored.is_some(),
+            lag_ms: report.lag_ms(now_ms),
+            is_stale: report.stale_item_count(task.is_read_only, now_ms) > 0,
+            report,
+            lost,
+            instance_conflicts,
+            undecided,
+            has_base: !task.bases.is_empty(),
+        }))
+    }
+
+    /// The registry sync task and its latest progress report.
+    fn task_and_report(&self) -> Result<Option<(SyncTask, SyncReport)>> {
+        let found = self.state.sync_task_with_report().map_err(table_read_error)?;
+        let found = found.map(|(task, report)| (task, SyncReport::from_stored(&report)));
+        (*self.cached_task()).clone_from(&found);
+        Ok(found)
+    }
+
+    async fn apply_sync_edit(&self, edit: SyncEdit, caller: &Caller) -> Result<()> {
+        match self.log.propose(caller, Command::Follow(Box::new(edit))).await? {
+            Outcome::FollowDone => Ok(()),
+            Outcome::FollowRefused(rejection @ SyncEditRejection::NoTask) => {
+                Err(Error::NotFound(rejection.to_string()))
+            }
+            Outcome::FollowRefused(rejection) => Err(Error::Invalid(rejection.to_string())),
+            other => Err(unexpected_outcome_error(other)),
+        }
+    }
+
+    /// Stores or deletes any number of last-synced records, each describing an item as last seen equal in both
+    /// registries.
+    async fn store_sync_records(&self, notes: Vec<(SyncKey, Option<SyncRecord>)>) -> Result<()> {
+        for part in notes.chunks(NAMING_BATCH_MAX) {
+            self.apply_sync_edit(SyncEdit::PutRecords(part.to_vec()), &Caller::registry_sync())
+                .await?;
+        }
+        Ok(())
+    }
+
+    fn cached_task(&self) -> MutexGuard<'_, Option<(SyncTask, SyncReport)>> {
+        self.cached_task.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn render_metrics(&self, page: &mut MetricsWriter) {
+        let seen = self.cached_task().clone();
+        let now_ms = clock::wall_ms();
+        // Omit the lag metric when no sync is running, so that no alert fires.
+        let lag_s = match &seen {
+            Some((task, report)) if task.phase == SyncPhase::Running => {
+                // Before the first comparison, the lag is the time since the registry sync task started.
+                let lag_ms = report.lag_ms(now_ms).unwrap_or(now_ms - report.since_ms);
+                lag_ms as f64 / 1_000.0
+            }
+            _ => f64::NAN,
+        };
+        let is_read_only = seen.as_ref().is_some_and(|(task, _)| task.is_read_only);
+        let report = seen.map(|(_, report)| report);
+        page.add_float(&names::FOLLOW_LAG, &[], lag_s);
+        let report = report.unwrap_or_default();
+        let is_halted = report.kept.restored.is_some() || !report.displaced_by.is_empty();
+        let stale = report.stale_item_count(is_read_only, now_ms);
+        page.add_integer(&names::FOLLOW_COPIES, &[("side", "here")], report.copies_here);
+        page.add_integer(&names::FOLLOW_COPIES, &[("side", "there")], report.copies_there);
+        page.add_integer(&names::FOLLOW_WAITING, &[], report.pending_removal_count());
+        page.add_integer(&names::FOLLOW_STALE, &[], stale);
+        page.add_integer(&names::FOLLOW_DIFFERENCES, &[], report.difference_count);
+        page.add_float(
+            &names::FOLLOW_STANDSTILL,
+            &[],
+            report.standstill_ms as f64 / 1_000.0,
+        );
+        page.add_integer(&names::FOLLOW_HALTED, &[], u64::from(is_halted));
+    }
+}

@@ -1,0 +1,235 @@
+//! Reads and writes the bases of one registry, at any feature level.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use super::registries::{RegistryAddress, Selection};
+use super::{RegistrySync, SyncEdit, SyncKey, SyncTask};
+use crate::base::caller::Caller;
+use crate::base::error_mapping::{table_read_error, unexpected_outcome_error};
+use domain::follow::{ItemBase, ItemBases, KnownBases, KnownRegistry, RegistryId, SyncGuard, SyncKeyRange};
+use domain::state::{Command, Feature, NAMING_BATCH_MAX, Outcome, ReadError, Reader};
+use engine::error::{Error, Result};
+
+pub(crate) type BasesByItem = BTreeMap<SyncKey, KnownBases>;
+
+/// The bases of one registry.
+#[derive(Debug)]
+pub(crate) struct Bases {
+    follow: Arc<RegistrySync>,
+    named: RegistryAddress,
+    /// The sync task, if it is the user of these bases.
+    task: Option<SyncTask>,
+    /// The registry, as of the last read.
+    registry: Mutex<KnownRegistry>,
+    /// Below feature level 6, the log has only MD5s. The complete bases are kept here, until the leader changes.
+    unstored: Mutex<BTreeMap<SyncKey, ItemBase>>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Bases {
+    pub(crate) fn new(
+        follow: &Arc<RegistrySync>,
+        named: RegistryAddress,
+        task: Option<SyncTask>,
+    ) -> Arc<Bases> {
+        let registry = Mutex::new(KnownRegistry {
+            id: named.id(),
+            ..KnownRegistry::default()
+        });
+        Arc::new(Bases {
+            follow: Arc::clone(follow),
+            named,
+            task,
+            registry,
+            unstored: Mutex::default(),
+        })
+    }
+
+    pub(super) fn of_task(follow: &Arc<RegistrySync>, task: &SyncTask) -> Arc<Bases> {
+        Bases::new(
+            follow,
+            RegistryAddress {
+                ids: vec![task.base_id()],
+                ..RegistryAddress::default()
+            },
+            Some(task.clone()),
+        )
+    }
+
+    /// The registry, as of the last read.
+    pub(crate) fn registry(&self) -> MutexGuard<'_, KnownRegistry> {
+        lock(&self.registry)
+    }
+
+    /// Calls `found` for each item in the ranges that has a base. Blocks the thread.
+    pub(super) fn for_each(
+        &self,
+        ranges: &[SyncKeyRange],
+        mut found: impl FnMut(SyncKey, KnownBases),
+    ) -> std::result::Result<(), ReadError> {
+        let state = &self.follow.state;
+        if self.follow.has_registry_bases() {
+            let selection = Selection::new(&state.sync_registries()?, &self.named);
+            state.for_each_sync_base(ranges, |key, all| found(key, selection.bases(all)))?;
+            // Read again, so that `dropped_at` covers every record that was missing.
+            *self.registry() = Selection::new(&state.sync_registries()?, &self.named).registry;
+            return Ok(());
+        }
+        let mut bases = BTreeMap::new();
+        state.for_each_sync_base(ranges, |key, all| {
+            bases.extend(self.level_5_base(&key, all).map(|it| (key, it)))
+        })?;
+        let unstored = lock(&self.unstored);
+        for range in ranges {
+            let entries = match range {
+                SyncKeyRange::One(key) => unstored.range(key..=key),
+                _ => unstored.range::<SyncKey, _>(..),
+            };
+            for (key, base) in entries.filter(|(key, _)| range.contains(key)) {
+                let conflict = bases.get(key).and_then(|it| it.conflict);
+                bases.insert(
+                    key.clone(),
+                    ItemBase {
+                        conflict,
+                        ..base.clone()
+                    },
+                );
+            }
+        }
+        bases.into_iter().for_each(|(key, own)| {
+            found(
+                key,
+                KnownBases {
+                    own,
+                    resembling: Vec::new(),
+                },
+            )
+        });
+        Ok(())
+    }
+
+    fn level_5_base(&self, key: &SyncKey, all: ItemBases) -> Option<ItemBase> {
+        let is_own = |(id, base): &(RegistryId, ItemBase)| {
+            *id == self.named.id() && base.revision > 0
+                || self
+                    .task
+                    .as_ref()
+                    .zip(base.to_level_5(*id))
+                    .is_none_or(|(task, it)| task.owns_sync_record(key, it))
+        };
+        all.into_iter().find(is_own).map(|(_, base)| base)
+    }
+
+    pub(crate) async fn load(self: &Arc<Self>, ranges: Vec<SyncKeyRange>) -> Result<BasesByItem> {
+        let (bases, mut found) = (Arc::clone(self), BTreeMap::new());
+        self.follow
+            .read_tables(move |_| {
+                bases
+                    .for_each(&ranges, |key, it| found.extend([(key, it)]))
+                    .map(|()| found)
+            })
+            .await
+    }
+
+    pub(crate) async fn load_one(self: &Arc<Self>, key: &SyncKey) -> Result<KnownBases> {
+        Ok(self
+            .load(vec![SyncKeyRange::One(key.clone())])
+            .await?
+            .remove(key)
+            .unwrap_or_default())
+    }
+
+    /// Stores the bases that still have the expected revision. Returns their new revision if all do.
+    pub(crate) async fn store(&self, updates: Vec<(SyncKey, ItemBase)>) -> Result<Option<u64>> {
+        let (follow, registry) = (&self.follow, self.registry().id);
+        if follow.has_registry_bases() || updates.is_empty() {
+            return follow
+                .put_bases(
+                    registry,
+                    updates.into_iter().map(|(key, base)| (key, Some(base))).collect(),
+                )
+                .await;
+        }
+        let is_stored = |key: &SyncKey| match key {
+            SyncKey::Namespace(_) => follow.supports_last_synced_state(),
+            key => key.has_level_5_base(),
+        };
+        let owner = if self.task.is_some() {
+            RegistryId::CURRENT_SYNC_TASK
+        } else {
+            registry
+        };
+        let mut records = Vec::new();
+        for (key, base) in updates {
+            if is_stored(&key) && base.pending.is_none() {
+                records.push((key.clone(), base.to_level_5(owner)));
+            }
+            match base.is_tombstone() {
+                true => lock(&self.unstored).remove(&key),
+                false => lock(&self.unstored).insert(key, base),
+            };
+        }
+        if self.task.is_some() {
+            follow.store_sync_records(records).await?;
+        } else {
+            let entries = records.into_iter().map(|(key, record)| (key, registry, record));
+            follow.store_last_synced_state(entries.collect()).await?;
+        }
+        Ok(Some(0))
+    }
+
+    /// Returns a caller whose next write is conditional on the guard, and stores its base. Below feature level 6, also
+    /// returns the base, which must then be stored after the write.
+    pub(crate) fn guarded(&self, caller: &Caller, guard: SyncGuard) -> (Caller, Option<(SyncKey, ItemBase)>) {
+        match self.follow.has_registry_bases() {
+            true => (
+                Caller {
+                    sync_guard: Some(Arc::new(Mutex::new(Some(guard)))),
+                    ..caller.clone()
+                },
+                None,
+            ),
+            false => (caller.clone(), Some((guard.key, guard.base))),
+        }
+    }
+}
+
+impl RegistrySync {
+    /// Whether the feature level supports a base for each registry.
+    pub fn has_registry_bases(&self) -> bool {
+        self.state.has_feature(Feature::RegistryBases)
+    }
+
+    /// Reads from storage on a blocking thread.
+    pub(crate) async fn read_tables<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
+    ) -> Result<T> {
+        let state = Arc::clone(&self.state);
+        let found = tokio::task::spawn_blocking(move || read(&state)).await;
+        found
+            .map_err(|error| Error::Internal(error.to_string()))?
+            .map_err(table_read_error)
+    }
+
+    /// Replaces or removes any number of bases. Returns the revision of the last ones, unless any was skipped.
+    pub(super) async fn put_bases(
+        &self,
+        registry: RegistryId,
+        updates: Vec<(SyncKey, Option<ItemBase>)>,
+    ) -> Result<Option<u64>> {
+        let mut last = Some(0);
+        for part in updates.chunks(NAMING_BATCH_MAX) {
+            let command = Command::Follow(Box::new(SyncEdit::PutBases(registry, part.to_vec())));
+            last = match self.log.propose(&Caller::registry_sync(), command).await? {
+                Outcome::BasesStored { revision, skipped } => last.and((skipped == 0).then_some(revision)),
+                other => return Err(unexpected_outcome_error(other)),
+            };
+        }
+        Ok(last)
+    }
+}

@@ -1,0 +1,335 @@
+//! Finishes a registry sync: lists the clients that still use the remote registry, and removes the mirrored
+//! instances.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures_util::future::try_join_all;
+use serde::Serialize;
+use tokio::time::sleep;
+
+use super::error::Result;
+use super::keys::service_path;
+use super::pool::RemoteClientPool;
+use super::progress::SyncLoopKind;
+use super::services::{has_sync_marker, instance_endpoint};
+use super::watch::SYNC_MARKER_SERVICE;
+use super::worker::SyncWorker;
+use super::{
+    RegistrySync, SyncDependencies, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, final_comparison,
+    sync_ownership,
+};
+use crate::base::caller::Caller;
+use client::{Client, FullInstance};
+use domain::follow::{LastSyncedMd5Pair, ServiceSyncSnapshot, SyncEditRejection, WriteTarget};
+use domain::model::address;
+use domain::model::{NamespaceId, ServiceKey};
+use domain::naming::LocalInstances;
+use domain::seeded::{self, Bug};
+use engine::error::Error;
+
+/// Number of services whose subscribers are queried concurrently.
+const QUERY_CONCURRENCY: usize = 16;
+/// The reason why a paused sync cannot be finished. The word before the colon is part of the JSON API and
+/// must not change.
+const PAUSED_MESSAGE: &str = "copying: paused, so the two registries may differ; resume it first";
+
+/// An application that still uses the remote registry.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RemainingClient {
+    /// Namespace, group and name of a service; empty for an application that is only connected.
+    pub service: String,
+    /// `instance`, `subscriber`, `connection` or `difference`. For a `difference`, `service` names the item that
+    /// differs between the registries and `who` is the reason.
+    pub kind: &'static str,
+    /// The client's address and, if known, its application name and SDK.
+    pub who: String,
+}
+
+impl RegistrySync {
+    /// Lists all clients that still use the remote registry.
+    ///
+    /// # Errors
+    /// There is no sync task, or the remote registry does not respond.
+    pub async fn remaining_clients(&self) -> engine::error::Result<Vec<RemainingClient>> {
+        let Some((task, _)) = self.task_and_report()? else {
+            return Err(Error::NotFound(SyncEditRejection::NoTask.to_string()));
+        };
+        // A remote site keeps serving its own clients after the registry sync ends, so they are not listed.
+        if task.is_read_only {
+            return Ok(Vec::new());
+        }
+        Ok(remote_clients(self, &task).await?)
+    }
+
+    /// Lists the blockers for finishing the registry sync: the remaining clients, the problems that the
+    /// sync has found, and the differences that a new comparison finds.
+    ///
+    /// # Errors
+    /// Same as [`RegistrySync::remaining_clients`].
+    pub async fn finish_blockers(
+        &self,
+        parts: &Arc<SyncDependencies>,
+    ) -> engine::error::Result<Vec<RemainingClient>> {
+        let mut found = self.remaining_clients().await?;
+        let Some((task, report)) = self.task_and_report()? else {
+            return Ok(found);
+        };
+        // An unreachable remote site can no longer be synced, so differences do not block finishing.
+        if task.is_read_only && RemoteClientPool::default().connect(&task).await.is_err() {
+            return Ok(found);
+        }
+        let seconds = report.standstill_ms / 1_000;
+        let standstill =
+            (seconds > 0).then(|| format!("copying: registry sync has been stalled for {seconds} s"));
+        // During a live migration, report each item that failed to sync as a difference, even if no
+        // consistency check has detected it yet.
+        let is_moving = !task.is_read_only && report.displaced_by.is_empty();
+        let paused = (is_moving && task.phase == SyncPhase::Paused).then(|| PAUSED_MESSAGE.to_owned());
+        let failed = report
+            .failures
+            .iter()
+            .filter(|line| is_moving && (line.starts_with("service ") || line.starts_with("config ")));
+        let compared = match task.phase == SyncPhase::Running && !seeded::is_enabled(Bug::FinishUnchecked) {
+            true => Box::pin(final_comparison::differences(parts, &task)).await?,
+            false => Vec::new(),
+        };
+        let undecided = self.undecided_items(Some(task.base_id())).await?.into_iter();
+        let undecided =
+            Vec::from_iter(undecided.map(|it| format!("{}: {}", it.item, migration::sync::UNDECIDED)));
+        let mut named = BTreeSet::new();
+        let items = undecided
+            .iter()
+            .chain(&report.differences)
+            .chain(failed)
+            .chain(&compared);
+        let items = items.filter(|line| named.insert(line.split(": ").next()));
+        for line in items.chain(&standstill).chain(&paused) {
+            let (what, reason) = line.split_once(": ").unwrap_or(("", line));
+            found.push(RemainingClient {
+                service: what.to_owned(),
+                kind: "difference",
+                who: reason.to_owned(),
+            });
+        }
+        Ok(found)
+    }
+
+    /// Returns all last-synced records in the replicated state.
+    async fn stored_sync_records(&self) -> Result<BTreeMap<SyncKey, SyncRecord>> {
+        let state = Arc::clone(&self.state);
+        let noted = tokio::task::spawn_blocking(move || {
+            let mut noted = BTreeMap::new();
+            let read = state.for_each_sync_record(|about, note| noted.extend([(about, note)]));
+            read.map(|()| noted)
+        });
+        Ok(noted.await??)
+    }
+}
+
+/// All clients that are registered in the remote registry, subscribe to one of its services, or are otherwise connected
+/// to it.
+async fn remote_clients(follow: &RegistrySync, task: &SyncTask) -> Result<Vec<RemainingClient>> {
+    let (mut pool, noted) = (RemoteClientPool::default(), follow.stored_sync_records().await?);
+    pool.connect(task).await?;
+    let (product, client) = (pool.product, pool.primary_client()?);
+    let mut namespaces = BTreeSet::from_iter(task.namespaces.iter().cloned());
+    if namespaces.is_empty() {
+        let created = client.namespaces().await?;
+        let uncreated = client.find_implicit_namespaces(&created).await?.ids;
+        let ids = created.into_iter().map(|one| one.id).chain(uncreated);
+        namespaces.extend(ids.map(|id| NamespaceId::new(&id)));
+    }
+    let (mut users, mut services) = (BTreeSet::new(), BTreeSet::new());
+    for id in namespaces {
+        let mut instances = client.all_services(id.as_public_str(), product).await?.instances;
+        instances.retain(|one| {
+            let service = ServiceKey::new(&id, &one.group, &one.service);
+            services.insert(service.clone());
+            let is_noted = noted.contains_key(&SyncKey::Copy(service, instance_endpoint(one)));
+            !(one.is_copy || (is_noted && has_sync_marker(one, follow.node.cluster_id())))
+        });
+        add_registered_clients(client, &id, &instances, &mut users).await?;
+    }
+    let services = Vec::from_iter(services);
+    // r-nacos does not report which subscribers are sync connections, so identify them by their subscription
+    // to the marker service.
+    let followers = client.service_subscribers(SYNC_MARKER_SERVICE).await?;
+    let share = services.len().div_ceil(QUERY_CONCURRENCY).max(1);
+    let found = services
+        .chunks(share)
+        .map(|part| list_remote_subscribers(client.clone(), part));
+    let found = try_join_all(found).await?.into_iter().flatten();
+    users.extend(found.filter(|user| !followers.contains(&user.who)));
+    add_connected_clients(client, &mut users).await?;
+    Ok(users.into_iter().collect())
+}
+
+async fn list_remote_subscribers(
+    mut client: Client,
+    services: &[ServiceKey],
+) -> Result<Vec<RemainingClient>> {
+    let mut users = Vec::new();
+    for service in services {
+        let id = service.namespace_id();
+        let key = (id.as_public_str(), service.group(), service.name());
+        let found = client.service_subscribers(key).await?;
+        users.extend(found.into_iter().map(|who| RemainingClient {
+            service: service_path(service),
+            kind: "subscriber",
+            who,
+        }));
+    }
+    Ok(users)
+}
+
+/// Adds the applications with instances in a remote namespace to the list of remaining clients.
+async fn add_registered_clients(
+    client: &mut Client,
+    id: &NamespaceId,
+    instances: &[FullInstance],
+    users: &mut BTreeSet<RemainingClient>,
+) -> Result<()> {
+    let mut kinds = BTreeMap::new();
+    for one in instances {
+        let service = ServiceKey::new(id, &one.group, &one.service);
+        let known = one.ephemeral.or_else(|| kinds.get(&service).copied());
+        let is_ephemeral = match known {
+            Some(is_ephemeral) => is_ephemeral,
+            // The listings of Nacos 1 and 2 do not report whether an instance is ephemeral.
+            None => client
+                .fetch_ephemeral_flag(id.as_public_str(), one)
+                .await?
+                .unwrap_or(true),
+        };
+        if is_ephemeral {
+            users.insert(RemainingClient {
+                service: service_path(&service),
+                kind: "instance",
+                who: address::join_host_port(&one.ip, one.port),
+            });
+        }
+        kinds.insert(service, is_ephemeral);
+    }
+    Ok(())
+}
+
+/// Adds the connected applications that have neither instances nor subscriptions. They probably only read
+/// configs.
+async fn add_connected_clients(client: &mut Client, users: &mut BTreeSet<RemainingClient>) -> Result<()> {
+    let is_of = |user: &RemainingClient, ip: &str| {
+        let rest = user.who.strip_prefix(ip);
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', ' ']))
+    };
+    for one in client.connected_applications().await? {
+        if !users.iter().any(|user| is_of(user, &one.ip)) {
+            let parts = [one.ip, one.application, one.sdk];
+            let parts = parts.iter().filter(|part| !part.is_empty() && *part != "unknown");
+            users.insert(RemainingClient {
+                service: String::new(),
+                kind: "connection",
+                who: parts.map(String::as_str).collect::<Vec<_>>().join(" "),
+            });
+        }
+    }
+    Ok(())
+}
+
+impl SyncWorker {
+    /// Removes the mirrored instances in both registries and deletes the sync task. Retries until it
+    /// succeeds.
+    pub(super) async fn finish_sync(self: &Arc<Self>) {
+        while let Err(error) = self.try_finish_sync().await {
+            self.record_failure(SyncLoopKind::Finish, &error);
+            sleep(error.backoff()).await;
+        }
+        tracing::info!(url = %self.task.redacted_url(), "finished sync with the remote registry");
+    }
+
+    async fn try_finish_sync(self: &Arc<Self>) -> Result<()> {
+        if !self.task.is_read_only
+            && let Err(error) = self.remove_remote_mirrored_instances().await
+        {
+            if self.task.phase != SyncPhase::Dropping {
+                return Err(error);
+            }
+            tracing::warn!(%error, "failed to remove synced instances from the remote registry; they will expire there");
+        }
+        self.remove_synced_instances(&self.list_local_services()).await?;
+        let follow = &self.services.follow;
+        let mut notes = follow.stored_sync_records().await?;
+        notes.retain(|about, note| self.task.owns_sync_record(about, *note));
+        if self.task.is_read_only && follow.has_registry_bases() {
+            follow.remove_bases(self.task.base_id(), |_| true).await?;
+        }
+        follow.store_sync_records(self.final_sync_records(notes)).await?;
+        Ok(follow
+            .apply_sync_edit(SyncEdit::End, &Caller::registry_sync())
+            .await?)
+    }
+
+    /// Returns the records that feature level 5 keeps for a later export or sync task. Those of read-only namespaces
+    /// are dropped: if the remote site were restored from a backup, all its outdated data would look like new remote
+    /// changes.
+    fn final_sync_records(&self, notes: BTreeMap<SyncKey, SyncRecord>) -> Vec<(SyncKey, Option<SyncRecord>)> {
+        let follow = &self.services.follow;
+        if self.task.is_read_only || !follow.supports_last_synced_state() || follow.has_registry_bases() {
+            return notes.into_keys().map(|about| (about, None)).collect();
+        }
+        let shared = self.lock_report().kept.namespaces.clone();
+        let namespaces = shared.iter().map(|id| {
+            (
+                SyncKey::Namespace(NamespaceId::new(id)),
+                Some(LastSyncedMd5Pair::NAMESPACE_EXISTS),
+            )
+        });
+        let others = notes.into_iter().map(|(about, note)| match about {
+            SyncKey::Copy(..) => (about, None),
+            _ => (about, note.last_synced_md5s()),
+        });
+        let registry = self.task.registry_id();
+        let base = |(about, agreed): (_, Option<LastSyncedMd5Pair>)| {
+            (
+                about,
+                agreed.map(|agreed| SyncRecord::from_last_synced_entry(agreed, registry)),
+            )
+        };
+        others.chain(namespaces).map(base).collect()
+    }
+
+    /// Removes the instances that were synced to the remote registry, as if their applications had stopped.
+    async fn remove_remote_mirrored_instances(&self) -> Result<()> {
+        let mut pool = RemoteClientPool::default();
+        pool.connect(&self.task).await?;
+        let services: BTreeSet<ServiceKey> = self
+            .lock_sync_state()
+            .instances_synced_to_remote()
+            .map(|(service, _)| service)
+            .collect();
+        let (services, product) = (Vec::from_iter(services), pool.product);
+        let listed = self
+            .read_remote_services(pool.primary_client()?, product, &services)
+            .await?;
+        let mut plans = Vec::new();
+        for (service, there) in services.into_iter().zip(listed) {
+            let mut known = self
+                .lock_sync_state()
+                .services
+                .get(&service)
+                .cloned()
+                .unwrap_or_default();
+            let mut plan = known.plan_sync(ServiceSyncSnapshot {
+                now_ms: self.now_ms(),
+                remote: &there.unwrap_or_default(),
+                local: &LocalInstances::default(),
+                rules: self.sync_rules(product),
+            });
+            plan.writes.retain(|write| write.target == WriteTarget::Copy);
+
+            plans.push((service, plan));
+        }
+        self.apply_remote_changes(&mut pool, plans).await?;
+        sync_ownership::release_sync_ownership(pool.primary_client()?, self.cluster_id()).await
+    }
+}

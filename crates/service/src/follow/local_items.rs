@@ -1,0 +1,275 @@
+//! Reads and writes synced items in this cluster.
+
+use std::borrow::Cow;
+
+use super::error::Result;
+use super::worker::{SyncDependencies, SyncWorker};
+use super::{SyncKey, SyncSide};
+use crate::base::caller::Caller;
+use crate::config::{NewGrayVersion, PublishRequest, RawConfigName};
+use crate::release::{Release, ValidatedPublish};
+use client::{Attributes, Client};
+use domain::config::batch::BatchStepPrecondition;
+use domain::config::{GrayRule, VersionSelector};
+use domain::follow::{
+    CONFLICT_MESSAGE_PREFIX, Field, Fingerprint, ItemWrite, SYNCED_CONFIG_MESSAGE_PREFIX, SyncGuard,
+    diff_as_patches,
+};
+use domain::model::{self, ConfigKey, Md5};
+use domain::seeded::{self, Bug};
+use engine::error::Error;
+use migration::item::{Config, GrayVersionItem, Instance, Item, Namespace, ReportedAttributes, Rule};
+use migration::sync::{Comparison, Snapshot, item_name};
+
+/// Name of the gray version that is used to add content to the history without publishing it.
+const OVERWRITTEN_GRAY_NAME: &str = "lost-by-follow";
+
+impl SyncDependencies {
+    /// The local version of an item other than the settings of a service, which only an import compares.
+    pub(crate) fn local_item(&self, key: &SyncKey) -> Option<Snapshot> {
+        let config = |content: &[u8], attributes: &model::Attributes| Config {
+            name: item_name(key),
+            content: String::from_utf8_lossy(content).into_owned(),
+            attributes: attributes.into(),
+            reported: ReportedAttributes::All,
+            ..Config::default()
+        };
+        let item = match key {
+            SyncKey::Config(key) => self
+                .configs
+                .state
+                .get(key)
+                .map(|it| Item::Config(Box::new(config(&it.content, &it.attributes))))?,
+            SyncKey::Gray(key, name) => {
+                let it = self.configs.state.gray_version(key, name)?;
+                let GrayRule {
+                    kind,
+                    version,
+                    expression,
+                    priority,
+                    ..
+                } = &it.rule;
+                let rule = Rule {
+                    kind: kind.as_str().to_owned(),
+                    version: version.to_string(),
+                    expression: expression.to_string(),
+                    priority: *priority,
+                };
+                Item::Variant(Box::new(GrayVersionItem {
+                    variant: name.to_string(),
+                    rule,
+                    config: config(&it.content, &it.attributes),
+                }))
+            }
+            SyncKey::Persistent(service, at) => {
+                let it = self
+                    .registry
+                    .discovery
+                    .with_registry(|all, _| all.effective_persistent_instance(service, at))?;
+                Item::Instance(Instance {
+                    name: item_name(key),
+                    cluster: at.cluster.to_string(),
+                    ip: at.ip.to_string(),
+                    port: at.port,
+                    weight: it.weight,
+                    enabled: it.enabled,
+                    healthy: self.registry.instance(service, at).is_ok_and(|it| it.healthy),
+                    metadata: it
+                        .metadata
+                        .iter()
+                        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                        .collect(),
+                })
+            }
+            SyncKey::Namespace(id) => {
+                let it = self.namespaces.get(id.as_public_str()).ok()?;
+                Item::Namespace(Namespace {
+                    id: id.to_string(),
+                    name: it.name,
+                    description: it.description,
+                    is_implicit: false,
+                })
+            }
+            SyncKey::Copy(..) | SyncKey::Service(_) => return None,
+        };
+        Some(item.into())
+    }
+
+    /// The fingerprint of [`SyncDependencies::local_item`], without copying any content.
+    pub(super) fn local_print(&self, key: &SyncKey) -> Option<Fingerprint> {
+        match key {
+            SyncKey::Config(key) => self
+                .configs
+                .state
+                .get(key)
+                .map(|it| Fingerprint::of_config(it.md5, &it.attributes)),
+            _ => self.local_item(key).map(|it| it.print),
+        }
+    }
+
+    /// Saves remote content in the local history, by publishing it as a gray version that matches no client and
+    /// removing it again.
+    pub(super) async fn save_overwritten(&self, it: Config, address: &str) -> engine::error::Result<()> {
+        let (key, caller, configs) = (it.name.config_key(), Caller::registry_sync(), &self.configs);
+        let attributes = it.attributes.to_stored_attributes(key.data_id());
+        let message = format!("{CONFLICT_MESSAGE_PREFIX}{address}");
+        let new = PublishRequest {
+            message: Some(&message),
+            gray: Some(NewGrayVersion {
+                name: OVERWRITTEN_GRAY_NAME,
+                kind: "beta",
+                version: "",
+                expression: "nobody",
+                priority: 0,
+            }),
+            ..PublishRequest::with_attributes(
+                RawConfigName::from_key(&key),
+                Cow::Owned(it.content),
+                &attributes,
+            )
+        };
+        configs
+            .publish(
+                configs
+                    .prepare_publish(new, &caller)?
+                    .mark_as_imported()
+                    .with_secrets(Vec::new()),
+                &caller,
+            )
+            .await?;
+        configs
+            .remove(key, gray_version(OVERWRITTEN_GRAY_NAME), &caller)
+            .await
+    }
+}
+
+/// Selects a gray version for removal, which ignores the rule.
+fn gray_version(name: &str) -> VersionSelector {
+    VersionSelector::Gray {
+        name: name.into(),
+        rule: GrayRule::beta("nobody"),
+    }
+}
+
+impl SyncWorker {
+    /// Makes the local write that a comparison has decided on. Returns false if the item has changed since.
+    pub(super) async fn copy_to_local(&self, client: &mut Client, item: &mut Comparison) -> Result<bool> {
+        let write = &item.decision.writes.local;
+        let keeps_content =
+            matches!(write, Some(ItemWrite::Update(fields)) if !fields.contains(&Field::CONTENT));
+        if let Some(remote) = item
+            .items
+            .remote
+            .as_mut()
+            .filter(|_| !self.task.decrypts && !keeps_content)
+        {
+            remote.restore_ciphertext(client).await?;
+        }
+        let value = item.value_for(SyncSide::Local);
+        let mut guard = item.guard(self.bases.registry().id, &value);
+        if seeded::is_enabled(if matches!(item.key, SyncKey::Config(_)) {
+            Bug::ConfigWithoutBase
+        } else {
+            Bug::InstanceWithoutBase
+        }) {
+            guard.base = item.stored.clone();
+        }
+        self.write_local(client, value.map(|it| it.item), guard).await
+    }
+
+    pub(super) async fn write_local(
+        &self,
+        client: &mut Client,
+        value: Option<Item>,
+        guard: SyncGuard,
+    ) -> Result<bool> {
+        let (key, expected) = (guard.key.clone(), guard.expected.clone());
+        let (caller, unstored) = self.bases.guarded(&Caller::registry_sync(), guard);
+        if unstored.is_some() && self.services.local_print(&key) != expected {
+            return Ok(false);
+        }
+        let (configs, registry) = (&self.services.configs, &self.services.registry);
+        let (namespaces, md5) = (&self.services.namespaces, expected.map(|it| it.md5));
+        let done = match (key, value) {
+            (SyncKey::Config(key), Some(Item::Config(it))) => {
+                let publication = self
+                    .prepare_publish(client, &key, it.content, &it.attributes, md5)
+                    .await?;
+                configs.publish(publication, &caller).await.map(drop)
+            }
+            (SyncKey::Config(key), _) => {
+                let expected = md5
+                    .filter(|_| unstored.is_some())
+                    .map_or(BatchStepPrecondition::Any, BatchStepPrecondition::Content);
+                let mut release = Release::default();
+                release.remove(
+                    configs.removal_step(key, &VersionSelector::Formal, &caller),
+                    expected,
+                );
+                configs.releases.execute(&caller, release).await.map(drop)
+            }
+            (SyncKey::Gray(key, name), None) => configs.remove(key, gray_version(&name), &caller).await,
+            (SyncKey::Persistent(service, at), Some(Item::Instance(it))) => {
+                let done = registry
+                    .register_persistent(service.clone(), at.clone(), it.settings(), it.healthy, &caller)
+                    .await;
+                // From feature level 6, the same log entry adjusts the overrides.
+                let shown = registry
+                    .instance(&service, &at)
+                    .ok()
+                    .filter(|_| unstored.is_some() && done.is_ok());
+                let patches = shown.map(|shown| diff_as_patches(&shown.instance, &it.settings()));
+                for patch in patches.unwrap_or_default() {
+                    registry
+                        .patch_instance(service.clone(), at.clone(), patch, &caller)
+                        .await?;
+                }
+                done
+            }
+            (SyncKey::Persistent(service, at), _) => {
+                registry.deregister_persistent(service, at, &caller).await
+            }
+            (_, Some(Item::Namespace(it))) => {
+                namespaces
+                    .create(&it.id, &it.name, &it.description, &caller)
+                    .await
+            }
+            (key, _) => Err(Error::Internal(format!("the sync cannot write {key}"))),
+        };
+        if let Err(Error::CasMismatch | Error::NamespaceTaken { .. }) = done {
+            return Ok(false);
+        }
+        done?;
+        self.bases.store(Vec::from_iter(unstored)).await?;
+        Ok(true)
+    }
+
+    /// Prepares the publish of a remote config, on the condition that the local content has the MD5 `before`.
+    pub(super) async fn prepare_publish(
+        &self,
+        client: &mut Client,
+        key: &ConfigKey,
+        content: String,
+        attributes: &Attributes,
+        before: Option<Md5>,
+    ) -> Result<ValidatedPublish> {
+        let secrets = self
+            .copy_pinned_secrets(client, key, &attributes.secret_versions)
+            .await?;
+        let attributes = attributes.to_stored_attributes(key.data_id());
+        // No content has the MD5 `0`, so the config must not exist.
+        let expected = before.map_or_else(|| "0".to_owned(), |md5| md5.to_string());
+        let message = format!("{SYNCED_CONFIG_MESSAGE_PREFIX}{}", self.task.redacted_url());
+        let new = PublishRequest {
+            cas_md5: Some(&expected),
+            message: Some(&message),
+            ..PublishRequest::with_attributes(RawConfigName::from_key(key), Cow::Owned(content), &attributes)
+        };
+        Ok(self
+            .services
+            .configs
+            .prepare_publish(new, &Caller::registry_sync())?
+            .mark_as_imported()
+            .with_secrets(secrets))
+    }
+}

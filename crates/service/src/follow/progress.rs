@@ -1,0 +1,130 @@
+//! Tracks the progress of the registry sync loops, and reports it to all nodes.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::error::{Result, SyncError};
+use super::report::REPORTED_NAMES_MAX;
+use super::worker::SyncWorker;
+use super::{SyncEdit, SyncReport};
+use crate::base::caller::Caller;
+use crate::base::failure_log::FailureLog;
+use engine::clock;
+
+/// Time without progress after which a registry sync loop counts as stalled.
+const STALL_THRESHOLD: Duration = Duration::from_secs(5);
+/// Interval at which registry sync progress is reported.
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
+/// Shorter progress report interval, used before the first comparison of the registries has finished, and
+/// when a problem appears or clears.
+const URGENT_REPORT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Identifies a sync loop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum SyncLoopKind {
+    Instances,
+    Persistent,
+    Configs,
+    Heartbeats,
+    Finish,
+}
+
+/// Progress of the registry sync loops.
+#[derive(Debug, Default)]
+pub(super) struct SyncProgress {
+    /// When each sync loop last made progress. The first listing may take long, so a loop has no entry until
+    /// it is complete.
+    last_progress: BTreeMap<SyncLoopKind, Instant>,
+    errors: BTreeMap<SyncLoopKind, SyncError>,
+}
+
+impl SyncProgress {
+    /// Clears the error of an idle sync loop.
+    pub(super) fn clear_error(&mut self, part: SyncLoopKind) {
+        self.errors.remove(&part);
+    }
+}
+
+impl SyncWorker {
+    /// Records that the remote registry has responded, and that a sync loop has completed its pending work.
+    pub(super) fn record_progress(&self, part: SyncLoopKind) {
+        self.lock_report().heard_ms = clock::wall_ms();
+        let mut progress = self.lock_progress();
+        if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
+            progress.last_progress.insert(part, clock::now());
+        }
+        if progress.errors.remove(&part).is_some() && progress.errors.is_empty() {
+            tracing::info!(url = %self.task.redacted_url(), "sync with the remote registry has recovered");
+        }
+    }
+
+    /// Records why a sync loop currently cannot continue.
+    pub(super) fn record_failure(&self, part: SyncLoopKind, error: &SyncError) {
+        let mut progress = self.lock_progress();
+        if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
+            progress.last_progress.entry(part).or_insert_with(clock::now);
+        }
+        if !progress.errors.values().any(|known| known == error) {
+            tracing::warn!(url = %self.task.redacted_url(), "failed to sync with the remote registry: {error}");
+        }
+        progress.errors.insert(part, error.clone());
+    }
+
+    /// Periodically reports the registry sync progress to all nodes.
+    pub(super) async fn report_periodically(&self) {
+        let failures = FailureLog::new("storing the registry sync progress");
+        let mut stored: Option<(SyncReport, Instant)> = None;
+        loop {
+            let reporting = self.locks.reporting.lock().await;
+            let report = self.current_report();
+            let is_known = |(before, at): &(SyncReport, Instant)| {
+                at.elapsed() < REPORT_INTERVAL
+                    && before.lag_ms(0).is_some()
+                    && before.has_same_problems(&report)
+            };
+            if !stored.as_ref().is_some_and(is_known) {
+                if report.standstill_ms > 0 && stored.as_ref().is_some_and(|(it, _)| it.standstill_ms == 0) {
+                    tracing::warn!(url = %self.task.redacted_url(), "sync with the remote registry has stalled");
+                }
+                if failures.record_result(self.store_report(&report).await).is_some() {
+                    stored = Some((report, clock::now()));
+                }
+            }
+            drop(reporting);
+            sleep(URGENT_REPORT_INTERVAL).await;
+        }
+    }
+
+    /// Builds an up-to-date sync progress report.
+    pub(super) fn current_report(&self) -> SyncReport {
+        let mut report = self.lock_report().clone();
+        {
+            let memory = self.lock_sync_state();
+            report.copies_there = memory.instances_synced_to_remote().count() as u64;
+            report.failures = memory.failures(REPORTED_NAMES_MAX);
+        }
+        let progress = self.lock_progress();
+        let needs_operator = |error: &&SyncError| matches!(error, SyncError::NeedsOperator(_));
+        let worst = progress.errors.values().find(needs_operator);
+        report.needs_operator = worst.is_some();
+        let error = worst.or(progress.errors.values().next());
+        report.error = error.map(ToString::to_string).unwrap_or_default();
+        let longest = progress.last_progress.values().map(Instant::elapsed).max();
+        let standstill = longest
+            .filter(|time| *time >= STALL_THRESHOLD)
+            .unwrap_or_default();
+        report.standstill_ms = u64::try_from(standstill.as_millis()).unwrap_or(u64::MAX);
+        report
+    }
+
+    pub(super) async fn store_report(&self, report: &SyncReport) -> Result<()> {
+        let edit = SyncEdit::Report(report.to_stored().into());
+        Ok(self
+            .services
+            .follow
+            .apply_sync_edit(edit, &Caller::registry_sync())
+            .await?)
+    }
+}

@@ -1,0 +1,185 @@
+//! Checks that run before a registry sync task is started or changed.
+
+use std::sync::Arc;
+
+use super::preview::{Preview, preview};
+use super::{
+    RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, is_same_cluster, pool, site_replication,
+    sync_ownership,
+};
+use crate::base::caller::Caller;
+use client::Client;
+use domain::follow::{RegistryId, SyncEditRejection, SyncKey, normalize_registry_address};
+use domain::state::Feature;
+use engine::error::{Error, Result};
+
+/// Options for starting a registry sync task.
+#[derive(Clone, Copy, Debug)]
+pub struct SyncOptions {
+    /// Whether to take over from another cluster that is syncing with the registry.
+    pub take_over: bool,
+    /// Whether to ignore the last-synced state recorded by earlier imports, exports and registry sync tasks.
+    pub ignores_base: bool,
+    /// Another address under which the registry has a base.
+    pub same_as: Option<RegistryId>,
+}
+
+impl SyncDependencies {
+    /// Lists the initial writes that [`SyncDependencies::start_sync`] would make, without making them.
+    ///
+    /// # Errors
+    /// Same as [`SyncDependencies::start_sync`].
+    pub async fn preview(self: Arc<Self>, mut task: SyncTask, options: SyncOptions) -> Result<Preview> {
+        self.follow.validate_task(&mut task, options, true).await?;
+        Ok(Box::pin(preview(&self, &mut task, options)).await?.0)
+    }
+
+    /// Starts syncing with a remote registry, or changes the options of the running sync.
+    ///
+    /// # Errors
+    /// The remote registry does not respond or is synced by another cluster, this cluster already syncs with
+    /// a different registry, or the Raft write fails.
+    pub async fn start_sync(
+        self: Arc<Self>,
+        mut task: SyncTask,
+        options: SyncOptions,
+        caller: &Caller,
+    ) -> Result<()> {
+        self.follow.validate_task(&mut task, options, true).await?;
+        if !task.is_read_only {
+            let (planned, named, configs) = Box::pin(preview(&self, &mut task, options)).await?;
+            let (url, writes) = (task.redacted_url(), planned.there.len());
+            tracing::info!(
+                url,
+                writes,
+                has_base = planned.has_base,
+                "computed the changes that the initial sync will write to the remote registry"
+            );
+            self.follow.validate_task(&mut task, options, false).await?;
+            if self.follow.has_registry_bases() {
+                let is_listed =
+                    |key: &SyncKey| matches!(key, SyncKey::Config(key) if configs.md5(key).is_some());
+                let id = self.follow.open_base(&named, is_listed).await?.registry.id;
+                if self.follow.state.sync_task().is_none() {
+                    self.follow
+                        .remove_bases(id, |key| {
+                            options.ignores_base && task.includes_namespace(&key.namespace_id())
+                        })
+                        .await?;
+                    // Earlier commands have reported their conflicts.
+                    self.follow.dismiss_conflicts_of(&task).await?;
+                    task.bases = Vec::from_iter(planned.has_base.then_some(id));
+                }
+            }
+        }
+        self.follow.apply_sync_edit(SyncEdit::Begin(task), caller).await
+    }
+}
+
+impl RegistrySync {
+    /// Validates a sync task and fills in its derived fields. Unless it is a dry run, this also writes this
+    /// cluster's marker to the remote registry.
+    async fn validate_task(&self, task: &mut SyncTask, options: SyncOptions, is_dry_run: bool) -> Result<()> {
+        self.log.require_feature(Feature::Sync, "registry sync tasks")?;
+        let url = normalize_registry_address(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
+        task.url = url.into();
+        if task.requires_feature_level_4() {
+            let what = "registry sync tasks with multiple addresses or with decryption";
+            self.log.require_feature(Feature::SyncOptions, what)?;
+        }
+        // Nothing may be written to the remote registry if this cluster rejects the sync task.
+        self.log.catch_up().await?;
+        let before = self.task_and_report()?;
+        if let Some((before, _)) = &before {
+            // The state machine compares full URLs, and version 0.3 may have stored the remote registry's URL
+            // with credentials.
+            if before.redacted_url() == *task.url {
+                task.url.clone_from(&before.url);
+            }
+            let replaced = before.check_replacement(task, self.state.has_feature(Feature::SyncOptions));
+            replaced.map_err(|rejection| Error::Invalid(rejection.to_string()))?;
+            if is_dry_run {
+                task.bases.clone_from(&before.bases);
+            }
+        }
+        let moved = before.filter(|(before, _)| before.url != task.url);
+        let mut known = moved.map(|(_, report)| self.stored_remote_identity(task, &report));
+        let mut is_moved = known.is_some();
+        for url in task.urls() {
+            let mut client = pool::new_remote_client(task, url)?;
+            let found = self.query_remote_identity(&mut client, task).await?;
+            match known.as_deref() {
+                Some(known) if known == found || known.is_empty() => {}
+                Some(_) if is_moved => return Err(Error::Invalid(SyncEditRejection::Busy.to_string())),
+                Some(_) => {
+                    let reason =
+                        format!("{url} belongs to a different registry than the first address in the list");
+                    return Err(Error::Invalid(reason));
+                }
+                None if task.is_read_only => known = Some(found),
+                None if is_dry_run => known = Some(self.check_takeover_allowed(found, options.take_over)?),
+                None => {
+                    known = Some(
+                        self.take_over_sync_ownership(&mut client, found, options.take_over)
+                            .await?,
+                    )
+                }
+            }
+            is_moved = false;
+        }
+        Ok(())
+    }
+
+    /// The expected identity of the remote registry: the stored cluster ID of the remote site for read-only
+    /// replication, or else this cluster's ID, as written to the remote marker config.
+    fn stored_remote_identity(&self, task: &SyncTask, report: &SyncReport) -> String {
+        match task.is_read_only {
+            true => report.kept.site.clone(),
+            false => self.node.cluster_id().to_owned(),
+        }
+    }
+
+    /// The identity of the remote registry, as reported by one of its nodes.
+    async fn query_remote_identity(&self, client: &mut Client, task: &SyncTask) -> Result<String> {
+        let own = self.node.cluster_id();
+        if task.is_read_only {
+            let checked = site_replication::check_source_cluster(client, task, own).await;
+            return checked.map_err(|error| Error::Invalid(error.to_string()));
+        }
+        if is_same_cluster(client, own).await {
+            return Err(Error::Invalid(format!(
+                "{} is an address of this cluster",
+                task.address()
+            )));
+        }
+        Ok(sync_ownership::sync_owner_cluster(client)
+            .await?
+            .unwrap_or_default())
+    }
+
+    /// Checks that this cluster may replace `other`, another cluster's claim on the remote registry, and
+    /// returns that claim.
+    fn check_takeover_allowed(&self, other: String, take_over: bool) -> Result<String> {
+        if other.is_empty() || other == self.node.cluster_id() || take_over {
+            return Ok(other);
+        }
+        Err(Error::Invalid(format!(
+            "rnacos cluster {other} is already syncing with that registry; use --take-over to sync from this cluster \
+             instead"
+        )))
+    }
+
+    /// Replaces the claim `other` in the remote marker config with that of this cluster, and returns the new claim.
+    async fn take_over_sync_ownership(
+        &self,
+        client: &mut Client,
+        other: String,
+        take_over: bool,
+    ) -> Result<String> {
+        let own = self.node.cluster_id();
+        if self.check_takeover_allowed(other, take_over)? != own {
+            sync_ownership::acquire_sync_ownership(client, own).await?;
+        }
+        Ok(own.to_owned())
+    }
+}

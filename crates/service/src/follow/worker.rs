@@ -1,0 +1,156 @@
+//! State shared by the registry sync loops.
+
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::{Notify, RwLock};
+
+use super::RegistrySync;
+use super::bases::Bases;
+use super::progress::SyncProgress;
+use super::report::SyncReport;
+use super::selection::Backlog;
+use super::sync_state::SyncState;
+use crate::ai::resources::AiResources;
+use crate::config::Configs;
+use crate::namespace::Namespaces;
+use crate::naming::ServiceRegistry;
+use domain::follow::{SyncKey, SyncPhase, SyncTask};
+use engine::clock;
+
+/// The service-layer components through which the registry sync reads and writes local data.
+#[derive(Debug)]
+pub struct SyncDependencies {
+    /// Stores the registry sync task and its last-synced state.
+    pub follow: Arc<RegistrySync>,
+    /// Configs of this cluster.
+    pub configs: Arc<Configs>,
+    /// Namespaces of this cluster.
+    pub namespaces: Namespaces,
+    /// Services and instances of this cluster.
+    pub registry: Arc<ServiceRegistry>,
+    /// Prompts and skills of this cluster.
+    pub resources: Arc<AiResources>,
+}
+
+/// The registry sync worker, which runs on the leader.
+pub(super) struct SyncWorker {
+    pub(super) services: Arc<SyncDependencies>,
+    pub(super) task: SyncTask,
+    pub(super) bases: Arc<Bases>,
+    pub(super) config_backlog: tokio::sync::Mutex<Backlog>,
+    /// Wakes the loop that syncs persistent instances.
+    pub(super) has_persistent_lists: Notify,
+    /// The pending deletions that an operator has just confirmed.
+    pub(super) confirmed: ConfirmedRemovals,
+    pub(super) locks: LoopLocks,
+    /// Whether this worker has paused the sync. It is then replaced, even if the sync is resumed immediately.
+    pub(super) has_paused: AtomicBool,
+    sync_state: Mutex<SyncState>,
+    report: Mutex<SyncReport>,
+    progress: Mutex<SyncProgress>,
+}
+
+/// Orders the steps of the concurrent sync loops.
+#[derive(Debug, Default)]
+pub(super) struct LoopLocks {
+    /// Read-locked while an item is written, so that a pause leaves no write pending.
+    pub(super) item_writes: RwLock<()>,
+    /// Read-locked during each heartbeat. Code that removes mirrored instances takes the write lock to wait
+    /// for heartbeats in flight.
+    pub(super) heartbeats: RwLock<()>,
+    /// Held while the namespaces of both registries are compared.
+    pub(super) comparing_namespaces: tokio::sync::Mutex<()>,
+    /// Held from reading the progress report until it is stored, so that an older report does not replace a
+    /// newer one.
+    pub(super) reporting: tokio::sync::Mutex<()>,
+}
+
+/// Number of pending deletions that an operator saw in the sync status and confirmed. At most this many deletions are
+/// executed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ConfirmedRemovals {
+    pub(super) configs: u64,
+    pub(super) instances: u64,
+}
+
+impl SyncWorker {
+    /// Creates a worker from the stored state of the registry sync task. `None` if that state cannot be read
+    /// at the moment.
+    pub(super) async fn open(
+        parts: &Arc<SyncDependencies>,
+        bases: Arc<Bases>,
+        task: SyncTask,
+        before: SyncReport,
+        is_confirmed: bool,
+    ) -> Option<Arc<SyncWorker>> {
+        let state = Arc::clone(&parts.follow.state);
+        let memory = parts.follow.state_failures.run_blocking(move || {
+            let mut memory = SyncState::default();
+            let read = state.for_each_sync_record(|about, note| {
+                if let SyncKey::Copy(service, at) = about {
+                    memory
+                        .services
+                        .entry(service)
+                        .or_default()
+                        .set_sync_record(&at, Some(note));
+                }
+            });
+            read.map(|()| memory)
+        });
+        let memory = memory.await?;
+        let confirmed = match is_confirmed {
+            true => ConfirmedRemovals {
+                configs: before.config_removals.unconfirmed,
+                instances: before.instance_removals.unconfirmed,
+            },
+            false => ConfirmedRemovals::default(),
+        };
+        let mut report = SyncReport {
+            node: parts.follow.node.id(),
+            since_ms: clock::wall_ms(),
+            ..before
+        };
+        if task.phase == SyncPhase::Running {
+            report.displaced_by.clear();
+        } else {
+            (report.differences, report.difference_count) = (Vec::new(), 0);
+        }
+        Some(Arc::new(SyncWorker {
+            services: Arc::clone(parts),
+            task,
+            confirmed,
+            sync_state: Mutex::new(memory),
+            report: Mutex::new(report),
+            bases,
+            config_backlog: tokio::sync::Mutex::default(),
+            has_persistent_lists: Notify::new(),
+            locks: LoopLocks::default(),
+            has_paused: AtomicBool::new(false),
+            progress: Mutex::default(),
+        }))
+    }
+
+    /// A poisoned lock is ignored: no code can panic while it is held.
+    pub(super) fn lock_sync_state(&self) -> MutexGuard<'_, SyncState> {
+        self.sync_state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn lock_report(&self) -> MutexGuard<'_, SyncReport> {
+        self.report.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn lock_progress(&self) -> MutexGuard<'_, SyncProgress> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Monotonic time, in milliseconds.
+    pub(super) fn now_ms(&self) -> u64 {
+        self.services.registry.discovery.now_ms()
+    }
+
+    /// ID of this cluster, which is written to the metadata of the instances that it syncs to the remote registry.
+    pub(super) fn cluster_id(&self) -> &str {
+        self.services.follow.node.cluster_id()
+    }
+}

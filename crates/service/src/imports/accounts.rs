@@ -1,0 +1,138 @@
+//! Imports users, roles and permissions.
+
+use std::collections::HashSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use migration::item::{Permission, Role, User};
+
+use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
+use crate::access::Access;
+use crate::access::accounts::check_name;
+use domain::access::{Actions, DirectoryEdit, DirectoryError, PasswordHash};
+use engine::error::{Error, Result};
+
+/// Prefix of the names of users that Nacos creates for LDAP logins.
+const LDAP_PREFIX: &str = "LDAP_";
+
+/// Users and roles that a dry run would have created.
+#[derive(Debug, Default)]
+pub struct DryRunAccounts {
+    users: Mutex<HashSet<String>>,
+    roles: Mutex<HashSet<String>>,
+}
+
+fn lock(names: &Mutex<HashSet<String>>) -> MutexGuard<'_, HashSet<String>> {
+    names.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Access {
+    /// Imports a user, keeping the existing password hash.
+    pub(super) async fn import_user(&self, it: &User, options: &ImportOptions) -> Result<ItemImportResult> {
+        check_name("username", &it.user)?;
+        if it.user.starts_with(LDAP_PREFIX) {
+            let reason = "the password is managed by LDAP: Nacos stores the same placeholder password for all LDAP users".to_owned();
+            return Err(Error::Invalid(reason));
+        }
+        let password = PasswordHash::from_imported_hash(&it.password)
+            .map_err(|error| Error::Invalid(error.to_string()))?;
+        let directory = self.user_directory();
+        let here = directory.user(&it.user);
+        let is_other = here.is_some_and(|here| here.password != password);
+        if is_other && it.user == options.caller.user() {
+            // Keep the password of the user who runs the import, who could otherwise no longer log in.
+            return Ok(ItemImportResult::new(
+                Outcome::Equal,
+                "kept the existing password because you are logged in as this user",
+            ));
+        }
+        let differences = here.map(|_| match is_other {
+            true => "kept the existing password of the local user".to_owned(),
+            false => String::new(),
+        });
+        let (user, hash) = (it.user.as_str().into(), password.clone());
+        let (outcome, edit) = match options.decide_step(differences) {
+            ImportStep::Skip(done) => return Ok(done),
+            ImportStep::Write(Outcome::Created) => {
+                (Outcome::Created, DirectoryEdit::CreateUser { user, password })
+            }
+            ImportStep::Write(outcome) => {
+                let keep_tokens = false;
+                (
+                    outcome,
+                    DirectoryEdit::SetPassword {
+                        user,
+                        password,
+                        keep_tokens,
+                    },
+                )
+            }
+        };
+        let name = it.user.clone();
+        let is_guessable = tokio::task::spawn_blocking(move || hash.verify(&name)).await;
+        let write = self.accounts.apply_edit(edit, &options.caller);
+        let mut done = options.write_unless_dry_run(outcome, write).await?;
+        if options.caller.release_options.is_dry_run {
+            lock(&options.dry_run_accounts.users).insert(it.user.clone());
+        }
+        if is_guessable.unwrap_or(false) {
+            // The default users of older Nacos and r-nacos versions have their username as password.
+            "the password is the same as the username: change it".clone_into(&mut done.why);
+        }
+        Ok(done)
+    }
+
+    /// Imports a role binding.
+    pub(super) async fn import_role(&self, it: &Role, options: &ImportOptions) -> Result<ItemImportResult> {
+        check_name("role", &it.role)?;
+        let directory = self.user_directory();
+        if directory.has_binding(&it.user, &it.role) {
+            return Ok(Outcome::Equal.into());
+        }
+        if directory.user(&it.user).is_none() && !lock(&options.dry_run_accounts.users).contains(&it.user) {
+            return Err(Error::Invalid(DirectoryError::NoUser.to_string()));
+        }
+        if options.caller.release_options.is_dry_run {
+            lock(&options.dry_run_accounts.roles).insert(it.role.clone());
+        }
+        let edit = DirectoryEdit::Bind {
+            role: it.role.as_str().into(),
+            user: it.user.as_str().into(),
+        };
+        let write = self.accounts.apply_edit(edit, &options.caller);
+        options.write_unless_dry_run(Outcome::Created, write).await
+    }
+
+    /// Imports a permission of a role.
+    pub(super) async fn import_permission(
+        &self,
+        it: &Permission,
+        options: &ImportOptions,
+    ) -> Result<ItemImportResult> {
+        check_name("resource", &it.resource)?;
+        let actions = Actions::parse(&it.action)
+            .ok_or_else(|| Error::Invalid(format!("invalid action '{}': expected r, w or rw", it.action)))?;
+        // Older versions of Nacos write the default namespace as an empty string.
+        let resource = match it.resource.strip_prefix(':') {
+            Some(rest) => format!("public:{rest}"),
+            None => it.resource.clone(),
+        };
+        if self
+            .accounts
+            .has_permission(&it.role, &resource, actions.as_str())
+        {
+            return Ok(Outcome::Equal.into());
+        }
+        let has_users = self.user_directory().users_with_role(&it.role).next().is_some();
+        if !has_users && !lock(&options.dry_run_accounts.roles).contains(&it.role) {
+            return Err(Error::Invalid(DirectoryError::NoRole.to_string()));
+        }
+        let edit = DirectoryEdit::Grant {
+            role: it.role.as_str().into(),
+            resource: resource.into(),
+            actions,
+            is_mapped: false,
+        };
+        let write = self.accounts.apply_edit(edit, &options.caller);
+        options.write_unless_dry_run(Outcome::Created, write).await
+    }
+}

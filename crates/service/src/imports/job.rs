@@ -1,0 +1,482 @@
+//! Server-side import jobs: this node reads the source registry on behalf of an administrator who uses the web console.
+//! Only one job runs at a time. The latest job can be queried until the next one starts, even after a restart, because
+//! its report is stored in the data directory.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::ErrorKind;
+use std::io::Write as _;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use tokio::sync::mpsc::{self, Receiver};
+use tokio::time::sleep;
+
+use super::source::ImportSource;
+use super::{ImportOptions, Importer, ItemImportResult};
+use crate::base::dependencies::SharedDependencies;
+use crate::base::node::ThisNode;
+use crate::peer_queries::{PeerQuerier, PeerQuery};
+use domain::follow::resembling_registries;
+use engine::clock;
+use engine::error::{Error, Result};
+use engine::shutdown::Shutdown;
+use migration::batcher::{Batch, ImportBatcher, ImportFilter};
+use migration::item::{Item, SkippedItem, SourceEvent};
+use migration::last_synced::source_md5s;
+use migration::report::Report;
+use migration::source::SourceError;
+
+/// Number of items that are read ahead from the source.
+const READ_AHEAD_ITEMS: usize = 64;
+/// Maximum number of items per import job. A job that finds more fails with an error.
+const ITEMS_MAX: usize = 1_000_000;
+/// Maximum number of items that the report lists for each outcome.
+const ITEMS_PER_OUTCOME_MAX: usize = 1_000;
+/// Maximum number of attempts to write an import batch. This outlasts a leader election, which takes up to two seconds.
+const BATCH_ATTEMPTS_MAX: u32 = 5;
+
+/// File in the data directory with the status of the last finished job.
+const STATUS_FILE: &str = "import";
+
+/// The import jobs of this node. Only the latest is kept.
+#[derive(Debug)]
+pub struct ImportJobs {
+    importer: Arc<Importer>,
+    node: Arc<ThisNode>,
+    peers: PeerQuerier,
+    stopping: Shutdown,
+    newest: Mutex<Option<Arc<ImportJob>>>,
+    /// Status of the last import job that ran before this process started.
+    persisted_status: Option<JobStatus>,
+}
+
+/// An import job and its progress.
+#[derive(Debug)]
+struct ImportJob {
+    source: String,
+    dry_run: bool,
+    started_ms: i64,
+    /// Signalled when the job is cancelled.
+    cancelled: Shutdown,
+    progress: Mutex<JobProgress>,
+}
+
+#[derive(Debug)]
+struct JobProgress {
+    state: JobState,
+    batcher: ImportBatcher,
+    /// Number of configs whose local content differs from the source after the import.
+    differing: usize,
+    /// End time, as Unix time in milliseconds; 0 while the job is running.
+    ended_ms: i64,
+}
+
+/// State of an import job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "ImportJobState")]
+#[serde(rename_all = "camelCase")]
+enum JobState {
+    Running,
+    /// The job ran to completion.
+    Done,
+    Cancelled,
+}
+
+/// Status of an import job, as shown to operators.
+#[derive(Clone, Debug, Serialize, Deserialize, schemars::JsonSchema)]
+#[schemars(rename = "ImportJob")]
+#[serde(rename_all = "camelCase")]
+pub struct JobStatus {
+    /// The node that runs the job.
+    node: u64,
+    state: JobState,
+    /// Address of the source registry, or a label for a file.
+    source: String,
+    started_ms: i64,
+    ended_ms: i64,
+    /// Number of items that were received from the source.
+    taken: usize,
+    /// Number of configs among the items received from the source.
+    configs: usize,
+    /// Total number of configs that the source registry has reported; 0 if unknown.
+    configs_expected: usize,
+    /// Number of skipped items, plus item kinds that are skipped entirely. `report` may list fewer.
+    left_out: usize,
+    /// Number of configs whose local content differs from the source after the import. `report` may list fewer.
+    differing: usize,
+    /// The import report, in the same format as for `rnacos import`. While the job runs, it contains only counts.
+    #[schemars(with = "migration::report::ReportJson<'static>")]
+    report: Value,
+}
+
+impl ImportJobs {
+    /// Loads the report of the latest job. An unreadable file is ignored.
+    pub fn new(shared: &SharedDependencies, importer: Arc<Importer>) -> ImportJobs {
+        ImportJobs {
+            importer,
+            node: Arc::clone(&shared.node),
+            peers: shared.peers.clone(),
+            stopping: shared.stopping.clone(),
+            newest: Mutex::default(),
+            persisted_status: load_job_status(shared.node.data_dir()),
+        }
+    }
+
+    fn lock_latest_job(&self) -> MutexGuard<'_, Option<Arc<ImportJob>>> {
+        self.newest.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records `job` as the latest job, unless another job is running.
+    fn set_latest_job(&self, job: &Arc<ImportJob>) -> Result<()> {
+        let mut newest = self.lock_latest_job();
+        if newest.as_ref().is_some_and(|before| before.is_running()) {
+            return Err(already_running_error());
+        }
+        *newest = Some(Arc::clone(job));
+        Ok(())
+    }
+
+    /// Cancels the import job on this node. Returns whether one was running.
+    pub(crate) fn cancel_local(&self) -> bool {
+        let newest = self.lock_latest_job();
+        let running = newest.as_ref().filter(|job| job.is_running());
+        running.inspect(|job| job.cancelled.begin()).is_some()
+    }
+}
+
+fn already_running_error() -> Error {
+    Error::Invalid("an import is already running: wait for it to finish, or cancel it".to_owned())
+}
+
+impl ImportJobs {
+    /// Starts importing the selected items.
+    ///
+    /// # Errors
+    /// An import is running already, on this node or on another one.
+    pub async fn start_job(
+        &self,
+        source: ImportSource,
+        wanted: ImportFilter,
+        options: ImportOptions,
+    ) -> Result<()> {
+        if self
+            .status()
+            .await
+            .is_some_and(|job| job.state == JobState::Running)
+        {
+            return Err(already_running_error());
+        }
+        let job = Arc::new(ImportJob {
+            source: source.to_string(),
+            dry_run: options.caller.release_options.is_dry_run,
+            started_ms: clock::wall_ms(),
+            cancelled: self.stopping.child(),
+            progress: Mutex::new(JobProgress {
+                state: JobState::Running,
+                batcher: ImportBatcher::new(
+                    wanted.clone(),
+                    Report::with_listing_limit(ITEMS_PER_OUTCOME_MAX),
+                ),
+                differing: 0,
+                ended_ms: 0,
+            }),
+        });
+        self.set_latest_job(&job)?;
+        tracing::info!(
+            source = job.source,
+            dry_run = job.dry_run,
+            user = options.caller.user(),
+            "import started"
+        );
+        let (importer, node) = (Arc::clone(&self.importer), Arc::clone(&self.node));
+        // A shutdown cancels the job, but its report is still stored.
+        drop(self.stopping.spawn(async move {
+            let done = tokio::select! {
+                () = job.cancelled.wait_for_signal() => None,
+                done = Box::pin(job.run_import(&importer, &node, source, &wanted, &options)) => Some(done),
+            };
+            job.record_job_result(done);
+            let status = job.status(node.id());
+            let written = tokio::task::spawn_blocking(move || store_job_status(node.data_dir(), &status));
+            if let Err(error) = written.await.unwrap_or_else(|panic| Err(panic.into())) {
+                tracing::warn!(%error, "failed to save the import report; it will be lost after a restart");
+            }
+        }));
+        Ok(())
+    }
+
+    /// Status of this node's import job, as reported to other nodes.
+    pub(crate) fn local_status(&self) -> Option<JobStatus> {
+        match self.lock_latest_job().clone() {
+            Some(job) => Some(job.status(self.node.id())),
+            None => self.persisted_status.clone(),
+        }
+    }
+
+    /// The import job that is running on any node, or else the most recent job. All nodes are queried, because each
+    /// browser request may reach a different node.
+    pub async fn status(&self) -> Option<JobStatus> {
+        let here = self.local_status();
+        if here.as_ref().is_some_and(|job| job.state == JobState::Running) {
+            return here;
+        }
+        let there = self
+            .peers
+            .query_connected::<Option<JobStatus>>(&PeerQuery::ImportJob {})
+            .await;
+        let all = there.into_iter().flatten().chain(here);
+        all.max_by_key(|job| (job.state == JobState::Running, job.started_ms))
+    }
+
+    /// Cancels the running job on any node. Items that were already written are kept.
+    pub async fn cancel(&self) {
+        if !self.cancel_local() {
+            let _were_running: Vec<bool> = self.peers.query_connected(&PeerQuery::CancelImport {}).await;
+        }
+    }
+}
+
+impl ImportJob {
+    fn progress(&self) -> MutexGuard<'_, JobProgress> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_running(&self) -> bool {
+        self.progress().state == JobState::Running
+    }
+
+    /// Reads the source and writes its items, then compares the configs.
+    async fn run_import(
+        &self,
+        importer: &Arc<Importer>,
+        node: &ThisNode,
+        source: ImportSource,
+        wanted: &ImportFilter,
+        options: &ImportOptions,
+    ) -> std::result::Result<(), String> {
+        let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
+        let is_running = source.is_running_server();
+        let options = &Box::pin(self.open_base(importer, node, &source, wanted, options.clone()))
+            .await
+            .map_err(|error| error.to_string())?;
+        let reading = Box::pin(source.read(wanted, node, sender));
+        let taking = Box::pin(self.receive_items(importer, receiver, options));
+        let (read, taken) = tokio::join!(reading, taking);
+        self.progress()
+            .batcher
+            .report
+            .notices
+            .remove(&importer.suppressed_warning_topics());
+        if is_running && read.is_ok() && taken.is_ok() {
+            self.report_local_only_configs(importer).await?;
+        }
+        if !self.dry_run {
+            self.compare_config_contents(importer).await?;
+        }
+        taken?;
+        match read {
+            Ok(()) | Err(SourceError::Stopped) => Ok(()),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    /// Selects the sync base of the source. If other registries have one, the source is read once more to compare it.
+    async fn open_base(
+        &self,
+        importer: &Importer,
+        node: &ThisNode,
+        source: &ImportSource,
+        wanted: &ImportFilter,
+        mut options: ImportOptions,
+    ) -> Result<ImportOptions> {
+        let (follow, Some(named)) = (&importer.sync.follow, &mut options.registry) else {
+            return Ok(options);
+        };
+        let (mut base, mut resembles) = (follow.load_last_synced_state().await?, Vec::new());
+        base.retain(|it| {
+            it.registry != named.id() && wanted.includes_namespace(it.key.namespace_id().as_str())
+        });
+        if !base.is_empty() {
+            let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
+            let (read, md5s) = tokio::join!(
+                Box::pin(source.clone().read(wanted, node, sender)),
+                source_md5s(receiver)
+            );
+            read.map_err(|error| Error::Invalid(error.to_string()))?;
+            resembles = resembling_registries(&base, |key| *md5s.get(key)?);
+        }
+        named.resembles = Some(resembles.clone());
+        match Arc::clone(follow)
+            .describe_base(named.clone(), !self.dry_run, false)
+            .await?
+        {
+            Some(selected) => {
+                options.since = Some(selected.revision);
+                if let Some(notice) = selected.notice {
+                    self.progress().batcher.report.add_skipped(SkippedItem {
+                        what: "sync base".to_owned(),
+                        why: notice,
+                        is_failure: false,
+                    });
+                }
+            }
+            None if self.dry_run => {}
+            None => follow.merge_last_synced_states(&resembles, named.clone()).await?,
+        }
+        Ok(options)
+    }
+
+    /// Reports the configs that exist only on this server, in the namespaces in which the source has configs.
+    async fn report_local_only_configs(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
+        let importer = Arc::clone(importer);
+        let ids: BTreeSet<_> = {
+            let progress = self.progress();
+            let ids: BTreeSet<_> = progress
+                .batcher
+                .report
+                .md5s
+                .keys()
+                .map(|name| &name.namespace)
+                .collect();
+            ids.into_iter().cloned().collect()
+        };
+        let here = tokio::task::spawn_blocking(move || importer.sync.configs.list_config_names(&ids));
+        let here = here.await.map_err(|error| error.to_string())?;
+        self.progress().batcher.report.add_target_only_configs(here);
+        Ok(())
+    }
+
+    /// Compares the content of all source configs with the current local content.
+    async fn compare_config_contents(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
+        let importer = Arc::clone(importer);
+        let mut report = self.progress().batcher.report.clone_for_comparison();
+        let compared = tokio::task::spawn_blocking(move || {
+            report.compare_with_target(|name| importer.sync.configs.content_md5_hex(name));
+            report.differing.unwrap_or_default()
+        });
+        let mut differing = compared.await.map_err(|error| error.to_string())?;
+        let mut progress = self.progress();
+        progress.differing = differing.len();
+        differing.truncate(ITEMS_PER_OUTCOME_MAX);
+        progress.batcher.report.differing = Some(differing);
+        Ok(())
+    }
+
+    async fn receive_items(
+        &self,
+        importer: &Importer,
+        mut found: Receiver<SourceEvent>,
+        options: &ImportOptions,
+    ) -> std::result::Result<(), String> {
+        while let Some(found) = found.recv().await {
+            let (batch, taken) = {
+                let intake = &mut self.progress().batcher;
+                (intake.push_event(found), intake.received)
+            };
+            if taken > ITEMS_MAX {
+                return Err(format!(
+                    "the source has more than {ITEMS_MAX} items: use `rnacos import`"
+                ));
+            }
+            if let Some(batch) = batch {
+                self.import_batch(importer, batch, options).await?;
+            }
+        }
+        let rest = self.progress().batcher.flush_remaining();
+        for batch in rest {
+            self.import_batch(importer, batch, options).await?;
+        }
+        Ok(())
+    }
+
+    async fn import_batch(
+        &self,
+        importer: &Importer,
+        batch: Batch,
+        options: &ImportOptions,
+    ) -> std::result::Result<(), String> {
+        let (items, shown) = batch.into_parts();
+        let results = import_with_retry(importer, items, options).await;
+        let results = results.map_err(|error| error.to_string())?;
+        self.progress().batcher.record_results(shown, results);
+        Ok(())
+    }
+
+    /// Records the result of the import job; `None` means that the job was cancelled.
+    fn record_job_result(&self, done: Option<std::result::Result<(), String>>) {
+        let mut progress = self.progress();
+        progress.ended_ms = clock::wall_ms();
+        progress.state = if done.is_some() {
+            JobState::Done
+        } else {
+            JobState::Cancelled
+        };
+        let why = done.and_then(std::result::Result::err);
+        tracing::info!(source = self.source, state = ?progress.state, why, "import finished");
+        progress.batcher.report.abort_reason = why;
+    }
+
+    fn status(&self, node: u64) -> JobStatus {
+        let progress = self.progress();
+        let intake = &progress.batcher;
+        let report = if progress.state == JobState::Running {
+            intake.report.counts_json(self.dry_run)
+        } else {
+            intake.report.to_json(self.dry_run)
+        };
+        JobStatus {
+            node,
+            state: progress.state,
+            source: self.source.clone(),
+            started_ms: self.started_ms,
+            ended_ms: progress.ended_ms,
+            taken: intake.received,
+            configs: intake.report.md5s.len(),
+            configs_expected: intake.expected,
+            left_out: intake.report.skipped_count(),
+            differing: progress.differing,
+            report,
+        }
+    }
+}
+
+/// The status that [`store_job_status`] has written; `None` if there is none, or if it cannot be read.
+fn load_job_status(dir: &Path) -> Option<JobStatus> {
+    let path = dir.join(STATUS_FILE);
+    let read = match fs::read(&path) {
+        Ok(file) => serde_json::from_slice(&file).map_err(std::io::Error::from),
+        Err(error) if error.kind() == ErrorKind::NotFound => return None,
+        Err(error) => Err(error),
+    };
+    read.inspect_err(|error| {
+        tracing::error!(path = %path.display(), %error, "failed to read the report of the last import");
+    })
+    .ok()
+}
+
+/// Writes the job status file atomically, so that a crash leaves the previous one intact.
+fn store_job_status(dir: &Path, status: &JobStatus) -> std::io::Result<()> {
+    engine::atomic_file::replace(&dir.join(STATUS_FILE), fs::File::options(), |file| {
+        file.write_all(&serde_json::to_vec(status)?)
+    })
+}
+
+async fn import_with_retry(
+    importer: &Importer,
+    items: Vec<Item>,
+    options: &ImportOptions,
+) -> Result<Vec<ItemImportResult>> {
+    let mut attempt = 1;
+    loop {
+        match importer.import(items.clone(), options).await {
+            // Retrying the batch is safe: items that an earlier attempt wrote now compare as equal.
+            Err(_) if attempt < BATCH_ATTEMPTS_MAX => sleep(Duration::from_secs(1)).await,
+            done => return done,
+        }
+        attempt += 1;
+    }
+}

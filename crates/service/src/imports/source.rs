@@ -1,0 +1,132 @@
+//! Sources from which an import job reads its items.
+
+use std::fmt;
+use std::io::{BufReader, Read, Seek as _};
+use std::sync::Arc;
+
+use tokio::sync::mpsc::Sender;
+
+use crate::base::node::ThisNode;
+use crate::follow::is_same_cluster;
+use client::http::Route;
+use client::{Client, ClientError, Credentials, Transport};
+use domain::model::without_credentials;
+use migration::batcher::ImportFilter;
+use migration::item::SourceEvent;
+use migration::live_server::{self, SourceProduct};
+use migration::r_nacos::{fetch_backup, read_export_file};
+use migration::source::{Result, SourceError, read_blocking};
+
+/// Candidate size limits for downloading an r-nacos backup, in bytes. The largest limit that fits in the free disk
+/// space is used.
+const BACKUP_SIZE_LIMITS: [usize; 4] = [1 << 30, 1 << 28, 1 << 26, 1 << 24];
+
+/// A source registry, or a file exported from one.
+#[derive(Clone)]
+pub struct ImportSource(ImportSourceKind);
+
+#[derive(Clone)]
+enum ImportSourceKind {
+    /// A running registry server, read through its API.
+    LiveServer(Box<Route>, Credentials, SourceProduct),
+    /// A running r-nacos that returns an export file for this backup token.
+    Backup(Box<Route>, String),
+    /// An r-nacos export file.
+    File(Arc<dyn Fn() -> Box<dyn Read + Send> + Send + Sync>),
+}
+
+impl fmt::Display for ImportSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.0 {
+            ImportSourceKind::LiveServer(route, ..) | ImportSourceKind::Backup(route, _) => {
+                f.write_str(&without_credentials(&format!("{:?}", route.url)))
+            }
+            ImportSourceKind::File(_) => f.write_str("a transfer file"),
+        }
+    }
+}
+
+impl ImportSource {
+    /// Creates a source that reads from a running server, subject to the limits for all outgoing requests.
+    ///
+    /// # Errors
+    /// `url` is not an HTTP URL.
+    pub fn from_server(
+        url: &str,
+        login: Credentials,
+        kind: SourceProduct,
+    ) -> std::result::Result<ImportSource, ClientError> {
+        let route = Route::direct(client::parse_nacos_url(url)?);
+        Ok(ImportSource(ImportSourceKind::LiveServer(
+            Box::new(route),
+            login,
+            kind,
+        )))
+    }
+
+    /// Creates a source that downloads a backup from a running r-nacos, using its `RNACOS_BACKUP_TOKEN`. A backup also
+    /// includes descriptions, history and users.
+    ///
+    /// # Errors
+    /// `url` is not an HTTP URL.
+    pub fn from_backup_endpoint(url: &str, token: String) -> std::result::Result<ImportSource, ClientError> {
+        let route = Route::direct(client::parse_nacos_url(url)?);
+        Ok(ImportSource(ImportSourceKind::Backup(Box::new(route), token)))
+    }
+
+    /// Creates a source that reads an r-nacos export file.
+    pub fn from_file(file: impl Read + Clone + Send + Sync + 'static) -> ImportSource {
+        ImportSource(ImportSourceKind::File(Arc::new(move || Box::new(file.clone()))))
+    }
+
+    /// Whether the source is a running server, which lists all its configs.
+    pub(super) fn is_running_server(&self) -> bool {
+        matches!(self.0, ImportSourceKind::LiveServer(..))
+    }
+
+    /// Sends the selected items to `out`, until the receiver is dropped.
+    pub(super) async fn read(
+        self,
+        wanted: &ImportFilter,
+        node: &ThisNode,
+        out: Sender<SourceEvent>,
+    ) -> Result<()> {
+        match self.0 {
+            ImportSourceKind::LiveServer(route, login, kind) => {
+                let address = without_credentials(&format!("{:?}", route.url));
+                let mut client = Client::new(Transport::with_route(*route, login)?);
+                if is_same_cluster(&mut client, node.cluster_id()).await {
+                    return Err(SourceError::Unreadable(format!(
+                        "{address} is an address of this cluster"
+                    )));
+                }
+                live_server::read_live_server(&mut client, kind, wanted, &out).await
+            }
+            ImportSourceKind::Backup(route, token) => {
+                let unstored = |reason: &dyn fmt::Display| {
+                    SourceError::Unreadable(format!(
+                        "failed to store the backup downloaded from the source registry: {reason}"
+                    ))
+                };
+                let mut room = BACKUP_SIZE_LIMITS.iter();
+                let room = room.find_map(|bytes| {
+                    Some((*bytes, node.temp_dir_with_free_space(*bytes as u64)?.to_owned()))
+                });
+                let (bytes_max, dir) = room.ok_or_else(|| unstored(&"the disk is almost full"))?;
+                let file = tokio::task::spawn_blocking(|| tempfile::tempfile_in(dir)).await;
+                let file = file.map_err(|error| unstored(&error))?;
+                let file = file.map_err(|error| unstored(&error))?;
+                let mut file = fetch_backup(&route, &token, file, bytes_max).await?;
+                read_blocking(out, move |each| {
+                    let rewound = file.rewind();
+                    rewound.map_err(|error| SourceError::Unreadable(error.to_string()))?;
+                    read_export_file(BufReader::new(file), each)
+                })
+                .await
+            }
+            ImportSourceKind::File(file) => {
+                read_blocking(out, move |each| read_export_file(BufReader::new(file()), each)).await
+            }
+        }
+    }
+}

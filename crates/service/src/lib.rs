@@ -1,0 +1,47 @@
+//! Use cases of the server, independent of protocols.
+//!
+//! Adapters (`http`, `grpc`) parse requests and render responses; everything in between is here, with one
+//! module per feature. Each feature is a component of [`Services`] with its own fields. Requests and
+//! responses are plain values. [`Caller`] identifies the client.
+//!
+//! Dependencies between features are acyclic, as listed in `tests/project/tidy/layers.txt`. A feature, and
+//! each of its background tasks, receives only the components that it needs. Only the features that combine
+//! all others use [`Services`].
+
+pub mod access;
+pub mod activity;
+pub mod ai;
+pub mod api_code;
+pub mod backup;
+pub mod base;
+pub mod clients;
+pub mod cluster;
+pub mod config;
+pub mod dependencies;
+pub mod dns;
+pub mod follow;
+pub mod fuzzy;
+pub mod imports;
+pub mod locks;
+pub mod metrics;
+mod metrics_page;
+pub mod namespace;
+pub mod naming;
+mod peer_handlers;
+pub mod peer_queries;
+pub mod proposals;
+pub mod release;
+pub mod search;
+pub mod secret_resolver;
+mod services;
+pub mod status;
+pub mod syntax;
+pub mod undo;
+pub mod webhooks;
+
+pub use self::base::caller::Caller;
+pub use self::base::dependencies::SharedDependencies;
+pub use self::services::{MigrationServices, NamingServices, OperationalServices, Services};
+
+#[cfg(test)]
+use watchdog as _;

@@ -1,0 +1,451 @@
+//! gRPC clients of the registry. Their instances live as long as the connection, and they are notified of changes of
+//! the services that they subscribe to.
+
+mod denied_subscriptions;
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::net::IpAddr;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use storage::RandomSeedHashBuilder;
+use tokio::time::Instant;
+
+use super::instance_kind_mismatch_error;
+use super::proxied_clients::ProxiedClients;
+use super::subscribers::Subscribers;
+use crate::base::bugs;
+use domain::model::{Endpoint, ServiceKey};
+use domain::naming::{Filter, Instance, Timestamp};
+use engine::capacity::LOCAL_RECORD_CAPACITY_MIN;
+use engine::clock;
+pub use engine::discovery::ResponseFormat;
+use engine::discovery::{Discovery, Readiness};
+use engine::error::{Error, Result};
+use engine::metrics;
+pub use engine::push::NamingClientInfo;
+use engine::push::{ClientSubscriptions, NamingPush, NamingWatcher, Slot, TooManySubscriptions, WatcherTask};
+use engine::shared_json::SharedJson;
+use engine::shutdown::Shutdown;
+
+/// Maximum number of instances per connection. Programs that mirror another registry register thousands.
+pub const INSTANCES_PER_CONNECTION_MAX: usize = 100_000;
+/// Maximum number of instances in a batch registration. The whole batch is written while holding the registry lock, at
+/// about 2 µs per instance.
+pub const BATCH_INSTANCES_MAX: usize = 10_000;
+/// Number of a closed connection's instances that are removed per acquisition of the registry lock, at about 2 µs per
+/// instance.
+const REMOVAL_BATCH_SIZE: usize = 1_000;
+/// Pause between two removal batches, so that other tasks can take the lock.
+const REMOVAL_BATCH_PAUSE: Duration = Duration::from_millis(1);
+/// Time for which the instances of a client that was redirected to another node stay listed. SDKs register
+/// them again within 3 s.
+const REDIRECT_GRACE_PERIOD: Duration = Duration::from_secs(10);
+/// Maximum number of services that a connection subscribes to. Gateways subscribe to all services.
+pub const SUBSCRIPTIONS_PER_CONNECTION_MAX: usize = 100_000;
+
+/// SDKs that read the instance list from the subscribe response. Nacos also pushes the list after each subscription,
+/// and many clients rely on that; these SDKs were tested to work without the push.
+const SDKS_USING_SUBSCRIBE_RESPONSE: [&str; 2] = ["Nacos-Go-Client", "Nacos-Python-Client"];
+
+/// Delay between the response to a subscriber and the first push of the same service. The response must arrive first:
+/// an SDK that receives an older list last would treat it as current.
+pub(crate) const POST_RESPONSE_DELAY: Duration = Duration::from_millis(20);
+
+/// A connected client of the registry.
+#[derive(Debug)]
+pub struct NamingClient {
+    /// ID of the connection, unique on this node.
+    id: Arc<str>,
+    discovery: Arc<Discovery>,
+    stopping: Shutdown,
+    format: ResponseFormat,
+    /// When this naming client was created for its connection.
+    opened: Instant,
+    watch: ClientSubscriptions,
+    /// Whether the client has ever deregistered an instance, as it does on graceful shutdown.
+    has_deregistered: AtomicBool,
+    /// Whether the client was asked to move to another node.
+    is_moving: AtomicBool,
+    subscriptions: Mutex<HashMap<ServiceKey, Subscription, RandomSeedHashBuilder>>,
+    /// Subscriptions for which the client has no permission. This lock is never held together with the `subscriptions`
+    /// lock.
+    withheld: Mutex<HashMap<ServiceKey, Filter>>,
+}
+
+#[derive(Debug)]
+struct Subscription {
+    slot: Slot,
+    /// The instance filter, shared with the client's other subscriptions that have the same filter.
+    filter: Arc<Filter>,
+    /// Version of the instance list that the client knows, from a response or from an acknowledged push.
+    known: Timestamp,
+    /// Nothing is pushed before this time, in µs since [`NamingClient::opened`]. Stored as an integer, which
+    /// is half the size of an `Instant`.
+    held_until_us: u64,
+}
+
+impl Subscribers {
+    /// Creates the naming client for a new connection. No other connection may use its ID before
+    /// [`NamingClient::on_disconnect`] was called.
+    pub fn open_client(&self, who: NamingClientInfo) -> NamingClient {
+        NamingClient::new(&self.registry.discovery, &self.naming_push, &self.stopping, who)
+    }
+
+    /// Records that a naming client has connected with this ID. It may have been connected to another node, or to this
+    /// one before a restart.
+    pub fn on_client_connected(&self, id: &str) {
+        self.registry
+            .discovery
+            .update_registry(|registry, now_ms| registry.on_client_connected(now_ms, id));
+    }
+
+    /// The current JSON of a service for a gRPC client. A large list is shared, not copied.
+    ///
+    /// # Errors
+    /// This node has not loaded all instances yet. The query can safely be retried.
+    pub fn service_json(
+        &self,
+        service: &ServiceKey,
+        filter: &Filter,
+        form: ResponseFormat,
+    ) -> Result<SharedJson> {
+        self.registry.check_service_readable(service)?;
+        Ok(self.registry.discovery.query_shared_json(service, filter, form))
+    }
+
+    /// The component that tracks service subscriptions and pushes changes to subscribers.
+    pub fn naming_push(&self) -> &Arc<NamingPush> {
+        &self.naming_push
+    }
+}
+
+impl NamingClient {
+    pub(crate) fn new(
+        discovery: &Arc<Discovery>,
+        push: &Arc<NamingPush>,
+        stopping: &Shutdown,
+        who: NamingClientInfo,
+    ) -> NamingClient {
+        NamingClient {
+            id: Arc::clone(&who.id),
+            discovery: Arc::clone(discovery),
+            stopping: stopping.clone(),
+            format: ResponseFormat::for_grpc_client(&who.agent),
+            opened: clock::now(),
+            watch: push.register_client(who),
+            has_deregistered: AtomicBool::new(false),
+            is_moving: AtomicBool::new(false),
+            subscriptions: Mutex::default(),
+            withheld: Mutex::default(),
+        }
+    }
+
+    /// Replaces all instances that this connection has registered in a service.
+    ///
+    /// # Errors
+    /// The service has persistent instances, or there are too many instances; nothing is changed.
+    pub fn register(&self, service: &ServiceKey, mut set: Vec<(Endpoint, Instance, bool)>) -> Result<()> {
+        if set.len() > BATCH_INSTANCES_MAX {
+            return Err(Error::Invalid(format!(
+                "a batch can contain at most {BATCH_INSTANCES_MAX} instances, got {}",
+                set.len()
+            )));
+        }
+        self.discovery.update_registry(|registry, now_ms| {
+            registry.extend_reconnect_window(now_ms, &self.id);
+            let room = registry.remaining_capacity(LOCAL_RECORD_CAPACITY_MIN);
+            let room = room.min(
+                INSTANCES_PER_CONNECTION_MAX.saturating_sub(registry.instance_count_of_connection(&self.id)),
+            );
+            // Repeated registrations do not count against the instance limit.
+            let is_new =
+                |(endpoint, ..): &&(Endpoint, Instance, bool)| registry.instance(service, endpoint).is_none();
+            if set.len() > room && set.iter().filter(is_new).count() > room {
+                return Err(Error::Overloaded(
+                    "this node or this connection has reached its instance limit".to_owned(),
+                ));
+            }
+            if bugs::inject_batch_registration_bug(registry, now_ms, &self.id, service, &mut set) {
+                return Ok(());
+            }
+            let done = registry.register_instance_batch(now_ms, &self.id, service, set);
+            done.map_err(|wrong| instance_kind_mismatch_error(service.grouped_name(), wrong.holds))
+        })
+    }
+
+    /// Deregisters an instance, even if this node does not know it.
+    pub fn deregister(&self, service: &ServiceKey, mut endpoint: Endpoint) {
+        bugs::inject_deregistration_bug(&mut endpoint);
+        self.has_deregistered.store(true, Relaxed);
+        self.discovery.update_registry(|registry, now_ms| {
+            registry.deregister_via_grpc(now_ms, &self.id, service, &endpoint)
+        });
+    }
+
+    /// Re-registers this connection's instances that tombstones from other nodes have marked as deregistered. Call this
+    /// when the client has proved that it is alive.
+    pub(crate) fn reregister_hidden_instances(&self) {
+        self.discovery
+            .update_registry(|registry, now_ms| registry.reregister_hidden_instances(now_ms, &self.id));
+    }
+
+    /// Subscribes to a service, or changes the clusters of a subscription. Returns the current JSON of the service;
+    /// later changes are pushed.
+    ///
+    /// # Errors
+    /// There are too many subscriptions.
+    pub fn subscribe(&self, service: &ServiceKey, filter: Filter) -> Result<SharedJson> {
+        let service = self.add_subscription(service, &filter).inspect_err(|_| {
+            self.metrics().refused.fetch_add(1, Relaxed);
+        })?;
+        // The subscription is registered before the response is built. A change in between is therefore either in the
+        // response or pushed.
+        Ok(self.subscribe_response(&service, &filter))
+    }
+
+    /// The response to a subscribe request. It must be sent immediately, because pushes are delayed for it only
+    /// briefly.
+    pub fn subscribe_response(&self, service: &ServiceKey, filter: &Filter) -> SharedJson {
+        let (state, json) = self.discovery.initial_response(service, filter, self.format);
+        let agent = &self.watcher().client.agent;
+        let needs_push = !SDKS_USING_SUBSCRIBE_RESPONSE
+            .iter()
+            .any(|sdk| agent.starts_with(sdk));
+        if let Some(subscription) = self.subscriptions().get_mut(service) {
+            subscription.known = state.filter(|_| !needs_push).unwrap_or_default();
+            subscription.held_until_us = self.earliest_push_us();
+        }
+        if needs_push && (state.is_some() || !self.watch.postpone_first_push(service)) {
+            self.mark_changed(service.clone());
+        }
+        json
+    }
+
+    /// Pushes the instance list of a subscribed service, even if the client should already have the current version.
+    pub fn push(&self, service: &ServiceKey) {
+        if let Some(subscription) = self.subscriptions().get_mut(service) {
+            subscription.known = Timestamp::default();
+        }
+        self.mark_changed(service.clone());
+    }
+
+    fn mark_changed(&self, service: ServiceKey) {
+        let task = WatcherTask::Service(service);
+        self.watcher().marks.mark_dirty(task, clock::now());
+    }
+
+    /// Like [`NamingClient::subscribe`], for use while this node has not loaded all instances. The service is
+    /// pushed once loading is complete.
+    ///
+    /// # Errors
+    /// Same as [`NamingClient::subscribe`].
+    pub fn subscribe_deferred(&self, service: &ServiceKey, filter: &Filter) -> Result<()> {
+        let service = self.add_subscription(service, filter).inspect_err(|_| {
+            self.metrics().refused.fetch_add(1, Relaxed);
+        })?;
+        self.mark_changed(service);
+        Ok(())
+    }
+
+    fn add_subscription(&self, service: &ServiceKey, filter: &Filter) -> Result<ServiceKey> {
+        self.lock_denied_subscriptions().remove(service);
+        self.discovery
+            .update_registry(|registry, now_ms| registry.extend_reconnect_window(now_ms, &self.id));
+        let full = || Error::Overloaded(TooManySubscriptions.to_string());
+        let mut subscriptions = self.subscriptions();
+        let is_full = subscriptions.len() >= SUBSCRIPTIONS_PER_CONNECTION_MAX;
+        // Share the filter, because most clients request the same clusters in all their subscriptions.
+        let filter = match subscriptions.values().next() {
+            Some(other) if *other.filter == *filter => Arc::clone(&other.filter),
+            _ => Arc::new(filter.clone()),
+        };
+        match subscriptions.entry(service.clone()) {
+            Entry::Occupied(mut found) => {
+                let subscription = found.get_mut();
+                if subscription.filter != filter {
+                    self.watch.set_filter(subscription.slot, Arc::clone(&filter));
+                    subscription.filter = filter;
+                }
+                subscription.held_until_us = self.earliest_push_us();
+                Ok(found.key().clone())
+            }
+            Entry::Vacant(_) if is_full => Err(full()),
+            Entry::Vacant(_) => {
+                let (slot, name) = self.watch.add(service, Arc::clone(&filter)).map_err(|_| full())?;
+                let subscription = Subscription {
+                    slot,
+                    filter,
+                    known: Timestamp::default(),
+                    held_until_us: self.earliest_push_us(),
+                };
+                // All subscribers of a service share its name in memory.
+                subscriptions.insert(name.clone(), subscription);
+                Ok(name)
+            }
+        }
+    }
+
+    /// The value of [`Subscription::held_until_us`] for a response that is sent now.
+    fn earliest_push_us(&self) -> u64 {
+        // The microsecond count cannot overflow for 500,000 years.
+        (clock::now() + POST_RESPONSE_DELAY - self.opened).as_micros() as u64
+    }
+
+    /// Ends a subscription.
+    pub fn unsubscribe(&self, service: &ServiceKey) {
+        self.lock_denied_subscriptions().remove(service);
+        self.take_subscription(service);
+    }
+
+    fn take_subscription(&self, service: &ServiceKey) -> Option<Filter> {
+        let subscription = self.subscriptions().remove(service)?;
+        self.watch.remove(&[subscription.slot]);
+        Some(Arc::unwrap_or_clone(subscription.filter))
+    }
+
+    /// Services that the connection subscribes to.
+    pub fn subscribed_services(&self) -> Vec<ServiceKey> {
+        self.subscriptions().keys().cloned().collect()
+    }
+
+    /// Services in which the connection has registered instances.
+    pub fn registered_services(&self) -> Vec<ServiceKey> {
+        self.discovery
+            .with_registry(|registry, _| registry.services_of_connection(&self.id))
+    }
+
+    /// Number of subscriptions.
+    pub fn subscription_count(&self) -> usize {
+        self.subscriptions().len()
+    }
+
+    /// Removes the subscriptions and instances of a closed connection.
+    ///
+    /// NOTE: instances are not removed if this node is shutting down. Its clients then register on other nodes
+    /// immediately, while peers keep their replicas of the instances for the grace period. Subscribers therefore always
+    /// see the instances.
+    pub fn on_disconnect(&self) {
+        self.end_subscriptions();
+        if self.stopping.has_begun() || bugs::keeps_dead_instances() {
+            return;
+        }
+        match self.is_moving.load(Relaxed) {
+            true => self.retain_instances_during_redirect(),
+            false => self.remove_instances(),
+        }
+    }
+
+    /// Records that the client was redirected to another node, so closing its connection does not mean that
+    /// its instances are gone.
+    pub fn mark_redirected(&self) {
+        self.is_moving.store(true, Relaxed);
+    }
+
+    fn retain_instances_during_redirect(&self) {
+        let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
+        discovery.update_registry(|registry, now_ms| registry.retain_connection_instances(now_ms, &id));
+        self.stopping.spawn_until_shutdown(async move {
+            tokio::time::sleep(REDIRECT_GRACE_PERIOD).await;
+            while discovery
+                .update_registry(|registry, now_ms| registry.remove_retained_instance_batch(now_ms, &id))
+            {
+                tokio::time::sleep(REMOVAL_BATCH_PAUSE).await;
+            }
+        });
+    }
+
+    /// Like [`NamingClient::on_disconnect`], for a connection from a configured proxy. Its instances are kept for a
+    /// grace period.
+    pub fn on_proxy_disconnect(&self, proxied: &ProxiedClients, proxy: IpAddr) {
+        let keeps_some = self
+            .discovery
+            .with_registry(|registry, _| registry.instance_count_of_connection(&self.id) > 0);
+        let is_expected =
+            self.is_moving.load(Relaxed) || (!keeps_some && self.has_deregistered.load(Relaxed));
+        if self.stopping.has_begun() || is_expected {
+            proxied.on_connection_closed(proxy, None);
+            return self.on_disconnect();
+        }
+        self.end_subscriptions();
+        proxied.on_connection_closed(proxy, Some(&self.id));
+    }
+
+    fn end_subscriptions(&self) {
+        let subscriptions = std::mem::take(&mut *self.subscriptions());
+        let slots: Vec<Slot> = subscriptions
+            .values()
+            .map(|subscription| subscription.slot)
+            .collect();
+        self.watch.remove(&slots);
+    }
+
+    /// Removes the instances of the connection. If there are many, all but the first batch are removed in the
+    /// background, so that other tasks do not wait for the registry lock.
+    fn remove_instances(&self) {
+        let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
+        let some = move || {
+            discovery.update_registry(|registry, now_ms| {
+                registry.disconnect_incrementally(now_ms, &id, REMOVAL_BATCH_SIZE)
+            })
+        };
+        if some() {
+            self.stopping.spawn_until_shutdown(async move {
+                while some() {
+                    tokio::time::sleep(REMOVAL_BATCH_PAUSE).await;
+                }
+            });
+        }
+    }
+
+    /// During a burst of subscriptions, the time until which this client's pushes are batched.
+    pub(crate) fn batch_deadline(&self) -> Option<Instant> {
+        self.watch.naming_push().batch_deadline()
+    }
+
+    pub(crate) fn metrics(&self) -> &metrics::NamingPushMetrics {
+        &self.watch.naming_push().metrics
+    }
+
+    /// True once this node has loaded all instances of a service.
+    pub(crate) fn is_service_loaded(&self, service: &ServiceKey) -> bool {
+        self.discovery.service_readiness(service) == Readiness::Ready
+    }
+
+    pub(crate) fn watcher(&self) -> &Arc<NamingWatcher> {
+        self.watch.watcher()
+    }
+
+    /// The earliest time at which a change of the service may be pushed; `None` without a subscription.
+    pub(crate) fn earliest_push_time(&self, service: &ServiceKey) -> Option<Instant> {
+        let held_until_us = self.subscriptions().get(service)?.held_until_us;
+        Some(self.opened + Duration::from_micros(held_until_us))
+    }
+
+    /// The instance list to push now, with its version. `None` if the client already has that version or is not
+    /// subscribed.
+    pub(crate) fn pending_push(&self, service: &ServiceKey) -> Option<(Timestamp, SharedJson)> {
+        let (filter, known) = {
+            let subscriptions = self.subscriptions();
+            let subscription = subscriptions.get(service)?;
+            (Arc::clone(&subscription.filter), subscription.known)
+        };
+        self.discovery
+            .response_if_changed(service, &filter, self.format, known)
+    }
+
+    /// Records that the client has this version of the service's instance list.
+    pub(crate) fn record_known_version(&self, service: &ServiceKey, state: Timestamp) {
+        if let Some(subscription) = self.subscriptions().get_mut(service) {
+            subscription.known = subscription.known.max(state);
+        }
+    }
+
+    /// A poisoned lock is ignored: no code can panic while it is held.
+    fn subscriptions(&self) -> MutexGuard<'_, HashMap<ServiceKey, Subscription, RandomSeedHashBuilder>> {
+        self.subscriptions.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

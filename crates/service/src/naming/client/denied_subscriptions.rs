@@ -1,0 +1,69 @@
+//! Subscriptions for which a client has no permission. Nothing is pushed for them, but they are tracked: SDKs subscribe
+//! once per connection, even if they are denied, and do not subscribe again when the permission is granted or a token
+//! is renewed.
+
+use std::collections::HashMap;
+use std::sync::{MutexGuard, PoisonError};
+
+use super::{NamingClient, SUBSCRIPTIONS_PER_CONNECTION_MAX};
+use crate::access::permission_recheck::PermissionRecheckCounts;
+use domain::model::ServiceKey;
+use domain::naming::Filter;
+
+/// Maximum number of denied subscriptions that are tracked for an unauthenticated client.
+const ANONYMOUS_DENIED_SUBSCRIPTIONS_MAX: usize = 100;
+
+impl NamingClient {
+    /// Records a subscription to a service that the client may not read. `is_known` is true for an authenticated
+    /// client. The subscription is ignored if there are too many.
+    pub fn record_denied_subscription(&self, service: &ServiceKey, filter: Filter, is_known: bool) {
+        self.unsubscribe(service);
+        let mut withheld = self.lock_denied_subscriptions();
+        if withheld.len()
+            < if is_known {
+                SUBSCRIPTIONS_PER_CONNECTION_MAX
+            } else {
+                ANONYMOUS_DENIED_SUBSCRIPTIONS_MAX
+            }
+        {
+            withheld.insert(service.clone(), filter);
+        }
+    }
+
+    /// Checks for each subscription whether the client may read the service.
+    pub fn recheck_permissions(
+        &self,
+        may_read: &mut dyn FnMut(&ServiceKey) -> bool,
+    ) -> PermissionRecheckCounts {
+        let mut reviewed = PermissionRecheckCounts::default();
+        for service in self.subscribed_services() {
+            if !may_read(&service)
+                && let Some(filter) = self.take_subscription(&service)
+            {
+                self.lock_denied_subscriptions().insert(service, filter);
+                reviewed.suspended += 1;
+            }
+        }
+        let mut gained: Vec<_> = self.lock_denied_subscriptions().keys().cloned().collect();
+        gained.retain(|service| may_read(service));
+        for service in gained {
+            let Some(filter) = self.lock_denied_subscriptions().remove(&service) else {
+                continue;
+            };
+            // Permission was granted: subscribe, which pushes the current instance list to the client.
+            if self.subscribe_deferred(&service, &filter).is_ok() {
+                reviewed.resumed += 1;
+            } else {
+                // This node has reached its subscription limit. The next permission check retries the subscription.
+                self.lock_denied_subscriptions().insert(service, filter);
+            }
+        }
+        reviewed.withheld = self.lock_denied_subscriptions().len();
+        reviewed
+    }
+
+    /// A poisoned lock is ignored: no code can panic while it is held.
+    pub(super) fn lock_denied_subscriptions(&self) -> MutexGuard<'_, HashMap<ServiceKey, Filter>> {
+        self.withheld.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

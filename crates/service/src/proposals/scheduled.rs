@@ -1,0 +1,208 @@
+//! The leader's background tasks for proposals: publishing them at their scheduled time, and cleaning up old ones.
+//!
+//! Every node waits for the earliest scheduled time. If two nodes believe that they are the leader, the state machine
+//! still publishes only once.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+use super::Proposals;
+use crate::base::caller::Caller;
+use crate::base::failure_log::FailureLog;
+use crate::base::wall_clock::WallClock;
+use domain::proposal::{Edit, Proposal};
+use domain::state::{Event, Feature};
+use domain::syntax::without_content_excerpt;
+use engine::clock;
+use engine::error::{Error, Result};
+
+/// Maximum wait before the clock is read again, because it may have been adjusted.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// Delay before retrying an attempt that may succeed later, for example once there is a quorum again.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// Maximum delay after its scheduled time at which a proposal is still published, in milliseconds.
+const SCHEDULED_PUBLISH_DELAY_MAX_MS: i64 = 3_600_000;
+
+/// Wakes [`run_scheduled_publisher`] when a scheduled time may have changed.
+#[derive(Debug, Default)]
+pub struct ScheduleWaker {
+    changed: Notify,
+}
+
+impl ScheduleWaker {
+    /// Wakes the scheduler after relevant state changes. Called on the Raft apply thread; never blocks.
+    pub fn on_change(&self, events: &[Event]) {
+        let concerns =
+            |event: &Event| matches!(event, Event::ProposalsChanged { .. } | Event::Reloaded { .. });
+        if events.iter().any(concerns) {
+            self.changed.notify_one();
+        }
+    }
+}
+
+/// Publishes proposals at their scheduled time while this node is the leader. Runs until the node stops.
+pub async fn run_scheduled_publisher(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>) {
+    let reading = FailureLog::new("reading scheduled proposals that are due");
+    let publishing = FailureLog::new("publishing a scheduled proposal");
+    while proposals.wait_until_due_as_leader().await {
+        let state = Arc::clone(&proposals.state);
+        if let Some(all) = reading.run_blocking(move || state.scheduled_proposals()).await {
+            publishing.record_result(proposals.publish_all_due(all, &wall_clock).await);
+        }
+        if time_until_due(proposals.state.next_scheduled_time_ms(), clock::wall_ms()) == Some(Duration::ZERO)
+        {
+            sleep(RETRY_DELAY).await;
+        }
+    }
+}
+
+/// Closes proposals that have been out of date for a long time, and removes the contents of those that ended
+/// long ago. Runs until its task is cancelled.
+pub async fn run_proposal_cleanup(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>, interval: Duration) {
+    let clearing = FailureLog::new("removing old proposals");
+    loop {
+        sleep(interval).await;
+        let may_clear = proposals.log.consensus().status().leads()
+            && proposals.state.has_feature(Feature::ProposalChecks);
+        if may_clear && let Some(now_ms) = wall_clock.now_ms_if_stable_for(interval) {
+            clearing.record_result(proposals.clean_up_old_proposals(now_ms).await);
+        }
+    }
+}
+
+/// Time until the next proposal is published; `None` if none is scheduled.
+fn time_until_due(due_ms: Option<i64>, now_ms: i64) -> Option<Duration> {
+    let left_ms = due_ms?.saturating_sub(now_ms);
+    Some(Duration::from_millis(u64::try_from(left_ms).unwrap_or_default()))
+}
+
+impl Proposals {
+    /// Waits until a scheduled time is reached while this node is the leader. Returns false if the node is stopping.
+    async fn wait_until_due_as_leader(&self) -> bool {
+        let mut status = self.log.consensus().status_changes();
+        loop {
+            // `Notify` keeps a notification that was sent after the state was read, so no change is missed.
+            let changed = self.schedules.changed.notified();
+            match time_until_due(self.state.next_scheduled_time_ms(), clock::wall_ms()) {
+                None => changed.await,
+                Some(Duration::ZERO) => tokio::select! {
+                    biased;
+                    leading = status.wait_for(|status| status.leads()) => return leading.is_ok(),
+                    // The leader has published the proposal, or its schedule was cancelled.
+                    () = changed => {}
+                },
+                // Wait until the schedule changes or the scheduled time may have been reached.
+                Some(left) => {
+                    let _changed = timeout(left.min(CHECK_INTERVAL), changed).await;
+                }
+            }
+        }
+    }
+
+    /// Publishes all proposals that are due. If some must be retried, returns the last error, and postpones later
+    /// proposals for the same configs.
+    async fn publish_all_due(&self, timed: Vec<Proposal>, wall_clock: &WallClock) -> Result<()> {
+        let Some(now_ms) = wall_clock.trusted_now_ms() else {
+            return Ok(());
+        };
+        let (mut result, mut waiting) = (Ok(()), Vec::new());
+        for proposal in timed {
+            let Some(due_ms) = proposal.scheduled_time_ms().filter(|due_ms| *due_ms <= now_ms) else {
+                break;
+            };
+            // After a clock jump, a scheduled time may only appear to be missed. Cancelling the schedule
+            // would be irreversible.
+            let is_in_doubt = now_ms - due_ms > SCHEDULED_PUBLISH_DELAY_MAX_MS
+                && wall_clock.now_ms_if_no_recent_jump().is_none();
+            if !is_in_doubt && !proposal.has_common_target(&waiting) {
+                match self.publish_now(&proposal, now_ms - due_ms).await {
+                    Ok(()) => continue,
+                    Err(error) => result = Err(error),
+                }
+            }
+            waiting.extend(proposal.configs);
+        }
+        result
+    }
+
+    /// Publishes a proposal, or records in the proposal why it was rejected. After an error, the proposal remains
+    /// scheduled.
+    async fn publish_now(&self, proposal: &Proposal, late_ms: i64) -> Result<()> {
+        let (id, revision) = (proposal.id, proposal.revision);
+        let Err(error) = self.try_to_publish(proposal, late_ms).await else {
+            tracing::info!(proposal = id, "published scheduled proposal");
+            return Ok(());
+        };
+        // The publish may succeed shortly, or may have succeeded already; the next check shows which.
+        if error.is_retryable() || matches!(error, Error::Indeterminate(_)) {
+            return Err(error);
+        }
+        // The reason is sent to the audit log and webhooks, which must not receive config contents.
+        let reason = without_content_excerpt(&error.to_string()).to_owned();
+        if self
+            .edit_unless_changed(Edit::Fail {
+                id,
+                revision,
+                why: reason.clone(),
+            })
+            .await?
+        {
+            tracing::warn!(
+                proposal = id,
+                error = reason,
+                "failed to publish scheduled proposal"
+            );
+        }
+        Ok(())
+    }
+
+    async fn try_to_publish(&self, proposal: &Proposal, late_ms: i64) -> Result<u64> {
+        if late_ms > SCHEDULED_PUBLISH_DELAY_MAX_MS {
+            let reason = "the scheduled time was missed by more than an hour: publish the proposal now, or reschedule it";
+            return Err(Error::Invalid(reason.to_owned()));
+        }
+        let server = Caller::default();
+        let publish = Edit::Publish {
+            id: proposal.id,
+            revision: proposal.revision,
+            is_due: true,
+            only_removes: self.check_publish(&server, proposal).await?,
+        };
+        self.commit(&server, publish.into()).await
+    }
+
+    async fn clean_up_old_proposals(&self, now_ms: i64) -> Result<()> {
+        for edit in self
+            .read_storage(move |state| state.proposal_cleanup_edits(now_ms))
+            .await?
+        {
+            self.edit_unless_changed(edit).await?;
+        }
+        Ok(())
+    }
+
+    /// Applies a proposal edit on behalf of the server itself. Returns false if the proposal was changed or closed in
+    /// the meantime.
+    async fn edit_unless_changed(&self, edit: Edit) -> Result<bool> {
+        match self.commit(&Caller::default(), edit.into()).await {
+            Err(Error::Conflict(_) | Error::NotFound(_)) => Ok(false),
+            done => done.map(|_| true),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn remaining_time_is_never_negative() {
+        assert_eq!(time_until_due(None, 5), None);
+        assert_eq!(time_until_due(Some(7), 5), Some(Duration::from_millis(2)));
+        assert_eq!(time_until_due(Some(5), 7), Some(Duration::ZERO));
+        assert_eq!(time_until_due(Some(i64::MIN), 7), Some(Duration::ZERO));
+    }
+}

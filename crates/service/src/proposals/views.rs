@@ -1,0 +1,238 @@
+//! Read access to proposals and approval rules, filtered by the caller's permissions.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::{Proposals, check_change_permissions, check_proposal_permission};
+use crate::access::{Access, AccessRequirement, Identity};
+use crate::base::caller::Caller;
+use domain::access::Action;
+use domain::model::{ConfigKey, NamespaceId};
+use domain::proposal::review::{ProposalView, ProposedContent};
+use domain::proposal::{EMERGENCY_ROLE, Proposal, ProposedRules, Rule, RulesPreview};
+use domain::state::{Feature, ReadError, Reader, Record};
+use engine::clock;
+use engine::error::Result;
+
+/// Period within which changes by automated writers are counted, in milliseconds.
+const LOOKBACK_MS: i64 = 30 * 86_400_000;
+/// Maximum number of audit rows that one query reads.
+const SCANNED_ROWS_MAX: usize = 200_000;
+
+type ReadResult<T> = std::result::Result<T, ReadError>;
+
+/// An entry in the list of proposals.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ListedProposal {
+    #[serde(flatten)]
+    shown: ProposalView,
+    /// Whether the caller may write every resource that the proposal changes.
+    can_publish: bool,
+    /// Whether another user has changed the proposal since it was opened. Only set when a single proposal is requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    is_changed_by_others: Option<bool>,
+    /// Problems that would block publishing. Only set when a single proposal is requested.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
+
+/// The approval rules of a namespace. All fields except `rules` are only filled in for administrators.
+#[derive(Debug, Default, Serialize, schemars::JsonSchema)]
+pub struct ApprovalRulesView {
+    rules: Vec<Rule>,
+    programs: BTreeMap<String, u64>,
+    #[serde(flatten)]
+    outlook: Option<RulesPreview>,
+}
+
+impl Proposals {
+    /// The proposals that the caller may read, the newest first, or only the one with the ID `id`.
+    ///
+    /// # Errors
+    /// Reading from storage fails.
+    pub async fn list(&self, caller: &Caller, id: Option<u64>) -> Result<Vec<ListedProposal>> {
+        let (access, caller) = (Arc::clone(&self.access), caller.clone());
+        self.read_storage(move |state| {
+            let mut found = match id {
+                Some(id) => Vec::from_iter(state.proposal(id)?),
+                None => state.proposals()?,
+            };
+            found.retain(|proposal| {
+                check_proposal_permission(state, &access, &caller, proposal, Action::Read).is_ok()
+            });
+            let now_ms = clock::wall_ms();
+            let all = state.proposal_views(found, now_ms)?.into_iter().rev();
+            let listed = all.map(|shown| {
+                let is_changed = id.map(|_| is_changed_by_others(state, &shown.proposal, caller.user()));
+                let warnings = id.map(|_| state.proposal_warnings(&shown, now_ms));
+                Ok(ListedProposal {
+                    is_changed_by_others: is_changed.transpose()?,
+                    warnings: warnings.transpose()?.unwrap_or_default(),
+                    can_publish: check_proposal_permission(
+                        state,
+                        &access,
+                        &caller,
+                        &shown.proposal,
+                        Action::Write,
+                    )
+                    .is_ok(),
+                    shown: ProposalView {
+                        proposal: as_visible(state, &access, &caller, shown.proposal),
+                        ..shown
+                    },
+                })
+            });
+            listed.collect()
+        })
+        .await
+    }
+
+    /// Problems that would block a proposal that was just opened or changed. If they cannot be determined, a warning
+    /// says so.
+    pub async fn warnings(&self, id: u64) -> Vec<String> {
+        let found = self.read_storage(move |state| {
+            let now_ms = clock::wall_ms();
+            let shown = state.proposal_views(Vec::from_iter(state.proposal(id)?), now_ms)?;
+            let Some(shown) = shown.first() else {
+                return Ok(Vec::new());
+            };
+            state.submission_warnings(shown, now_ms)
+        });
+        found.await.unwrap_or_else(|error| vec![error.to_string()])
+    }
+
+    /// The contents of a proposal, in the order of its configs.
+    ///
+    /// # Errors
+    /// The proposal does not exist, the caller may not read it, or reading from storage fails.
+    pub async fn proposed_contents(&self, caller: &Caller, id: u64) -> Result<Vec<ProposedContent>> {
+        let turn = Arc::clone(&self.reviews).acquire_owned().await;
+        let proposal = self.require_proposal(id).await?;
+        check_proposal_permission(&self.state, &self.access, caller, &proposal, Action::Read)?;
+        let proposal = as_visible(&self.state, &self.access, caller, proposal);
+        self.read_storage(move |state| {
+            let _turn = turn;
+            state.contents_for_review(&proposal)
+        })
+        .await
+    }
+
+    /// The approval rules of a namespace. Administrators also see their effect, or the effect that the
+    /// `wanted` rules would have.
+    ///
+    /// # Errors
+    /// The requested rules would be rejected, or reading from storage fails.
+    pub async fn rules(
+        &self,
+        caller: &Caller,
+        namespace: NamespaceId,
+        wanted: Option<ProposedRules>,
+    ) -> Result<ApprovalRulesView> {
+        let rules = self.state.approval_rules().for_namespace(&namespace).to_vec();
+        if self
+            .access
+            .check_caller_permission(caller, &AccessRequirement::Administrator)
+            .is_err()
+        {
+            return Ok(ApprovalRulesView {
+                rules,
+                ..ApprovalRulesView::default()
+            });
+        }
+        let mut meant = rules.clone();
+        if let Some(wanted) = wanted {
+            self.check_rules(&wanted)?;
+            let has_checks = self.state.has_feature(Feature::ProposalChecks);
+            meant = wanted
+                .rules
+                .iter()
+                .map(|rule| rule.to_stored_form(has_checks))
+                .collect();
+        }
+        self.read_storage(move |state| {
+            Ok(ApprovalRulesView {
+                rules,
+                programs: automated_writers(state, &namespace)?,
+                outlook: Some(RulesPreview::for_namespace(
+                    &namespace,
+                    &meant,
+                    &state.access_directory(),
+                )),
+            })
+        })
+        .await
+    }
+
+    /// The number of approvals that a change of a config requires.
+    pub fn required_approvals(&self, key: &ConfigKey) -> u32 {
+        self.state.approval_rules().required_approvals(key)
+    }
+
+    /// Whether a client can change configs without an approval in an emergency.
+    pub fn can_bypass_approval(&self, who: &Identity) -> bool {
+        matches!(who, Identity::User(name) if self.state.access_directory().has_role(name, EMERGENCY_ROLE))
+    }
+}
+
+/// A rotation shows the configs that it would change now, as far as the caller may read them.
+fn as_visible(state: &Reader, access: &Access, caller: &Caller, mut proposal: Proposal) -> Proposal {
+    if let Some(rotation) = &proposal.rotation {
+        if proposal.ensure_open_at_revision(None).is_ok() {
+            proposal.configs = state.rotation_changes(rotation);
+        }
+        proposal.configs.retain(|it| {
+            check_change_permissions(access, caller, std::slice::from_ref(it), Action::Read).is_ok()
+        });
+    }
+    proposal
+}
+
+/// Whether any user other than `user` has changed the contents or the schedule of a proposal since it was opened. True
+/// if the audit log does not reach back that far, or if the account is newer than the proposal, because its name may
+/// have belonged to another user.
+fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> ReadResult<bool> {
+    let is_newer = state
+        .access_directory()
+        .user(user)
+        .is_some_and(|user| user.created > proposal.id);
+    if proposal.revision == proposal.id || is_newer {
+        return Ok(proposal.revision != proposal.id);
+    }
+    let (mut is_changed, mut rows) = (true, 0);
+    state.for_each_audit_row(None, |_, record| {
+        rows += 1;
+        let is_about_it = Record::parse_proposal_id(&record.target).is_some_and(|(id, _)| id == proposal.id);
+        match &*record.action {
+            "proposal.open" if is_about_it => is_changed = false,
+            "proposal.change" | "proposal.schedule" if is_about_it && record.user != user => {}
+            _ if rows < SCANNED_ROWS_MAX => return ControlFlow::Continue(()),
+            _ => {}
+        }
+        ControlFlow::Break(())
+    })?;
+    Ok(is_changed)
+}
+
+/// The non-user clients that have changed configs of a namespace within 30 days; these programs would fail
+/// under an approval rule. Maps token names, or addresses of anonymous clients, to their numbers of changes.
+fn automated_writers(state: &Reader, namespace: &NamespaceId) -> ReadResult<BTreeMap<String, u64>> {
+    let (directory, since_ms) = (state.access_directory(), clock::wall_ms() - LOOKBACK_MS);
+    let (begin, mut found, mut rows) = (format!("{}:", namespace.as_public_str()), BTreeMap::new(), 0);
+    state.for_each_audit_row(None, |_, record| {
+        rows += 1;
+        if record.at_ms < since_ms || rows > SCANNED_ROWS_MAX {
+            return ControlFlow::Break(());
+        }
+        let is_config = record.action.starts_with("config.") && record.target.starts_with(&begin);
+        if is_config && directory.user(&record.user).is_none() {
+            let name = Some(record.user).filter(|user| !user.is_empty());
+            *found.entry(name.unwrap_or(record.address)).or_default() += 1;
+        }
+        ControlFlow::Continue(())
+    })?;
+    Ok(found)
+}

@@ -1,0 +1,479 @@
+//! The release pipeline, through which every change of configs, gray versions, MCP servers, agents, prompts and skills
+//! passes.
+//!
+//! | Stage | Purpose |
+//! |---|---|
+//! | plan | a service turns a request into a [`Release`], without side effects |
+//! | permit | checks the permission for everything that the release writes |
+//! | check | validates the size, the owner of the namespace, the references to secrets, and the syntax |
+//! | route | immediate, emergency, proposal, or scheduled; see [`ReleaseOptions`](super::base::release_options::ReleaseOptions) |
+//! | commit | one log entry. The state machine checks preconditions and rules when it applies the entry |
+//!
+//! A dry run takes the same path, but instead of committing it asks the state machine what the outcome would be.
+
+mod model;
+mod rotation;
+mod secret_references;
+mod secret_values;
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+pub(crate) use self::model::References;
+use self::model::ReleaseEntryKind;
+pub use self::model::{Release, ValidatedPublish};
+use super::access::{Access, AccessRequirement};
+use super::base::caller::Caller;
+use super::base::dependencies::SharedDependencies;
+use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
+use super::base::log::ReplicatedLog;
+use super::base::release_options::ProposalOptions;
+use super::proposals::Proposals;
+use super::secret_resolver::SecretResolver;
+use super::syntax::SyntaxChecker;
+use domain::access::{Action, Resource};
+use domain::config::GrayError;
+use domain::config::batch::{BatchStepError, BatchStepOperation, implied_gray_removals};
+use domain::model::ConfigKey;
+use domain::proposal::{Edit, ScheduledTime};
+use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, Reader};
+use engine::error::{Error, Result};
+
+/// Maximum length of the change message that the config history stores with each change, in characters.
+const REASON_LENGTH_MAX: usize = 1_024;
+/// Number of recent audit rows that are searched to verify the author of a release that is being extended.
+const SCANNED_AUDIT_ROWS_MAX: usize = 100_000;
+
+/// Validates, authorizes and commits releases (atomic sets of config or AI registry changes).
+#[derive(Debug)]
+pub struct Releases {
+    /// The syntax rules of the namespaces.
+    pub syntax: SyntaxChecker,
+    /// Memory that this node may use; 0 if it is not known.
+    memory_bytes: usize,
+    log: ReplicatedLog,
+    state: Arc<Reader>,
+    pub(crate) access: Arc<Access>,
+    proposals: Arc<Proposals>,
+    /// Resolves references to secrets.
+    pub resolver: Arc<SecretResolver>,
+}
+
+/// The result of a release.
+#[derive(Debug, Default, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ReleaseResult {
+    /// ID of the release, if it was committed and the caller requested the ID. Requires feature level 4.
+    pub release: Option<u64>,
+    /// ID of the proposal that was created from the release.
+    pub proposal: Option<u64>,
+    /// IDs of additional proposals that were created, because each prompt and skill needs a separate
+    /// proposal.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub more_proposals: Vec<u64>,
+    /// True if this was a dry run, so nothing was changed.
+    pub is_dry_run: bool,
+    /// Syntax errors that did not block the release, and problems that would block its proposal.
+    pub warnings: Vec<String>,
+}
+
+impl ReleaseResult {
+    /// Merges the result of another part of a multi-part release.
+    pub fn merge(&mut self, part: ReleaseResult) {
+        self.release = self.release.or(part.release);
+        match self.proposal {
+            None => self.proposal = part.proposal,
+            Some(_) => self.more_proposals.extend(part.proposal),
+        }
+        self.is_dry_run |= part.is_dry_run;
+        self.warnings.extend(part.warnings);
+    }
+}
+
+impl Releases {
+    /// Creates the release service.
+    pub fn new(
+        shared: &SharedDependencies,
+        access: Arc<Access>,
+        proposals: Arc<Proposals>,
+        resolver: Arc<SecretResolver>,
+    ) -> Releases {
+        Releases {
+            log: shared.log.clone(),
+            state: Arc::clone(&shared.state),
+            access,
+            syntax: SyntaxChecker::new(shared),
+            memory_bytes: shared.memory_bytes,
+            proposals,
+            resolver,
+        }
+    }
+
+    /// Executes a release atomically, as the caller's options specify: immediately, as a proposal, or as a
+    /// dry run.
+    ///
+    /// # Errors
+    /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
+    pub async fn execute(&self, caller: &Caller, mut release: Release) -> Result<ReleaseResult> {
+        let mut released = ReleaseResult {
+            is_dry_run: caller.release_options.is_dry_run,
+            ..ReleaseResult::default()
+        };
+        if release.is_empty() {
+            return Ok(released);
+        }
+        self.check_release_permissions(caller, &release)?;
+        if caller.release_options.proposal.is_some() && self.state.has_feature(Feature::GrayRemoval) {
+            // Reviewers must see everything that is deleted.
+            release.steps.extend(implied_gray_removals(&release.steps, |key| {
+                self.state.all_versions(key)
+            }));
+        }
+        let reason = attach_reason(caller, &mut release)?;
+        if self.may_involve_secrets(&release) {
+            Box::pin(self.pin_secrets(caller, &mut release, &mut released.warnings)).await?;
+        }
+        self.validate_release(caller, &mut release, &mut released.warnings)
+            .await?;
+        match caller.release_options.proposal {
+            None => {
+                released.release = self
+                    .commit(
+                        caller,
+                        RejectionContext::from_release(&release),
+                        release.into_command(),
+                    )
+                    .await?
+            }
+            Some(proposing) => {
+                if !self.state.has_feature(Feature::AiProposals) {
+                    // Older nodes check permissions only per config, not per AI registry entry.
+                    release.subject = None;
+                }
+                let edit = to_proposal_edit(proposing, reason, release);
+                // Boxed, so that this rare path does not enlarge the future of every ordinary publish.
+                Box::pin(self.propose(caller, edit, &mut released)).await?;
+            }
+        }
+        Ok(released)
+    }
+
+    /// Executes the parts of a release that may not fit into one log entry.
+    ///
+    /// # Errors
+    /// Same as [`Releases::execute`]. With several parts, the first ones may have been committed.
+    pub(crate) async fn execute_parts(&self, caller: &Caller, parts: Vec<Release>) -> Result<ReleaseResult> {
+        if parts.len() > 1 && !caller.release_options.is_dry_run {
+            // Do a dry run first, so that a missing permission or an approval rule does not stop the release halfway.
+            let dry_run = caller.with_dry_run();
+            for part in &parts {
+                self.execute(&dry_run, part.clone()).await?;
+            }
+        }
+        let mut released = ReleaseResult {
+            is_dry_run: caller.release_options.is_dry_run,
+            ..ReleaseResult::default()
+        };
+        for part in parts {
+            released.merge(self.execute(caller, part).await?);
+        }
+        Ok(released)
+    }
+
+    /// Whether every node of the cluster supports release options.
+    pub fn is_supported_by_all_nodes(&self) -> bool {
+        self.state.has_feature(Feature::AiProposals)
+    }
+
+    /// Checks one permission of a caller, for a resource that a planned release reads or refers to.
+    ///
+    /// # Errors
+    /// The caller does not have the permission.
+    pub fn check_permission(&self, caller: &Caller, resource: Resource<'_>, action: Action) -> Result<()> {
+        self.access
+            .check_caller_permission(caller, &AccessRequirement::Resource(resource, action))
+    }
+
+    fn check_release_permissions(&self, caller: &Caller, release: &Release) -> Result<()> {
+        let action = caller.release_options.required_action();
+        if let Some((namespace, name)) = &release.subject {
+            return self.check_permission(caller, Resource::for_ai_resource(namespace, Some(name)), action);
+        }
+        if release.is_rotation && caller.release_options.proposal.is_none() {
+            return Ok(());
+        }
+        let mut keys = release.steps.iter().map(|step| step.key());
+        keys.try_for_each(|key| self.check_permission(caller, Resource::config(key), action))
+    }
+
+    /// Rejects a release if the total config size would exceed this node's memory; all configs are kept in memory.
+    /// `secret_bytes` is the size of a secret value that is stored along with it.
+    pub(crate) fn check_memory(&self, release: &Release, secret_bytes: usize) -> Result<()> {
+        let publishes = release.steps.iter().filter_map(|step| match &step.change {
+            BatchStepOperation::Publish(publish) => Some(publish),
+            BatchStepOperation::Remove(_) => None,
+        });
+        let added = secret_bytes
+            + publishes
+                .clone()
+                .map(|publish| publish.content.len())
+                .sum::<usize>();
+        let (stored, limit) = (self.state.config_bytes(), self.memory_bytes / 4 * 3);
+        if limit == 0 || stored + added <= limit {
+            return Ok(());
+        }
+        let replaced = publishes.filter_map(|publish| self.state.get(&publish.key));
+        let replaced: usize = replaced.map(|entry| entry.content.len()).sum();
+        if added <= replaced || (stored + added).saturating_sub(replaced) <= limit {
+            return Ok(());
+        }
+        Err(Error::Unavailable(format!(
+            "the configs would use more than {} MiB, three quarters of this node's memory: nothing was written; \
+             delete configs, or add memory (RNACOS_MEMORY)",
+            limit >> 20
+        )))
+    }
+
+    async fn validate_release(
+        &self,
+        caller: &Caller,
+        release: &mut Release,
+        warnings: &mut Vec<String>,
+    ) -> Result<()> {
+        self.check_memory(release, 0)?;
+        let is_together = matches!(release.entry_kind, ReleaseEntryKind::Batch);
+        if is_together {
+            self.log
+                .require_feature(Feature::ConfigBatches, "changes to several configs together")?;
+        }
+        if release.steps.len() > BATCH_STEPS_MAX
+            && !matches!(release.entry_kind, ReleaseEntryKind::RemoveByIds(_))
+        {
+            return Err(Error::TooLarge(format!(
+                "at most {BATCH_STEPS_MAX} configs can be changed together, got {}",
+                release.steps.len()
+            )));
+        }
+        // Deletions are allowed in a read-only synced namespace: deleting a prompt or skill that differs lets the sync
+        // fetch the other site's content.
+        if let ReleaseEntryKind::Resource(put) = &release.entry_kind
+            && put.resource.is_some()
+        {
+            self.log.check_namespace_writable(caller, &put.key.namespace)?;
+        }
+        for step in &mut release.steps {
+            // Gray versions may be removed in a read-only synced namespace, because a pre-existing one must not
+            // override the synced config forever.
+            if !step.removes_gray_version() {
+                self.log
+                    .check_namespace_writable(caller, &step.key().namespace_id())?;
+            }
+            let BatchStepOperation::Publish(publish) = &mut step.change else {
+                continue;
+            };
+            let checked = self.syntax.check_syntax(publish, release.is_copy).await;
+            let named = |text: String| match is_together {
+                true => format!("{}: {text}", config_display_name(&publish.key)),
+                false => text,
+            };
+            match checked {
+                Ok(warning) => warnings.extend(warning.map(named)),
+                Err(Error::Invalid(reason)) => return Err(Error::Invalid(named(reason))),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Commits a release to the Raft log. Returns its ID, if the caller requested it.
+    async fn commit(
+        &self,
+        caller: &Caller,
+        names: RejectionContext,
+        command: Command,
+    ) -> Result<Option<u64>> {
+        let series = caller.release_options.multi_part.as_ref();
+        if let Some(id) = series.and_then(|series| series.claimed) {
+            Box::pin(self.check_author(caller, id)).await?;
+        }
+        let outcome = if caller.release_options.is_dry_run {
+            Box::pin(self.log.predict_rejection(caller, &command)).await?
+        } else if let Some(series) = series.filter(|_| self.state.has_feature(Feature::ReleaseIds)) {
+            Some(Box::pin(self.log.propose_release_part(caller, series, command)).await?)
+        } else {
+            Some(self.log.propose(caller, command).await?)
+        };
+        match outcome {
+            Some(Outcome::Released(id)) => Ok(Some(id)),
+            None => Ok(None),
+            Some(done) if done.is_change_applied() => Ok(None),
+            Some(rejection) => Err(names.error(rejection)),
+        }
+    }
+
+    /// Checks that the caller is the author of a release. Only the author may add to it, because an undo reverts the
+    /// entire release and needs the permissions for all of it.
+    async fn check_author(&self, caller: &Caller, id: u64) -> Result<()> {
+        self.log.catch_up().await?;
+        let (state, user) = (Arc::clone(&self.state), caller.user().to_owned());
+        let found = tokio::task::spawn_blocking(move || {
+            let (mut is_own, mut rows) = (false, 0);
+            let read = state.for_each_audit_row(None, |_, record| {
+                rows += 1;
+                is_own = record.release == id && record.user == user;
+                match record.release == id || rows == SCANNED_AUDIT_ROWS_MAX {
+                    true => ControlFlow::Break(()),
+                    false => ControlFlow::Continue(()),
+                }
+            });
+            read.map(|()| is_own && id != 0)
+        });
+        let found = found.await.map_err(|error| Error::Internal(error.to_string()))?;
+        match found.map_err(table_read_error)? {
+            true => Ok(()),
+            false => Err(Error::Invalid(
+                "partOf must be the ID of one of your recent releases".to_owned(),
+            )),
+        }
+    }
+
+    async fn propose(&self, caller: &Caller, edit: ProposalEdit, released: &mut ReleaseResult) -> Result<()> {
+        if caller.release_options.is_dry_run {
+            released
+                .warnings
+                .extend(self.proposals.dry_run_edit(caller, edit).await?);
+            return Ok(());
+        }
+        let id = self.proposals.edit(caller, edit).await?;
+        released.proposal = Some(id);
+        released.warnings.extend(self.proposals.warnings(id).await);
+        Ok(())
+    }
+}
+
+/// Converts a release into a proposal edit.
+fn to_proposal_edit(proposing: ProposalOptions, reason: String, release: Release) -> ProposalEdit {
+    let time = proposing.at_ms.map(|at_ms| ScheduledTime {
+        at_ms,
+        ..ScheduledTime::default()
+    });
+    let edit = match proposing.replaces {
+        None => Edit::Open {
+            reason,
+            rules: None,
+            time,
+            subject: release.subject.map(|(_, name)| name),
+        },
+        Some(seen) => Edit::Revise {
+            id: seen.id,
+            revision: seen.revision,
+            reason,
+            time,
+        },
+    };
+    ProposalEdit {
+        edit,
+        steps: release.steps,
+        rotation: None,
+        resource: match release.entry_kind {
+            ReleaseEntryKind::Resource(put) => Some(put),
+            _ => None,
+        },
+    }
+}
+
+/// Attaches the caller's change message to the steps of a release. For a proposal, returns the single message
+/// that covers all steps.
+fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
+    let reason = &caller.release_options.reason;
+    if caller.release_options.proposal.is_some() {
+        if !caller.release_options.emergency.is_empty() {
+            return Err(Error::Invalid(
+                "an emergency change is published immediately: it cannot be proposed or scheduled".to_owned(),
+            ));
+        }
+        release.prepare_for_proposal();
+        let mut reason = reason.clone();
+        for step in &mut release.steps {
+            let own = std::mem::take(&mut step.authorship_mut().message);
+            if reason.is_empty() {
+                reason = own;
+            }
+        }
+        return Ok(reason);
+    }
+    if reason.chars().count() > REASON_LENGTH_MAX {
+        return Err(Error::Invalid(format!(
+            "the change message exceeds the maximum length of {REASON_LENGTH_MAX} characters"
+        )));
+    }
+    if !reason.is_empty() {
+        for step in &mut release.steps {
+            step.authorship_mut().message.clone_from(reason);
+        }
+    }
+    Ok(String::new())
+}
+
+/// The config and resource names needed to describe a rejection by the state machine. They are copied beforehand,
+/// because proposing the release consumes it.
+#[derive(Default)]
+struct RejectionContext {
+    steps: Vec<ConfigKey>,
+    resource: String,
+}
+
+impl RejectionContext {
+    fn from_release(release: &Release) -> RejectionContext {
+        let (mut steps, mut resource) = (Vec::new(), String::new());
+        match &release.entry_kind {
+            ReleaseEntryKind::Batch => steps.extend(release.steps.iter().map(|step| step.key().clone())),
+            ReleaseEntryKind::Resource(put) => {
+                resource = format!("{} {}", put.key.kind.as_str(), put.key.name)
+            }
+            ReleaseEntryKind::Single | ReleaseEntryKind::RemoveByIds(_) => {}
+        }
+        RejectionContext { steps, resource }
+    }
+
+    fn error(&self, rejection: Outcome) -> Error {
+        match rejection {
+            Outcome::CasMismatch => Error::CasMismatch,
+            Outcome::SecretRefused(error) => Error::Conflict(format!("{error}; nothing was changed")),
+            Outcome::GrayRefused(error)
+            | Outcome::BatchRefused {
+                reason: BatchStepError::Gray(error),
+                ..
+            } => gray_rejection_error(error),
+            Outcome::BatchRefused { position, reason } => {
+                let key = usize::try_from(position).ok().and_then(|at| self.steps.get(at));
+                let name = key.map(config_display_name).unwrap_or_default();
+                Error::Conflict(format!("{name}: {reason}; nothing was changed"))
+            }
+            Outcome::ResourceRefused => Error::Conflict(format!(
+                "the {} is being modified by another request",
+                self.resource
+            )),
+            other => unexpected_outcome_error(other),
+        }
+    }
+}
+
+fn config_display_name(key: &ConfigKey) -> String {
+    format!("{}/{}", key.group(), key.data_id())
+}
+
+pub(super) fn gray_rejection_error(rejection: GrayError) -> Error {
+    let code = match rejection {
+        GrayError::TooMany => 20_010,
+        GrayError::RuleFormat => 20_011,
+        GrayError::RuleVersion => 20_012,
+        GrayError::RuleKind => 20_013,
+    };
+    Error::Gray {
+        code,
+        text: rejection.to_string(),
+    }
+}

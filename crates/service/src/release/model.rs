@@ -1,0 +1,271 @@
+//! A release as plain data: a list of steps, each with a precondition. Building one has no side effects.
+
+use std::collections::BTreeMap;
+
+use crate::base::release_options::ReleaseOptions;
+use domain::ai::resource::AiResourceWrite;
+use domain::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
+use domain::config::{
+    Authorship, ConfigId, ImportedChange, Publish, PublishPrecondition, Removal, SelectedVersion,
+};
+use domain::model::{Md5, NamespaceId};
+use domain::secret::{PinRequest, PinnedVersion};
+use domain::state::{BATCH_STEPS_MAX, Command};
+
+/// Maximum total size of the contents in one part of a large release, in bytes. A log entry is limited to 12 MiB.
+const PART_BYTES_MAX: usize = 8 << 20;
+
+/// A validated publish request.
+#[derive(Debug)]
+pub struct ValidatedPublish {
+    pub(crate) publish: Box<Publish>,
+    /// Whether the content comes from a registry or backup where applications already use it. If so, it is not rejected
+    /// for a syntax error.
+    pub(crate) is_copy: bool,
+    pub(crate) references: References,
+}
+
+/// How the references to secrets in published content are treated.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum References {
+    /// Secret references are resolved if the namespace has secrets, and are literal text otherwise.
+    #[default]
+    Detect,
+    /// The content was copied from a config that uses secrets, so its secret references must resolve.
+    Required,
+    /// [`Publish::secrets`] is already final, as in an undo or a password rotation.
+    Planned,
+}
+
+impl ValidatedPublish {
+    /// Attaches the config's history from another registry.
+    pub(crate) fn with_history(mut self, earlier: Vec<ImportedChange>) -> ValidatedPublish {
+        self.publish.imported_history = earlier;
+        self
+    }
+
+    /// Pins exactly these secret versions. If there are none, secret references in the content stay literal text.
+    pub(crate) fn with_secrets(mut self, requests: Vec<PinRequest>) -> ValidatedPublish {
+        (self.publish.secrets, self.references) = (requests, References::Planned);
+        self
+    }
+
+    /// Marks the content as already in use by applications elsewhere.
+    pub(crate) fn mark_as_imported(mut self) -> ValidatedPublish {
+        self.is_copy = true;
+        self
+    }
+}
+
+/// A set of config or AI registry changes that are applied atomically. The default is empty.
+#[derive(Clone, Debug, Default)]
+pub struct Release {
+    pub(super) steps: Vec<BatchStep>,
+    pub(super) entry_kind: ReleaseEntryKind,
+    /// Whether all contents are imported from a registry or backup, so syntax errors do not reject them.
+    pub(super) is_copy: bool,
+    /// The MCP server, agent, prompt or skill that the release changes. Permissions are checked for this entry instead
+    /// of its underlying configs.
+    pub(super) subject: Option<(NamespaceId, String)>,
+    /// The positions of the steps whose references are not [`References::Detect`].
+    pub(super) references: BTreeMap<usize, References>,
+    /// Whether the release only pins a new version of a secret. It then requires write permission for the secret
+    /// instead of for the configs.
+    pub(super) is_rotation: bool,
+}
+
+/// The kind of log entry that a release becomes.
+#[derive(Clone, Debug, Default)]
+pub(super) enum ReleaseEntryKind {
+    /// Any number of config publishes and removals, applied atomically.
+    #[default]
+    Batch,
+    /// A single publish or removal, as SDKs send it. Supported at every feature level.
+    Single,
+    /// Removals of configs that still have these IDs. Supported at every feature level.
+    RemoveByIds(Vec<ConfigId>),
+    /// A change of a prompt or a skill, without config changes.
+    Resource(Box<AiResourceWrite>),
+}
+
+impl From<ValidatedPublish> for Release {
+    fn from(
+        ValidatedPublish {
+            publish,
+            is_copy,
+            references,
+        }: ValidatedPublish,
+    ) -> Release {
+        Release {
+            is_copy,
+            references: (references != References::Detect)
+                .then_some((0, references))
+                .into_iter()
+                .collect(),
+            ..Release::from_single_change(BatchStepOperation::Publish(publish))
+        }
+    }
+}
+
+impl From<Removal> for Release {
+    fn from(removal: Removal) -> Release {
+        Release::from_single_change(BatchStepOperation::Remove(removal))
+    }
+}
+
+impl From<AiResourceWrite> for Release {
+    fn from(put: AiResourceWrite) -> Release {
+        Release {
+            subject: Some((put.key.namespace.clone(), put.key.name.to_string())),
+            entry_kind: ReleaseEntryKind::Resource(Box::new(put)),
+            ..Release::default()
+        }
+    }
+}
+
+impl Release {
+    fn from_single_change(change: BatchStepOperation) -> Release {
+        Release {
+            steps: vec![BatchStep {
+                change,
+                expected: BatchStepPrecondition::Any,
+            }],
+            entry_kind: ReleaseEntryKind::Single,
+            ..Release::default()
+        }
+    }
+
+    /// Removes configs that were selected from a list. A config that has been deleted and recreated since is kept.
+    pub(crate) fn from_selected_removals(chosen: impl Iterator<Item = (Removal, ConfigId)>) -> Release {
+        let steps = chosen.map(|(removal, id)| (BatchStep::remove(removal, BatchStepPrecondition::Any), id));
+        let (steps, ids) = steps.unzip();
+        Release {
+            steps,
+            entry_kind: ReleaseEntryKind::RemoveByIds(ids),
+            ..Release::default()
+        }
+    }
+
+    /// Starts a release of the configs that make up an MCP server or an agent.
+    pub(crate) fn for_mcp_server_or_agent(namespace: &NamespaceId, name: &str) -> Release {
+        Release {
+            subject: Some((namespace.clone(), name.to_owned())),
+            ..Release::default()
+        }
+    }
+
+    /// Adds a config publish to the release. `expected` replaces the precondition of the request (`casMd5`).
+    pub fn publish(&mut self, publication: ValidatedPublish, expected: BatchStepPrecondition) {
+        if publication.references != References::Detect {
+            self.references.insert(self.steps.len(), publication.references);
+        }
+        let publish = Publish {
+            precondition: PublishPrecondition::None,
+            imported_history: Vec::new(),
+            ..*publication.publish
+        };
+        self.steps.push(BatchStep::publish(publish, expected));
+    }
+
+    /// Adds a config removal to the release. It is not an error if there is nothing to remove, unless
+    /// `expected` requires it.
+    pub fn remove(&mut self, removal: Removal, expected: BatchStepPrecondition) {
+        self.steps.push(BatchStep::remove(removal, expected));
+    }
+
+    /// Keeps a gray version although the release deletes its stable version.
+    pub(crate) fn keep(&mut self, gray: &SelectedVersion, authorship: Authorship) {
+        self.references.insert(self.steps.len(), References::Planned);
+        let secrets = PinRequest::for_pins(gray.pins(), |_, _| PinnedVersion::Current);
+        self.steps.push(BatchStep::republish(gray, secrets, authorship));
+    }
+
+    /// Whether the release changes nothing.
+    pub fn is_empty(&self) -> bool {
+        self.steps.is_empty() && !matches!(self.entry_kind, ReleaseEntryKind::Resource(_))
+    }
+
+    /// Like [`Release::into_parts`], but a proposal is never split.
+    pub(crate) fn into_parts_for(self, options: &ReleaseOptions) -> Vec<Release> {
+        match options.proposal {
+            Some(_) => Vec::from_iter((!self.is_empty()).then_some(self)),
+            None => self.into_parts(),
+        }
+    }
+
+    /// Splits a large release into parts that fit one log entry each.
+    pub(crate) fn into_parts(self) -> Vec<Release> {
+        let (mut parts, mut bytes) = (Vec::<Release>::new(), 0);
+        for (position, step) in self.steps.into_iter().enumerate() {
+            let size = match &step.change {
+                BatchStepOperation::Publish(publish) => publish.content.len(),
+                BatchStepOperation::Remove(_) => 0,
+            };
+            bytes += size;
+            if parts
+                .last()
+                .is_none_or(|part| part.steps.len() >= BATCH_STEPS_MAX || bytes > PART_BYTES_MAX)
+            {
+                bytes = size;
+                parts.push(Release {
+                    is_copy: self.is_copy,
+                    subject: self.subject.clone(),
+                    is_rotation: self.is_rotation,
+                    ..Release::default()
+                });
+            }
+            if let Some(part) = parts.last_mut() {
+                part.references.extend(
+                    self.references
+                        .get(&position)
+                        .map(|references| (part.steps.len(), *references)),
+                );
+                part.steps.push(step);
+            }
+        }
+        parts
+    }
+
+    /// Converts the release into the form that a proposal can store: the `casMd5` of a single publish becomes
+    /// a step precondition.
+    pub(super) fn prepare_for_proposal(&mut self) {
+        for step in &mut self.steps {
+            let BatchStepOperation::Publish(publish) = &mut step.change else {
+                continue;
+            };
+            publish.imported_history.clear();
+            if let PublishPrecondition::Md5(md5) =
+                std::mem::replace(&mut publish.precondition, PublishPrecondition::None)
+            {
+                step.expected = match md5 {
+                    md5 if md5 == Md5([0; 16]) => BatchStepPrecondition::Absent,
+                    md5 => BatchStepPrecondition::Content(md5),
+                };
+            }
+        }
+        if !matches!(self.entry_kind, ReleaseEntryKind::Resource(_)) {
+            self.entry_kind = ReleaseEntryKind::Batch;
+        }
+    }
+
+    /// Converts the release into a command for the Raft log.
+    pub(super) fn into_command(mut self) -> Command {
+        match self.entry_kind {
+            ReleaseEntryKind::Resource(put) => Command::Resource(put),
+            ReleaseEntryKind::Batch => Command::ConfigBatch(self.steps),
+            ReleaseEntryKind::Single => match self.steps.pop().map(|step| step.change) {
+                Some(BatchStepOperation::Publish(publish)) => Command::ConfigPut(publish),
+                Some(BatchStepOperation::Remove(removal)) => Command::ConfigRemove(removal),
+                None => Command::ConfigBatch(Vec::new()),
+            },
+            ReleaseEntryKind::RemoveByIds(ids) => {
+                let first = self.steps.first_mut().map(|step| step.authorship_mut().clone());
+                let keys = self.steps.iter().map(|step| step.key().clone());
+                Command::ConfigRemoveBatch {
+                    configs: keys.zip(ids).collect(),
+                    authorship: first.unwrap_or_default(),
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,346 @@
+//! The stage of the release pipeline that validates references to secrets and turns them into pin requests. A pin
+//! request selects the version of a secret that a config version uses.
+
+use std::collections::BTreeSet;
+
+use memchr::memmem;
+
+use super::{References, Release, Releases, config_display_name};
+use crate::access::secrets::SecretAccess;
+use crate::base::caller::{Caller, Identity};
+use crate::base::error_mapping::table_read_error;
+use crate::peer_queries::SecretListenerPermissionQuery;
+use crate::secret_resolver::check_resolved_size;
+use domain::config::batch::{BatchStepOperation, StoredConfigVersions};
+use domain::config::{Publish, SelectedVersion, VersionSelector};
+use domain::kinds::StoredKind;
+use domain::secret::{
+    Escape, PinRequest, PinnedVersion, SECRETS_PER_CONFIG_MAX, SecretId, VALUE_BYTES_MAX, reference,
+};
+use domain::state::Feature;
+use engine::error::{Error, Result};
+
+impl Releases {
+    /// Whether [`Releases::pin_secrets`] must run. This check is the only overhead for a publish without secrets.
+    pub(super) fn may_involve_secrets(&self, release: &Release) -> bool {
+        let has_secrets = self.state.has_secrets();
+        release.steps.iter().any(|step| match &step.change {
+            BatchStepOperation::Publish(publish) => {
+                reference::is_in(&publish.content)
+                    || (has_secrets && self.state.all_versions(&publish.key).uses_secrets())
+            }
+            BatchStepOperation::Remove(_) => false,
+        })
+    }
+
+    /// Selects and validates the secret versions that each publish of the release pins.
+    pub(super) async fn pin_secrets(
+        &self,
+        caller: &Caller,
+        release: &mut Release,
+        warnings: &mut Vec<String>,
+    ) -> Result<()> {
+        // Catch up first: a stale node could miss the first secret of a namespace, and treat a reference as literal
+        // text.
+        self.log.catch_up().await?;
+        for (position, step) in release.steps.iter_mut().enumerate() {
+            let BatchStepOperation::Publish(publish) = &mut step.change else {
+                continue;
+            };
+            let (stored, references) = (
+                self.state.all_versions(&publish.key),
+                release.references.get(&position),
+            );
+            if references != Some(&References::Planned) && !publish.is_encrypted_by_client() {
+                publish.secrets = self
+                    .detect_references(caller, publish, &stored, references.is_some(), warnings)
+                    .await?;
+                self.check_no_secret_value_in_content(caller, publish, &stored)?;
+            } else {
+                self.check_pin_requests(caller, publish, &publish.secrets, &stored)
+                    .await?;
+            }
+            if caller.identity != Identity::RegistrySync && !release.is_rotation {
+                warnings.extend(removed_references(publish, &stored));
+                warnings.extend(self.check_new_references(caller, publish, &stored).await?);
+            }
+            if !caller.release_options.is_forced && may_expose_secret_to_new_listeners(publish, &stored) {
+                self.resolver
+                    .check_listeners(SecretListenerPermissionQuery::for_publish(publish), warnings)
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the pin requests for the secret references in the content; none if the references stay literal text.
+    async fn detect_references(
+        &self,
+        caller: &Caller,
+        publish: &Publish,
+        stored: &StoredConfigVersions,
+        is_required: bool,
+        warnings: &mut Vec<String>,
+    ) -> Result<Vec<PinRequest>> {
+        if !reference::is_in(&publish.content) {
+            return Ok(Vec::new());
+        }
+        // Whether the config used secrets when it last had this content. This matters for a rollback, and for a change
+        // of only the attributes.
+        let current = stored.iter().find(|version| version.md5() == publish.md5);
+        let had_pins = match &current {
+            Some(version) => Some(!version.pins().is_empty()),
+            None => self
+                .syntax
+                .attributes_in_history(publish)
+                .await?
+                .map(|old| !old.secret_versions.is_empty()),
+        };
+        let was_literal = !is_required && had_pins == Some(false);
+        let namespace = publish.key.namespace_id();
+        let resolves = is_required
+            || had_pins == Some(true)
+            || stored.uses_secrets()
+            || self.state.secrets().in_namespace(&namespace).next().is_some();
+        let changes_only_attributes =
+            current.is_some_and(|now| publish.attributes(Some(now.attributes())) != *now.attributes());
+        let literal = |reason: &dyn std::fmt::Display| {
+            format!(
+                "{}: references to secrets stay literal text: {reason}",
+                config_display_name(&publish.key)
+            )
+        };
+        if !resolves || (was_literal && changes_only_attributes) {
+            warnings.extend(
+                (!resolves && self.state.has_secrets())
+                    .then(|| literal(&format!("namespace {namespace} has no secrets"))),
+            );
+            return Ok(Vec::new());
+        }
+        match self.request_pins(caller, publish, stored).await {
+            // Content whose references were literal text can always be published again, because applications may
+            // resolve such references on their own.
+            Err(error) if was_literal => {
+                warnings.push(literal(&error));
+                Ok(Vec::new())
+            }
+            Err(Error::Invalid(reason)) => Err(Error::Invalid(format!(
+                "{}: {reason}",
+                config_display_name(&publish.key)
+            ))),
+            requests => requests,
+        }
+    }
+
+    async fn request_pins(
+        &self,
+        caller: &Caller,
+        publish: &Publish,
+        stored: &StoredConfigVersions,
+    ) -> Result<Vec<PinRequest>> {
+        let names =
+            reference::names(&publish.content).map_err(|invalid| Error::Invalid(invalid.to_string()))?;
+        let request = |name: &str| PinRequest {
+            name: name.to_owned(),
+            version: if stored.pins_secret(name) {
+                PinnedVersion::Current
+            } else {
+                PinnedVersion::CurrentOrReleased
+            },
+        };
+        let requests: Vec<_> = names.into_iter().map(request).collect();
+        self.check_pin_requests(caller, publish, &requests, stored)
+            .await?;
+        Ok(requests)
+    }
+
+    /// Whether a publish restores exactly the version that the caller has replaced or deleted last, with its reference.
+    async fn restores_own_removal(
+        &self,
+        caller: &Caller,
+        publish: &Publish,
+        request: &PinRequest,
+    ) -> Result<bool> {
+        let (state, key) = (std::sync::Arc::clone(&self.state), publish.key.clone());
+        // One release writes at most a row for the stable version and for each of ten gray versions.
+        let page = tokio::task::spawn_blocking(move || {
+            state.history(&key, domain::model::PageRequest { number: 1, size: 11 })
+        })
+        .await;
+        let rows = page
+            .map_err(|error| Error::Internal(error.to_string()))?
+            .map_err(table_read_error)?
+            .items;
+        let newest = rows
+            .iter()
+            .find(|it| it.version.gray_name() == publish.version.gray_name());
+        Ok(request.version == PinnedVersion::CurrentOrReleased
+            && !caller.user().is_empty()
+            && newest.is_some_and(|it| {
+                (&*it.user, &it.content, &it.version) == (caller.user(), &publish.content, &publish.version)
+                    && it.attributes.secret_versions.get(&request.name).is_some()
+            }))
+    }
+
+    /// Checks the caller's permissions, the number of secrets, the resolved content size, and that the secrets exist.
+    /// The state machine checks their existence again.
+    async fn check_pin_requests(
+        &self,
+        caller: &Caller,
+        publish: &Publish,
+        requests: &[PinRequest],
+        stored: &StoredConfigVersions,
+    ) -> Result<()> {
+        if requests.is_empty() {
+            return Ok(());
+        }
+        self.log.require_feature(Feature::Secrets, "secrets")?;
+        if reference::find_all(&publish.content).any(|it| it.escape != Escape::None) {
+            self.log
+                .require_feature(Feature::SecretEscapes, "escapes in references")?;
+        }
+        if requests.len() > SECRETS_PER_CONFIG_MAX {
+            return Err(Error::Invalid(format!(
+                "a config can refer to at most {SECRETS_PER_CONFIG_MAX} secrets"
+            )));
+        }
+        if StoredKind::is_ai_group(publish.key.group()) {
+            return Err(Error::Invalid(
+                "MCP servers and agents cannot refer to secrets".to_owned(),
+            ));
+        }
+        let (secrets, namespace) = (self.state.secrets(), publish.key.namespace_id());
+        for request in requests
+            .iter()
+            .filter(|request| request.version != PinnedVersion::Current)
+        {
+            let id = SecretId::new(&namespace, &request.name);
+            if let Err(denied) = SecretAccess(&self.access).check_write_permission(caller, &id)
+                && !self.restores_own_removal(caller, publish, request).await?
+            {
+                return Err(denied);
+            }
+            if caller.identity != Identity::RegistrySync {
+                self.resolver
+                    .check_any_member_has_key(&id, request.version.number())
+                    .await?;
+            }
+            if secrets.get(&id).is_none() {
+                return Err(Error::Invalid(format!(
+                    "secret {} does not exist in namespace {namespace}; create it with `rnacos secret set`",
+                    id.name
+                )));
+            }
+        }
+        self.check_size_with_values(caller, publish, requests, stored)
+    }
+
+    fn check_size_with_values(
+        &self,
+        caller: &Caller,
+        publish: &Publish,
+        requests: &[PinRequest],
+        stored: &StoredConfigVersions,
+    ) -> Result<()> {
+        let (secrets, namespace) = (self.state.secrets(), publish.key.namespace_id());
+        check_resolved_size(&publish.content, |name| {
+            let (id, access) = (SecretId::new(&namespace, name), SecretAccess(&self.access));
+            // Assume the maximum size: the actual size would reveal the length of the secret's value to a caller
+            // without permission.
+            if !access.may_read(&caller.identity, &id) && access.check_write_permission(caller, &id).is_err()
+            {
+                return VALUE_BYTES_MAX;
+            }
+            let exact = requests
+                .iter()
+                .find(|request| request.name == name)
+                .and_then(|request| request.version.number());
+            let number = exact.or_else(|| stored.iter().find_map(|version| version.pins().get(name)));
+            let secret = secrets.get(&id);
+            let version = secret.and_then(|secret| secret.version(number.unwrap_or(secret.released)));
+            version.map_or(0, |version| version.value.plaintext_len())
+        })
+    }
+
+    /// Rejects content that adds the value of one of the config's secrets, as when a program publishes what it has
+    /// read. Only secrets that the caller may read are checked. Otherwise the rejection would confirm a guess.
+    fn check_no_secret_value_in_content(
+        &self,
+        caller: &Caller,
+        publish: &Publish,
+        stored: &StoredConfigVersions,
+    ) -> Result<()> {
+        let (versions, secrets): (Vec<_>, _) = (stored.iter().collect(), self.state.secrets());
+        let pinned = versions.iter().flat_map(|version| version.pins().names());
+        let names: BTreeSet<_> = pinned
+            .chain(publish.secrets.iter().map(|request| request.name.as_str()))
+            .collect();
+        for name in names {
+            let id = SecretId::new(&publish.key.namespace_id(), name);
+            let may_read = SecretAccess(&self.access).may_read(&caller.identity, &id);
+            for version in secrets
+                .get(&id)
+                .filter(|_| may_read)
+                .iter()
+                .flat_map(|secret| &secret.versions)
+            {
+                let is_pinned = versions
+                    .iter()
+                    .any(|config| config.pins().get(name) == Some(version.number));
+                let value = match self.resolver.decrypt(&id, &version.value) {
+                    // The encryption key of an old secret version may have been retired.
+                    Err(_) if !is_pinned => continue,
+                    value => value?,
+                };
+                // A weak value such as `postgres` can also be a harmless part of the stored content, or of a reference.
+                let count = |content: &[u8]| {
+                    memmem::find_iter(&reference::replace(content, |_| Some(b"\0")), &*value).count()
+                };
+                let allowed = versions.iter().filter(|config| config.pins().get(name).is_some());
+                if count(&publish.content) > allowed.map(|config| count(config.content())).max().unwrap_or(0)
+                {
+                    return Err(Error::Invalid(format!(
+                        "{}: the content contains the value of secret {name}; use ${{rnacos.secret.{name}}} instead",
+                        config_display_name(&publish.key)
+                    )));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether some listeners may need a permission for a secret that they do not need now.
+fn may_expose_secret_to_new_listeners(publish: &Publish, stored: &StoredConfigVersions) -> bool {
+    let covers_same_listeners = |version: &SelectedVersion| match (version, &publish.version) {
+        (SelectedVersion::Formal(_), _) => true,
+        (SelectedVersion::Gray(gray), VersionSelector::Gray { rule, .. }) => gray.rule == *rule,
+        (SelectedVersion::Gray(_), VersionSelector::Formal) => false,
+    };
+    let versions: Vec<_> = stored.iter().filter(covers_same_listeners).collect();
+    let is_new = |request: &PinRequest| {
+        versions
+            .iter()
+            .all(|version| version.pins().get(&request.name).is_none())
+    };
+    publish.secrets.iter().any(is_new)
+}
+
+/// A warning if a publish drops references, as a rollback to a version with a revoked password does.
+fn removed_references(publish: &Publish, stored: &StoredConfigVersions) -> Option<String> {
+    let old = stored
+        .iter()
+        .find(|it| it.gray_name() == publish.version.gray_name())?;
+    let names = Vec::from_iter(
+        old.pins()
+            .names()
+            .filter(|name| publish.secrets.iter().all(|it| it.name != *name)),
+    )
+    .join(", ");
+    (!names.is_empty()).then(|| {
+        format!(
+            "{} no longer refers to secret {names}, so applications do not get its current value",
+            config_display_name(&publish.key)
+        )
+    })
+}

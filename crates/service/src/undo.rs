@@ -1,0 +1,121 @@
+//! Reverts a release: its changes to configs, gray versions and the AI registry.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::base::caller::Caller;
+use super::config::undo::UndoItem;
+use super::release::{Release, ReleaseResult};
+use super::services::Services;
+use domain::config::Rotation;
+use domain::model::NamespaceId;
+use domain::state::Feature;
+use engine::error::{Error, Result};
+
+/// The releases to revert.
+#[derive(Clone, Debug)]
+pub enum UndoTarget {
+    /// The releases with these IDs.
+    Ids(BTreeSet<u64>),
+    /// The latest release with this change message.
+    Reason(String),
+}
+
+/// The result of an undo.
+#[derive(Debug, Default, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct UndoResult {
+    /// IDs of the reverted releases.
+    undoes: BTreeSet<u64>,
+    changes: Vec<UndoItem>,
+    /// Number of Raft log entries that the undo needs. With more than one, the undo is not atomic.
+    entries: usize,
+    #[serde(flatten)]
+    released: ReleaseResult,
+}
+
+impl Services {
+    /// Reverts a release, in one namespace or in all, with the caller's release options. `None` if the
+    /// history has no such release. Changes made below feature level 4 belong to no release.
+    ///
+    /// # Errors
+    /// Same as [`Releases::execute`](super::release::Releases::execute). If an undo needs several log
+    /// entries, the first ones may have been committed; it can be retried.
+    pub async fn undo(
+        self: &Arc<Self>,
+        caller: &Caller,
+        namespace: Option<NamespaceId>,
+        target: UndoTarget,
+    ) -> Result<Option<UndoResult>> {
+        let releases = &self.configs.releases;
+        self.configs
+            .log
+            .require_feature(Feature::ReleaseIds, "release IDs")?;
+        self.configs.log.catch_up().await?;
+        let (services, author) = (Arc::clone(self), caller.clone());
+        let planned =
+            tokio::task::spawn_blocking(move || services.plan_undo(&author, namespace.as_ref(), target));
+        let (parts, rotations, mut undone) = planned
+            .await
+            .map_err(|error| Error::Internal(error.to_string()))??;
+        let Some(oldest) = undone.undoes.first().filter(|_| !undone.changes.is_empty()) else {
+            return Ok(None);
+        };
+        let mut caller = caller.clone();
+        if caller.release_options.reason.is_empty() {
+            caller.release_options.reason = format!("undo: release {oldest}");
+        }
+        undone.entries = parts.len() + rotations.len();
+        let authorship = self.configs.authorship(&caller);
+        for rotation in &rotations {
+            Box::pin(releases.rotate(&caller.with_dry_run(), rotation, authorship.clone())).await?;
+            undone
+                .released
+                .warnings
+                .extend(releases.judge_stored_value(&caller, rotation).await?);
+        }
+        undone
+            .released
+            .merge(releases.execute_parts(&caller, parts).await?);
+        for rotation in &rotations {
+            undone
+                .released
+                .merge(Box::pin(releases.rotate(&caller, rotation, authorship.clone())).await?);
+        }
+        Ok(Some(undone))
+    }
+
+    fn plan_undo(
+        &self,
+        caller: &Caller,
+        namespace: Option<&NamespaceId>,
+        target: UndoTarget,
+    ) -> Result<(Vec<Release>, Vec<Rotation>, UndoResult)> {
+        let ids = match target {
+            UndoTarget::Ids(ids) => ids,
+            UndoTarget::Reason(reason) => {
+                let of_resources = self.ai.resources.releases_with_reason(namespace, &reason)?;
+                self.configs
+                    .latest_releases_with_reason(caller, namespace, &reason, of_resources)?
+            }
+        };
+        // Changes made before release IDs existed have the ID 0.
+        if ids.first().is_none_or(|oldest| *oldest == 0) {
+            return Ok(Default::default());
+        }
+        let (release, rotations, mut changes) = self.configs.plan_undo(caller, namespace, &ids)?;
+        let mut parts = release.into_parts_for(&caller.release_options);
+        for (change, release) in self.ai.resources.plan_undo(caller, namespace, &ids)? {
+            changes.push(change);
+            parts.extend(release);
+        }
+        let undone = UndoResult {
+            undoes: ids,
+            changes,
+            ..UndoResult::default()
+        };
+        Ok((parts, rotations, undone))
+    }
+}

@@ -1,0 +1,376 @@
+//! Webhooks: notify other systems of changes.
+//!
+//! ```text
+//!  audit rows ──▶ Delivery (one per webhook, on the leader): filters and batches the rows ──▶ one signed message at a time
+//!                    │                                                                                │
+//!                    └── position, at most every 10 s ◀── acknowledged ───────────────────────────────┘
+//! ```
+//!
+//! Each state change has a numbered row in the audit log, so a webhook only needs the number of the next row to send.
+//! This position is stored in the Raft log: a new leader continues from it, and a receiver gets each change at least
+//! once and in order. Nothing here runs on the request path. An unresponsive receiver only delays its own messages.
+//!
+//! Webhooks and their positions are [documents](domain::kinds::document). URLs are secrets, because those of chat
+//! services contain a token: only their host is ever shown.
+
+mod alerts;
+mod attempts;
+mod delivery;
+mod filter;
+mod format;
+mod hook;
+mod localization;
+mod message;
+mod monitor;
+mod rate_limit;
+mod sender;
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwapOption;
+use rand::RngExt as _;
+use serde::Serialize;
+use tokio::sync::Notify;
+
+use self::alerts::AlertCheckResult;
+pub use self::attempts::DeliveryAttempt;
+use self::attempts::DeliveryAttemptLog;
+pub use self::delivery::run_delivery_loop;
+pub use self::filter::{WebhookEventKind, WebhookFilter};
+pub use self::format::Format;
+use self::hook::DeliveryCursor;
+pub use self::hook::{Webhook, WebhookUpdate};
+pub use self::localization::Language;
+pub use self::monitor::AlertMonitor;
+pub(super) use self::monitor::local_alerts;
+use self::rate_limit::WebhookRateLimiter;
+use self::sender::WebhookSender;
+pub use self::sender::{EgressSettings, ReceiverResponse};
+use super::base::caller::Caller;
+use super::base::dependencies::SharedDependencies;
+use super::base::documents::{self, ATTEMPTS_MAX, SettingsDocumentStore};
+use super::base::error_mapping::table_read_error;
+use super::base::log::ReplicatedLog;
+use super::base::node::ThisNode;
+use super::peer_queries::PeerQuerier;
+use domain::kinds::StoredKind;
+use domain::kinds::document::DocumentSnapshot;
+pub use domain::kinds::document::WEBHOOKS_MAX as HOOKS_MAX;
+use domain::state::{Event, Feature, Reader};
+use engine::clock;
+use engine::error::{Error, Result};
+use engine::metrics::{MetricsWriter, names};
+
+/// The service that manages the webhooks of the cluster.
+#[derive(Debug)]
+pub struct Webhooks {
+    log: ReplicatedLog,
+    state: Arc<Reader>,
+    documents: SettingsDocumentStore,
+    wakeups: Arc<WebhookWaker>,
+    node: Arc<ThisNode>,
+    peers: PeerQuerier,
+    egress: EgressSettings,
+    rate_limiter: WebhookRateLimiter,
+    pub(super) attempts: DeliveryAttemptLog,
+    /// The current alerts; `None` before the leader's first check.
+    alerts: ArcSwapOption<AlertCheckResult>,
+}
+
+/// Wakes the tasks of the webhooks when a webhook has changed.
+#[derive(Debug, Default)]
+pub struct WebhookWaker(Notify);
+
+impl WebhookWaker {
+    /// Wakes the webhook tasks if a webhook has changed. Called on the Raft apply thread.
+    pub fn on_change(&self, events: &[Event]) {
+        let is_of_hooks = |event: &Event| match event {
+            Event::NamingSwitched { name, .. } => StoredKind::from_switch_name(name) == StoredKind::Webhook,
+            event => matches!(event, Event::Reloaded { .. }),
+        };
+        if events.iter().any(is_of_hooks) {
+            self.0.notify_waiters();
+        }
+    }
+}
+
+/// A webhook for display, without its URL and secret.
+#[derive(Clone, Debug, Default, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HookStatus {
+    /// ID of the webhook.
+    pub number: u32,
+    /// Name of the webhook.
+    pub name: String,
+    /// Host of the URL.
+    pub host: String,
+    /// Format of the messages.
+    pub form: Format,
+    /// Language of chat messages.
+    pub language: Language,
+    /// The events that the webhook subscribes to.
+    #[serde(flatten)]
+    pub filter: WebhookFilter,
+    /// Whether the webhook is enabled.
+    pub is_on: bool,
+    /// Time since which deliveries have been failing, as Unix time in milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failing_since_ms: Option<i64>,
+    /// The last delivery error.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub error: String,
+    /// Whether the server has stopped retrying. An operator must resume the webhook.
+    pub is_stopped: bool,
+    /// Number of changes that have not been sent yet, including those that the filter excludes.
+    pub behind: u64,
+}
+
+impl Webhooks {
+    /// Creates the webhook service. `wakeups` must be registered for change events of the replicated state.
+    pub fn new(shared: &SharedDependencies, wakeups: Arc<WebhookWaker>, egress: EgressSettings) -> Webhooks {
+        Webhooks {
+            log: shared.log.clone(),
+            state: Arc::clone(&shared.state),
+            documents: SettingsDocumentStore::new(&shared.log, &shared.state),
+            wakeups,
+            node: Arc::clone(&shared.node),
+            peers: shared.peers.clone(),
+            egress,
+            rate_limiter: WebhookRateLimiter::default(),
+            attempts: DeliveryAttemptLog::default(),
+            alerts: ArcSwapOption::empty(),
+        }
+    }
+
+    /// All webhooks, sorted by ID. A webhook that cannot be read is shown as stopped, with the error.
+    ///
+    /// # Errors
+    /// Reading from storage fails.
+    pub fn all(&self) -> Result<Vec<HookStatus>> {
+        let end = self
+            .state
+            .audit_rows_from_id(u64::MAX, 0)
+            .map_err(table_read_error)?
+            .next;
+        Ok(self.statuses(end).collect())
+    }
+
+    fn statuses(&self, end: u64) -> impl Iterator<Item = HookStatus> {
+        (1..=HOOKS_MAX).filter_map(move |number| {
+            let hook = self.find_webhook(number).transpose()?;
+            let progress = hook.clone().and_then(|_| self.delivery_cursor(number));
+            let progress = progress.unwrap_or_else(|error| DeliveryCursor {
+                next: end,
+                error: error.to_string(),
+                is_stopped: true,
+                ..DeliveryCursor::default()
+            });
+            let hook = hook.unwrap_or_else(|_| Webhook {
+                name: number.to_string(),
+                is_on: true,
+                ..Webhook::default()
+            });
+            Some(HookStatus {
+                number,
+                host: hook.host(),
+                name: hook.name,
+                form: hook.form,
+                language: hook.language,
+                filter: hook.filter,
+                is_on: hook.is_on,
+                failing_since_ms: progress.failing_since_ms,
+                error: progress.error,
+                is_stopped: progress.is_stopped,
+                behind: end.saturating_sub(progress.next),
+            })
+        })
+    }
+
+    /// Whether a webhook is enabled. A webhook that cannot be read counts as enabled, so that its task
+    /// reports the error.
+    fn is_enabled(&self, number: u32) -> bool {
+        self.find_webhook(number)
+            .map_or(true, |hook| hook.is_some_and(|hook| hook.is_on))
+    }
+
+    fn has_enabled_webhooks(&self) -> bool {
+        (1..=HOOKS_MAX).any(|number| self.is_enabled(number))
+    }
+
+    /// Waits until the condition is true. It is only re-evaluated when a webhook changes, so a cluster
+    /// without webhooks does no work here.
+    async fn wait_until(&self, is_true: impl Fn(&Webhooks) -> bool) {
+        loop {
+            let changed = self.wakeups.0.notified();
+            if is_true(self) {
+                return;
+            }
+            changed.await;
+        }
+    }
+
+    fn find_webhook(&self, number: u32) -> Result<Option<Webhook>> {
+        self.documents.get::<Webhook>(&number)
+    }
+
+    fn require_webhook(&self, number: u32) -> Result<Webhook> {
+        self.find_webhook(number)?
+            .ok_or_else(|| webhook_not_found(number))
+    }
+
+    fn delivery_cursor(&self, number: u32) -> Result<DeliveryCursor> {
+        Ok(self.documents.get::<DeliveryCursor>(&number)?.unwrap_or_default())
+    }
+
+    /// Adds a webhook, which is notified of changes from now on. Returns its ID and its secret, which is
+    /// shown only once.
+    ///
+    /// # Errors
+    /// There are too many webhooks, a value is invalid, some nodes do not support webhooks yet, or the Raft
+    /// write fails.
+    pub async fn add(&self, change: WebhookUpdate, caller: &Caller) -> Result<(u32, String)> {
+        self.log.require_feature(Feature::Webhooks, "webhooks")?;
+        if change.url.is_none() {
+            return Err(Error::missing_parameter("url"));
+        }
+        let id: u64 = rand::rng().random();
+        let new = Webhook {
+            id: format!("{id:016x}"),
+            is_on: true,
+            ..Webhook::default()
+        };
+        let mut hook = self.apply_change(new, &change)?;
+        if hook.form == Format::Plain && hook.secret.is_empty() {
+            hook.secret = sender::new_secret(rand::rng().random());
+        }
+        for _ in 0..ATTEMPTS_MAX {
+            // Read the audit log position before claiming the webhook ID. Then, even if a concurrent request claims the
+            // ID first, the stored position skips no change that its webhook must receive.
+            let end = self.next_audit_row_id().await?;
+            let (number, position, free) = self.find_free_webhook_id()?;
+            let start = DeliveryCursor::restart_from_row(end, &position);
+            if self.documents.replace(caller, &position, Some(&start)).await?
+                && self.documents.replace(caller, &free, Some(&hook)).await?
+            {
+                return Ok((number, hook.secret));
+            }
+        }
+        Err(documents::contention_error())
+    }
+
+    /// Returns the lowest unused webhook ID, with the settings documents that will store the delivery
+    /// position and the webhook.
+    fn find_free_webhook_id(&self) -> Result<(u32, DocumentSnapshot, DocumentSnapshot)> {
+        let all = self.state.documents();
+        let free = (1..=HOOKS_MAX).find(|number| !all.get::<Webhook>(number).exists());
+        let number =
+            free.ok_or_else(|| Error::Invalid(format!("the maximum of {HOOKS_MAX} webhooks is reached")))?;
+        Ok((
+            number,
+            all.get::<DeliveryCursor>(&number),
+            all.get::<Webhook>(&number),
+        ))
+    }
+
+    /// Validates an update and returns the updated webhook.
+    fn apply_change(&self, mut hook: Webhook, change: &WebhookUpdate) -> Result<Webhook> {
+        if change.language.is_some_and(|language| !language.is_default()) {
+            self.log
+                .require_feature(Feature::WebhookLanguages, "webhooks in Chinese")?;
+        }
+        hook.apply_change(change.clone())?;
+        if change.url.is_some() {
+            hook.check_address(&self.egress.guard)?;
+        }
+        Ok(hook)
+    }
+
+    /// The audit log row ID that the next change will have.
+    async fn next_audit_row_id(&self) -> Result<u64> {
+        let state = Arc::clone(&self.state);
+        let end = tokio::task::spawn_blocking(move || state.audit_rows_from_id(u64::MAX, 0)).await;
+        let end = end.map_err(|error| Error::Internal(error.to_string()))?;
+        Ok(end.map_err(table_read_error)?.next)
+    }
+
+    /// Changes a webhook.
+    ///
+    /// # Errors
+    /// There is no webhook with this ID, a value is invalid, or the Raft write fails.
+    pub async fn update(&self, number: u32, change: WebhookUpdate, caller: &Caller) -> Result<()> {
+        let before = self.require_webhook(number)?;
+        let was_on = before.is_on;
+        if self.apply_change(before, &change)?.is_on && !was_on {
+            // Changes that were made while the webhook was disabled are not sent.
+            let end = self.next_audit_row_id().await?;
+            let start = |seen: &DocumentSnapshot| Ok(Some(DeliveryCursor::restart_from_row(end, seen)));
+            self.documents
+                .update::<DeliveryCursor>(caller, &number, start)
+                .await?;
+        }
+        let changed = |seen: &DocumentSnapshot| {
+            let hook = documents::parse_document(seen)?.ok_or_else(|| webhook_not_found(number))?;
+            self.apply_change(hook, &change).map(Some)
+        };
+        self.documents.update::<Webhook>(caller, &number, changed).await
+    }
+
+    /// Removes a webhook, even one that cannot be read.
+    ///
+    /// # Errors
+    /// There is no webhook with this ID, or the Raft write fails.
+    pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
+        let removed = |seen: &DocumentSnapshot| {
+            seen.exists()
+                .then_some(None)
+                .ok_or_else(|| webhook_not_found(number))
+        };
+        self.documents.update::<Webhook>(caller, &number, removed).await
+    }
+
+    /// Resumes webhook delivery after the server has stopped retrying. With `skips`, the pending changes are
+    /// skipped, and the next message reports how many there were. Skipping also replaces a delivery position
+    /// that cannot be read.
+    ///
+    /// # Errors
+    /// There is no webhook with this ID, or the Raft write fails.
+    pub async fn resume(&self, number: u32, skips: bool, caller: &Caller) -> Result<()> {
+        self.require_webhook(number)?;
+        let end = self.next_audit_row_id().await?;
+        let resumed = |seen: &DocumentSnapshot| {
+            let (next, missed) = match (documents::parse_document::<DeliveryCursor>(seen), skips) {
+                (Ok(Some(before)), true) => (end, before.missed + end.saturating_sub(before.next)),
+                (Ok(Some(before)), false) => (before.next, before.missed),
+                (Err(error), false) => return Err(error),
+                (Ok(None) | Err(_), _) => (end, 0),
+            };
+            Ok(Some(DeliveryCursor {
+                missed,
+                ..DeliveryCursor::restart_from_row(next, seen)
+            }))
+        };
+        self.documents
+            .update::<DeliveryCursor>(caller, &number, resumed)
+            .await
+    }
+
+    /// Sends a test message, and returns the response of the receiver.
+    ///
+    /// # Errors
+    /// There is no webhook with this ID. An unresponsive receiver is not an error.
+    pub async fn send_test_message(&self, number: u32) -> Result<ReceiverResponse> {
+        let hook = self.require_webhook(number)?;
+        let message = message::test_message(&self.node, clock::wall_ms());
+        self.rate_limiter.record_test_message(&hook, clock::now());
+        Ok(WebhookSender::new(&hook, &self.egress).send(&message).await)
+    }
+
+    pub(super) fn render_metrics(&self, page: &mut MetricsWriter) {
+        let stopped = self.statuses(0).filter(|hook| hook.is_on && hook.is_stopped);
+        page.add_integer(&names::WEBHOOKS_STOPPED, &[], stopped.count() as u64);
+    }
+}
+
+fn webhook_not_found(number: u32) -> Error {
+    Error::NotFound(format!("webhook {number} not found"))
+}

@@ -1,0 +1,343 @@
+//! Renders changes and alerts as localized sentences for chat messages.
+
+use serde::{Deserialize, Serialize};
+
+use super::alerts::{Alert, AlertNotification};
+use super::filter::WebhookEventKind;
+use domain::kinds::{Action, AuditSubject, StoredKind};
+use domain::state::Record;
+
+/// Language of chat messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
+pub enum Language {
+    /// English.
+    #[default]
+    #[serde(rename = "en")]
+    English,
+    /// Simplified Chinese.
+    #[serde(rename = "zh")]
+    Chinese,
+}
+
+/// A message template in English and in Chinese. `{0}`, `{1}` and `{2}` are placeholders.
+pub(super) type LocalizedTemplate = [&'static str; 2];
+
+/// Annotations that the audit log appends to a target name, with their Chinese translations.
+const TARGET_ANNOTATIONS: [LocalizedTemplate; 11] = [
+    ["variant ", "灰度版本 "],
+    ["cluster ", "集群 "],
+    ["taken out until ", "已下线，直到 "],
+    ["taken out", "已下线"],
+    ["put back", "已恢复上线"],
+    ["weight ", "权重 "],
+    ["metadata", "元数据"],
+    ["the first administrator", "首个管理员"],
+    ["logins stay valid", "已有登录仍然有效"],
+    [" and ", " 及另外 "],
+    [" more", " 个"],
+];
+
+impl Language {
+    /// Parses a language code: `en` or `zh`.
+    pub fn from_name(name: &str) -> Option<Language> {
+        serde_json::from_value(name.into()).ok()
+    }
+
+    pub(super) fn is_default(&self) -> bool {
+        *self == Language::English
+    }
+
+    /// Renders a template in this language. Braces in the values are left unchanged.
+    pub(super) fn render(self, [english, chinese]: LocalizedTemplate, values: &[&str]) -> String {
+        let wording = if self == Language::Chinese {
+            chinese
+        } else {
+            english
+        };
+        let mut pieces = wording.split('{');
+        let mut text = pieces.next().unwrap_or_default().to_owned();
+        for (position, rest) in pieces.filter_map(|piece| piece.split_once('}')) {
+            let value = position
+                .parse()
+                .ok()
+                .and_then(|position: usize| values.get(position));
+            text.extend([value.copied().unwrap_or_default(), rest]);
+        }
+        text
+    }
+
+    /// Renders an audit log row as a sentence for a chat message.
+    pub(super) fn render_change(self, who: &str, action: &str, target: &str, reason: &str) -> String {
+        let deed = match Action::from_name(action) {
+            Some(action) => {
+                let subject = AuditSubject::from_audit_row(action, target);
+                let [first, second] = self.placeholder_values(subject, action, target);
+                self.render(action_template(action, subject.kind, target), &[&first, &second])
+            }
+            None => self.render(["performed {0} on {1}", "对 {1} 执行了 {0}"], &[action, target]),
+        };
+        let who = self.render(
+            if who.is_empty() {
+                ["The server", "服务器"]
+            } else {
+                ["{0}", "{0}"]
+            },
+            &[who],
+        );
+        match reason {
+            "" => self.render(["{0} {1}.", "{0} {1}。"], &[&who, &deed]),
+            _ => self.render(
+                ["{0} {1}. Reason: {2}", "{0} {1}。原因：{2}"],
+                &[&who, &deed, reason],
+            ),
+        }
+    }
+
+    /// Renders an alert as a sentence for a chat message.
+    pub(super) fn render_alert(self, notice: &AlertNotification) -> String {
+        let Alert { kind, target, reason } = &notice.trouble;
+        let wording = match (kind, notice.is_over) {
+            (WebhookEventKind::Service, false) => {
+                ["Service {0} has no instances left.", "服务 {0} 已没有任何实例。"]
+            }
+            (WebhookEventKind::Service, true) => {
+                ["Service {0} has instances again.", "服务 {0} 又有实例了。"]
+            }
+            (WebhookEventKind::Node, false) => ["Node {0} is not responding.", "节点 {0} 没有响应。"],
+            (WebhookEventKind::Node, true) => ["Node {0} has recovered.", "节点 {0} 已恢复。"],
+            (WebhookEventKind::Login, _) => [
+                "Logins from {0} are blocked: too many failed attempts.",
+                "来自 {0} 的登录被拒绝：密码错误次数过多。",
+            ],
+            (WebhookEventKind::Proxy, _) => [
+                "Most connections through proxy {0} closed at the same time. Their instances are kept for up to one \
+                 minute.",
+                "代理 {0} 的大部分连接同时断开，其实例最多保留一分钟。",
+            ],
+            (WebhookEventKind::Backup, false) => {
+                ["The backup of node {0} failed: {1}", "节点 {0} 备份失败：{1}"]
+            }
+            (WebhookEventKind::Backup, true) => [
+                "Backups of node {0} are succeeding again.",
+                "节点 {0} 的备份已恢复正常。",
+            ],
+            (WebhookEventKind::Config | WebhookEventKind::Proposal | WebhookEventKind::Administration, _) => {
+                ["{0}", "{0}"]
+            }
+        };
+        let service = (*kind == WebhookEventKind::Service)
+            .then(|| self.render_resource(target))
+            .flatten();
+        self.render(wording, &[service.as_deref().unwrap_or(target), reason])
+    }
+
+    /// The placeholder values for the message template of an audit log row.
+    fn placeholder_values(self, subject: AuditSubject<'_>, action: Action, target: &str) -> [String; 2] {
+        let pair =
+            |pair: Option<(&str, &str)>| <[&str; 2]>::from(pair.unwrap_or((target, ""))).map(str::to_owned);
+        let only = |value: String| [value, String::new()];
+        let namespace = subject.namespace.unwrap_or_default();
+        match subject.kind {
+            StoredKind::Proposal => {
+                let (id, more) = Record::parse_proposal_id(target).unwrap_or_default();
+                let (first, _) = target.rsplit_once(" proposal ").unwrap_or_default();
+                let rules = || self.render(["the approval rules of {0}", "{0} 的审批规则"], &[namespace]);
+                [
+                    id.to_string(),
+                    self.render_resource(first).unwrap_or_else(rules) + &self.translate_annotations(more),
+                ]
+            }
+            StoredKind::Namespace
+            | StoredKind::ApprovalRule
+            | StoredKind::SyntaxRule
+            | StoredKind::NamespaceSetting => only(namespace.to_owned()),
+            StoredKind::Quota => pair(
+                target
+                    .split_once('=')
+                    .and_then(|(name, _)| name.splitn(3, ':').nth(2))
+                    .zip(Some("")),
+            ),
+            StoredKind::Switch => pair(target.split_once('=')),
+            StoredKind::Role if action == Action::RoleDelete => only(target.to_owned()),
+            StoredKind::Role | StoredKind::Permission | StoredKind::Token => pair(target.split_once(' ')),
+            StoredKind::User => {
+                let (user, notes) = target.split_at(target.find(" (").unwrap_or(target.len()));
+                only(user.to_owned() + &self.translate_annotations(notes))
+            }
+            _ if subject.namespace.is_some() => {
+                only(self.render_resource(target).unwrap_or_else(|| target.to_owned()))
+            }
+            _ => only(target.to_owned()),
+        }
+    }
+
+    /// Renders a string that begins with `namespace:group:type/name` in human-readable form.
+    fn render_resource(self, text: &str) -> Option<String> {
+        let subject = AuditSubject::from_resource_string(StoredKind::Config, text)?;
+        let (_, behind) = text.split_once('/')?;
+        let (name, notes) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
+        let named = match subject.item {
+            Some((group, _)) => self.render(
+                ["{0} ({1} / {2})", "{0}（{1} / {2}）"],
+                &[name, subject.namespace?, group],
+            ),
+            None => self.render(["{0} ({1})", "{0}（{1}）"], &[name, subject.namespace?]),
+        };
+        Some(match notes.trim_start() {
+            "" => named,
+            notes => self.render(
+                ["{0}, {1}", "{0}，{1}"],
+                &[&named, &self.translate_annotations(notes)],
+            ),
+        })
+    }
+
+    fn translate_annotations(self, notes: &str) -> String {
+        let translate =
+            |text: String, wording: &LocalizedTemplate| text.replace(wording[0], &self.render(*wording, &[]));
+        TARGET_ANNOTATIONS.iter().fold(notes.to_owned(), translate)
+    }
+}
+
+/// The message template for an audit log action. [`Language::placeholder_values`] provides the values.
+#[rustfmt::skip]
+fn action_template(action: Action, kind: StoredKind, target: &str) -> LocalizedTemplate {
+    use Action as A;
+    match action {
+        A::ConfigPublish => ["published the config {0}", "发布了配置 {0}"],
+        A::ConfigRemove => ["deleted the config {0}", "删除了配置 {0}"],
+        A::NamespaceCreate => ["created the namespace {0}", "创建了命名空间 {0}"],
+        A::NamespaceUpdate => ["changed the namespace {0}", "修改了命名空间 {0}"],
+        A::NamespaceDelete => ["deleted the namespace {0}", "删除了命名空间 {0}"],
+        A::ServiceCreate => ["created the service {0}", "创建了服务 {0}"],
+        A::ServiceUpdate => ["changed the service {0}", "修改了服务 {0}"],
+        A::ServiceDelete => ["deleted the service {0}", "删除了服务 {0}"],
+        A::ClusterUpdate => ["changed a cluster of the service {0}", "修改了服务的集群：{0}"],
+        A::InstanceUpdate => ["changed an instance of the service {0}", "修改了服务的实例：{0}"],
+        A::PromptChange => ["changed the prompt {0}", "修改了提示词 {0}"],
+        A::PromptDelete => ["deleted the prompt {0}", "删除了提示词 {0}"],
+        A::SkillChange => ["changed the skill {0}", "修改了技能 {0}"],
+        A::SkillDelete => ["deleted the skill {0}", "删除了技能 {0}"],
+        A::SecretSet => ["set the secret {0}", "设置了密钥 {0}"],
+        A::SecretDelete => ["deleted the secret {0}", "删除了密钥 {0}"],
+        A::SecretExport => ["exported the value of the secret {0}", "导出了密钥 {0} 的值"],
+        A::ProposalOpen => ["opened proposal {0} for {1}", "发起了变更申请 {0}，涉及 {1}"],
+        A::ProposalChange => ["changed proposal {0} for {1}", "修改了变更申请 {0}，涉及 {1}"],
+        A::ProposalSchedule => ["changed the scheduled time of proposal {0} for {1}", "修改了变更申请 {0} 的发布时间，涉及 {1}"],
+        A::ProposalApprove => ["approved proposal {0} for {1}", "批准了变更申请 {0}，涉及 {1}"],
+        A::ProposalReject => ["rejected proposal {0} for {1}", "驳回了变更申请 {0}，涉及 {1}"],
+        A::ProposalWithdraw => ["withdrew proposal {0} for {1}", "撤回了变更申请 {0}，涉及 {1}"],
+        A::ProposalPublish => ["published proposal {0} for {1}", "发布了变更申请 {0}，涉及 {1}"],
+        A::ProposalFail => ["failed to publish proposal {0} for {1} at the scheduled time", "未能按时发布变更申请 {0}，涉及 {1}"],
+        A::ApprovalsSet => ["changed the approval rules of {0}", "修改了 {0} 的审批规则"],
+        A::SwitchSet if kind == StoredKind::SyntaxRule => ["changed the syntax check of {0}", "修改了 {0} 的语法检查"],
+        A::SwitchSet if kind == StoredKind::NamespaceSetting => ["changed the settings of {0}", "修改了 {0} 的设置"],
+        A::SwitchSet if kind == StoredKind::Quota => ["changed the quota of {0}", "修改了 {0} 的配额"],
+        A::SwitchSet => ["set the switch {0} to {1}", "将开关 {0} 设为 {1}"],
+        A::WebhookSet => ["saved the webhook {0}", "保存了 Webhook {0}"],
+        A::WebhookRemove => ["deleted the webhook {0}", "删除了 Webhook {0}"],
+        A::LimitAdd => ["added the limit {0}", "添加了限流规则 {0}"],
+        A::LimitRemove => ["removed the limit {0}", "删除了限流规则 {0}"],
+        A::UserCreate => ["created the user {0}", "创建了用户 {0}"],
+        A::UserPassword => ["changed the password of {0}", "修改了 {0} 的密码"],
+        A::UserDelete => ["deleted the user {0}", "删除了用户 {0}"],
+        A::UserLogin => ["logged in as {0} with an SSO or LDAP account", "使用公司账号登录为 {0}"],
+        A::UserLink => ["linked an SSO or LDAP account to {0}", "为 {0} 关联了公司账号"],
+        A::UserLock => ["locked the user {0}", "锁定了用户 {0}"],
+        A::UserUnlock => ["unlocked the user {0}", "解锁了用户 {0}"],
+        A::RoleBind => ["assigned the role {0} to {1}", "为 {1} 分配了角色 {0}"],
+        A::RoleUnbind => ["removed the role {0} from {1}", "收回了 {1} 的角色 {0}"],
+        A::RoleDelete => ["deleted the role {0}", "删除了角色 {0}"],
+        A::PermissionGrant => ["granted the permission {1} to the role {0}", "为角色 {0} 添加了权限 {1}"],
+        A::PermissionRevoke => ["revoked the permission {1} from the role {0}", "收回了角色 {0} 的权限 {1}"],
+        A::TokenCreate => ["created the API token {0} with the role {1}", "创建了 API 令牌 {0}，角色为 {1}"],
+        A::TokenRevoke => ["revoked the API token {0}", "吊销了 API 令牌 {0}"],
+        A::LoginsRequire if target == "true" => ["enabled client authentication", "要求应用必须登录"],
+        A::LoginsRequire => ["disabled client authentication", "不再要求应用登录"],
+        A::FollowBegin => ["started syncing with {0}", "开始跟随 {0}"],
+        A::FollowPause => ["paused syncing with {0}", "暂停了跟随 {0}"],
+        A::FollowResume => ["resumed syncing with {0}", "恢复了跟随 {0}"],
+        A::FollowConfirm => ["confirmed the deletions synced from {0}", "确认了来自 {0} 的删除"],
+        A::FollowFinish => ["finished syncing with {0}", "结束了跟随 {0}"],
+        A::AuditLost => ["lost an audit log entry", "丢失了一条审计记录"],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_render_in_both_languages() {
+        for (action, target, english, chinese) in [
+            (
+                "config.publish",
+                "prod:g:config/{1}.yaml",
+                "ann published the config {1}.yaml (prod / g).",
+                "ann 发布了配置 {1}.yaml（prod / g）。",
+            ),
+            (
+                "config.remove",
+                "prod:g:config/a variant beta",
+                "ann deleted the config a (prod / g), variant beta.",
+                "ann 删除了配置 a（prod / g），灰度版本 beta。",
+            ),
+            (
+                "proposal.approve",
+                "prod:g:config/a proposal 7 and 2 more",
+                "ann approved proposal 7 for a (prod / g) and 2 more.",
+                "ann 批准了变更申请 7，涉及 a（prod / g） 及另外 2 个。",
+            ),
+            (
+                "proposal.open",
+                "prod proposal 8",
+                "ann opened proposal 8 for the approval rules of prod.",
+                "ann 发起了变更申请 8，涉及 prod 的审批规则。",
+            ),
+            (
+                "skill.delete",
+                "dev:*:ai/pdf",
+                "ann deleted the skill pdf (dev).",
+                "ann 删除了技能 pdf（dev）。",
+            ),
+            (
+                "role.bind",
+                "team bob",
+                "ann assigned the role team to bob.",
+                "ann 为 bob 分配了角色 team。",
+            ),
+            (
+                "switch.set",
+                "syntax:dev={}",
+                "ann changed the syntax check of dev.",
+                "ann 修改了 dev 的语法检查。",
+            ),
+            (
+                "switch.set",
+                "quota:group:g={}",
+                "ann changed the quota of g.",
+                "ann 修改了 g 的配额。",
+            ),
+        ] {
+            assert_eq!(
+                Language::English.render_change("ann", action, target, ""),
+                english
+            );
+            assert_eq!(
+                Language::Chinese.render_change("ann", action, target, ""),
+                chinese
+            );
+        }
+    }
+
+    #[test]
+    fn both_languages_use_same_placeholders() {
+        for &action in Action::ALL {
+            let [english, chinese] = action_template(action, StoredKind::Switch, "");
+            for value in ["{0}", "{1}"] {
+                assert_eq!(english.contains(value), chinese.contains(value), "{action:?}");
+            }
+            assert!(english.is_ascii() && !chinese.is_ascii(), "{action:?}");
+        }
+    }
+}

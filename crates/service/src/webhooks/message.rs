@@ -1,0 +1,246 @@
+//! The content of webhook messages.
+
+use serde::Serialize;
+use sha2::{Digest as _, Sha256};
+
+use super::alerts::AlertNotification;
+use super::localization::Language;
+use crate::base::node::ThisNode;
+use domain::kinds::{Action, AuditSubject, StoredKind};
+use domain::state::Record;
+use domain::syntax::without_content_excerpt;
+
+/// Maximum number of changes in a message. An import of up to this many configs fits into one message.
+pub(super) const CHANGES_PER_MESSAGE_MAX: usize = 10_000;
+
+/// Maximum number of changes, and of alerts, in the human-readable text.
+const TEXT_LINES_MAX: usize = 10;
+/// Maximum length of the human-readable text, in bytes. WeCom accepts 2,048.
+pub(super) const TEXT_BYTES_MAX: usize = 2_000;
+
+/// A webhook message in the plain JSON format. Chat formats contain only its text.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Message {
+    /// Message type: `changes` or `test`.
+    r#type: &'static str,
+    /// ID of the cluster.
+    cluster_id: String,
+    /// Name of the cluster if it has one, or else a prefix of its ID.
+    cluster: String,
+    /// Time of the message, as Unix time in milliseconds.
+    sent_ms: i64,
+    /// Number of earlier changes that were skipped and never sent to the receiver.
+    missed: u64,
+    /// The changes, oldest first.
+    changes: Vec<ReportedChange>,
+    /// Alerts that were raised or resolved since the last message.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    troubles: Vec<AlertNotification>,
+}
+
+/// A change as reported to a webhook. It never includes config content.
+#[derive(Clone, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ReportedChange {
+    /// ID of the audit log row, plus an offset after a restore from backup. Receivers use it to detect
+    /// duplicates.
+    number: u64,
+    at_ms: i64,
+    user: String,
+    address: String,
+    action: String,
+    target: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    reason: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    old_md5: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    new_md5: Option<String>,
+    /// ID of the release that made the change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    release: Option<u64>,
+    /// Link to the config history or proposal in the console, which shows the diff.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    link: Option<String>,
+}
+
+/// Builds a test message, which contains no changes.
+pub(super) fn test_message(node: &ThisNode, now_ms: i64) -> Message {
+    Message {
+        r#type: "test",
+        ..changes_message(node, &[], 0, &[], 0, now_ms)
+    }
+}
+
+/// Builds a webhook message about changes and alerts. `offset` is added to the IDs of the changes; `missed`
+/// is the number of changes that were skipped before them.
+pub(super) fn changes_message(
+    node: &ThisNode,
+    records: &[(u64, Record)],
+    offset: u64,
+    problems: &[AlertNotification],
+    missed: u64,
+    now_ms: i64,
+) -> Message {
+    let id = node.cluster_id().to_owned();
+    Message {
+        r#type: "changes",
+        cluster: node
+            .cluster
+            .title
+            .clone()
+            .unwrap_or_else(|| node.short_cluster_id().to_owned()),
+        cluster_id: id,
+        sent_ms: now_ms,
+        missed,
+        troubles: problems.to_vec(),
+        changes: records
+            .iter()
+            .map(|(number, record)| ReportedChange {
+                number: offset + number,
+                at_ms: record.at_ms,
+                user: record.user.clone(),
+                address: record.address.clone(),
+                action: record.action.clone(),
+                target: record.target.clone(),
+                // Strip config content from the reason: nodes of version 0.3 append complete syntax errors to
+                // it.
+                reason: without_content_excerpt(&record.reason).to_owned(),
+                old_md5: record.old_md5.map(|md5| md5.to_string()),
+                new_md5: record.new_md5.map(|md5| md5.to_string()),
+                release: Some(record.release).filter(|id| *id != 0),
+                link: console_link(node, record),
+            })
+            .collect(),
+    }
+}
+
+/// Returns the URL of the console page that shows the diff of a change.
+fn console_link(node: &ThisNode, record: &Record) -> Option<String> {
+    let subject = AuditSubject::from_audit_row(Action::from_name(&record.action)?, &record.target);
+    let page = match subject.kind {
+        StoredKind::Proposal => format!("proposals/{}", Record::parse_proposal_id(&record.target)?.0),
+        StoredKind::Config => {
+            let (group, data_id) = subject.item?;
+            format!("config/{}/{group}/{data_id}/history", subject.namespace?)
+        }
+        _ => return None,
+    };
+    Some(format!("{}/nacos/#/{page}", node.url()))
+}
+
+impl Message {
+    /// Renders the message as human-readable text. Alerts come first, so that the length limits never truncate them.
+    pub(super) fn render_text(&self, language: Language) -> String {
+        let head = match (self.r#type, self.changes.len()) {
+            ("test", _) => ["{0}: this is a test.", "{0}：这是一条测试消息。"],
+            (_, 0 | 1) => ["{0}:", "{0}："],
+            _ => ["{0}: there are {1} changes.", "{0}：共有 {1} 项变更。"],
+        };
+        let mut lines = vec![language.render(head, &[&self.cluster, &self.changes.len().to_string()])];
+        let counted =
+            |wording, count: u64| (count > 0).then(|| language.render(wording, &[&count.to_string()]));
+        let beyond = |count: usize| count.saturating_sub(TEXT_LINES_MAX) as u64;
+        lines.extend(counted(
+            ["Earlier changes skipped: {0}.", "此前的 {0} 项已被略过。"],
+            self.missed,
+        ));
+        lines.extend(
+            self.troubles
+                .iter()
+                .take(TEXT_LINES_MAX)
+                .map(|notice| language.render_alert(notice)),
+        );
+        lines.extend(counted(
+            ["More alerts not shown: {0}.", "另有 {0} 条此类通知。"],
+            beyond(self.troubles.len()),
+        ));
+        lines.extend(self.changes.iter().take(TEXT_LINES_MAX).map(|change| {
+            let who = if change.user.is_empty() {
+                &change.address
+            } else {
+                &change.user
+            };
+            language.render_change(who, &change.action, &change.target, &change.reason)
+        }));
+        lines.extend(counted(
+            ["More changes in the audit log: {0}.", "另有 {0} 项，见审计日志。"],
+            beyond(self.changes.len()),
+        ));
+        if let [only] = &self.changes[..] {
+            lines.extend(only.link.clone());
+        }
+        let mut text = lines.join("\n");
+        text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
+        text
+    }
+
+    /// The deduplication key of the message within its webhook. Receivers drop a message whose ID they have
+    /// seen, so the key is the same if and only if the content is. Alerts and test messages have no audit log
+    /// row IDs, so `round` distinguishes them from identical earlier ones.
+    pub(super) fn dedup_key(&self, round: u64) -> String {
+        let numbers: Vec<u64> = self.changes.iter().map(|change| change.number).collect();
+        let round = (numbers.is_empty() || !self.troubles.is_empty()).then_some(round);
+        let content = serde_json::json!([numbers, self.troubles, self.missed, round]);
+        let hash = Sha256::digest(content.to_string());
+        let hash: String = hash[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+        match numbers.last() {
+            Some(last) => format!("{hash}-{last}"),
+            None => hash,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::alerts::Alert;
+    use super::super::filter::WebhookEventKind;
+    use super::*;
+
+    fn message(numbers: &[u64], nodes: &[&str], sent_ms: i64) -> Message {
+        let change = |&number| ReportedChange {
+            number,
+            ..ReportedChange::default()
+        };
+        let notice = |node: &&str| AlertNotification {
+            trouble: Alert {
+                kind: WebhookEventKind::Node,
+                target: (*node).to_owned(),
+                reason: String::new(),
+            },
+            is_over: false,
+        };
+        Message {
+            r#type: "changes",
+            cluster_id: String::new(),
+            cluster: String::new(),
+            sent_ms,
+            missed: 0,
+            changes: numbers.iter().map(change).collect(),
+            troubles: nodes.iter().map(notice).collect(),
+        }
+    }
+
+    #[test]
+    fn message_id_changes_only_with_content() {
+        let contents: [(&[u64], &[&str]); 5] = [
+            (&[2], &[]),
+            (&[1, 2], &[]),
+            (&[2], &["a"]),
+            (&[], &["a"]),
+            (&[], &["a", "b"]),
+        ];
+        let marks = |sent_ms, round| {
+            contents.map(|(numbers, nodes)| message(numbers, nodes, sent_ms).dedup_key(round))
+        };
+        assert_eq!(marks(1, 7), marks(2, 7));
+        assert_eq!(
+            std::collections::BTreeSet::from(marks(1, 7)).len(),
+            contents.len()
+        );
+        // A new leader resends changes under the same message ID, but a repeated node alert gets a new ID.
+        assert_eq!(marks(1, 7)[..2], marks(1, 8)[..2]);
+        assert_ne!(marks(1, 7)[3], marks(1, 8)[3]);
+    }
+}
