@@ -105,7 +105,7 @@ impl Server {
         if !settings.network.param_check {
             domain::model::validate::allow_any_characters();
         }
-        let company =
+        let authenticator =
             start::external_auth::create_authenticator(&settings.access.company, settings.operation.proxy())
                 .await?;
         let (ports, listener) = Ports::open(&mut settings).await?;
@@ -141,7 +141,7 @@ impl Server {
             writer,
             stopping: &clients,
         };
-        let services = start::wiring::build_services(&foundation, company);
+        let services = start::wiring::build_services(&foundation, authenticator);
         let gateway = serve_grpc(&services, &foundation, listener, server, &network);
         let starting = start::wiring::start_service_tasks(&services, &foundation, committed);
         let is_repair_due = ports.serve_probes_during(starting).await?;

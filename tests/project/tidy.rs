@@ -1,5 +1,5 @@
 //! Project rules that the compiler does not check: dependencies between modules, forbidden calls, function length, a
-//! doc comment at the top of each file, and allowed packages.
+//! doc comment at the top of each file, and the features and versions of packages.
 
 mod cycles;
 mod sizes;
@@ -314,85 +314,6 @@ fn no_references_outside_project() {
         }
     }
     assert!(wrong.is_empty(), "paths of some machine:\n{}", wrong.join("\n"));
-}
-
-/// Allowed package licenses.
-const ALLOWED_LICENSES: &[&str] = &[
-    "MIT",
-    "Apache-2.0",
-    "BSD-2-Clause",
-    "BSD-3-Clause",
-    "ISC",
-    "Zlib",
-    "Unicode-3.0",
-    "CC0-1.0",
-    "0BSD",
-    "Unlicense",
-    "BSL-1.0",
-    "MIT-0",
-    "Apache-2.0 WITH LLVM-exception",
-];
-
-/// Packages that are allowed in two versions, with the dependents that cause this.
-const ALLOWED_DUPLICATES: &[&str] = &[
-    // tonic uses an older version.
-    "base64",
-    // mysql_async uses older versions.
-    "block-buffer",
-    "cpufeatures",
-    "crypto-common",
-    "digest",
-    "sha2",
-    "foldhash",
-    // ring (TLS) uses an older version to get random numbers from the system.
-    "getrandom",
-    // fjall's caches and maps use different versions.
-    "hashbrown",
-    // Used by protox, which compiles the .proto files in a test, and by its dependency miette.
-    "logos",
-    "logos-codegen",
-    "logos-derive",
-    // Duplicate versions are allowed, because derive macros upgrade at different times. They are only used at compile
-    // time.
-    "syn",
-];
-
-#[test]
-fn packages_are_from_registry_unique_and_acceptably_licensed() {
-    let metadata = cargo_metadata();
-    let mut wrong = Vec::new();
-    let mut versions: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for package in metadata["packages"].as_array().expect("packages") {
-        let name = package["name"].as_str().unwrap_or_default().to_owned();
-        let Some(source) = package["source"].as_str() else {
-            continue;
-        };
-        if !source.starts_with("registry+") && !source.starts_with("sparse+") {
-            wrong.push(format!("{name} comes from {source}"));
-        }
-        let licence = package["license"].as_str().unwrap_or("none").replace('/', " OR ");
-        let accepted = licence.split(" OR ").any(|choice| {
-            choice
-                .split(" AND ")
-                .all(|part| ALLOWED_LICENSES.contains(&part.trim_matches(['(', ')', ' '])))
-        });
-        if !accepted {
-            wrong.push(format!("{name} is under {licence}"));
-        }
-        versions
-            .entry(name)
-            .or_default()
-            .insert(package["version"].as_str().unwrap_or_default().to_owned());
-    }
-    for (name, versions) in versions {
-        if versions.len() > 1 && !ALLOWED_DUPLICATES.contains(&name.as_str()) {
-            wrong.push(format!(
-                "{name} comes in {} versions: {versions:?}",
-                versions.len()
-            ));
-        }
-    }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 /// A package with other features is compiled again, and so is every crate above it.

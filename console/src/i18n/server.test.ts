@@ -40,7 +40,7 @@ const LITERAL = '"((?:[^"\\\\]|\\\\[^])*)"';
 /** An error with its text, a notice, the text of a code, and why a node is not ready. */
 const MESSAGES = [
   `#\\[error\\(\\s*${LITERAL}`,
-  `\\b(?:Invalid|Illegal|NotFound|TooLarge|Unavailable|Overloaded|Indeterminate|NamespaceIllegal|Refused|Rejected|NotAllowed|Unreadable|Err|add|fault)\\(\\s*(?:format!\\(\\s*)?${LITERAL}`,
+  `\\b(?:Invalid|Illegal|NotFound|TooLarge|Unavailable|FeatureLevel|Overloaded|Indeterminate|NamespaceIllegal|Refused|Rejected|NotAllowed|Unreadable|Err|add|fault)\\(\\s*(?:format!\\(\\s*)?${LITERAL}`,
   `\\b(?:text|sentence|Notice \\{\\s*message)(?: =|:) (?:format!\\(\\s*)?${LITERAL}`,
   `\\(-?[\\d_]+, ${LITERAL}\\)`,
 ].map(pattern => new RegExp(pattern, 'g'));

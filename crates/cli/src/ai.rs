@@ -191,7 +191,7 @@ async fn fetch_not_found_message(
         .await
     {
         Ok(_) => Ok(None),
-        Err(ClientError::NotFound(reason)) => Ok(Some(reason)),
+        Err(ClientError::NotFound(reason)) => Ok(Some(reason.into())),
         Err(error) => Err(error),
     }
 }

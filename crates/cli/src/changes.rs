@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::arguments::ChangesCommand;
 use crate::output::{field_or_empty, format_count, warn};
 use crate::{CommandResult, Context, Output};
-use client::ClientError;
+use client::Reason;
 use domain::model::format_date_time;
 use engine::clock;
 use engine::settings::Settings;
@@ -33,9 +33,7 @@ pub(super) async fn run(command: &ChangesCommand, settings: &Settings) -> Comman
             ("below", &below),
         ];
         let mut page = match context.client.request_extension(Method::GET, path, &params).await {
-            Err(ClientError::NotAllowed(reason))
-                if path == AUDIT_API_PATH && reason.contains("authorization failed") =>
-            {
+            Err(error) if path == AUDIT_API_PATH && error.reason() == Some(Reason::PermissionDenied) => {
                 path = ACTIVITY_API_PATH;
                 warn("you are not an administrator, so only changes within your permissions are shown");
                 continue;

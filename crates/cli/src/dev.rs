@@ -18,6 +18,7 @@ use crate::server_selection::ServerSelection;
 use crate::{Context, Failure, config, health};
 use engine::clock;
 use engine::error::with_causes;
+use engine::listener::BindError;
 use engine::platform::{HangupSignal, StopSignals};
 use engine::secret_keys::generate_key;
 use engine::settings::{self, Settings};
@@ -232,9 +233,8 @@ impl DevServer {
 /// Whether the start failed because a port is in use. Windows also denies binding to reserved ports.
 fn is_port_unavailable(error: &(dyn Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |&error| error.source());
-    let kind = causes.find_map(|cause| cause.downcast_ref().map(io::Error::kind));
-    let is_refused = matches!(kind, Some(ErrorKind::AddrInUse | ErrorKind::PermissionDenied));
-    is_refused && error.to_string().starts_with("cannot listen on")
+    let kind = causes.find_map(|cause| cause.downcast_ref().map(|it: &BindError| it.source.kind()));
+    matches!(kind, Some(ErrorKind::AddrInUse | ErrorKind::PermissionDenied))
 }
 
 /// The events that stop `rnacos dev`: a signal, a terminal hangup, or, with `--json`, EOF on standard input.

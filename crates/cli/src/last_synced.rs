@@ -16,7 +16,7 @@ use migration::last_synced::{LAST_SYNCED_API_PATH, LastSyncedJson, SelectedBase}
 pub(crate) const REGISTRY_API_PATH: &str = "/v3/console/rnacos/follow/registry";
 
 pub(crate) fn invalid_base(reason: impl std::fmt::Display) -> ClientError {
-    ClientError::Refused(format!("the server sent an invalid sync base: {reason}"))
+    ClientError::Refused(format!("the server sent an invalid sync base: {reason}").into())
 }
 
 /// Parses a response; `None` if the server is too old for the request.

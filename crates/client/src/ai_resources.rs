@@ -172,7 +172,9 @@ impl Client {
         while let Some(part) = response.next_chunk().await? {
             packed.extend_from_slice(&part);
             if packed.len() > skill::ZIP_BYTES_MAX {
-                return Err(ClientError::Refused(skill::InvalidSkill::TooLarge.to_string()));
+                return Err(ClientError::Refused(
+                    skill::InvalidSkill::TooLarge.to_string().into(),
+                ));
             }
         }
         Ok(packed.into())
@@ -237,5 +239,5 @@ impl Client {
 }
 
 fn invalid_json_error(error: serde_json::Error) -> ClientError {
-    ClientError::Refused(format!("failed to parse a prompt: {error}"))
+    ClientError::Refused(format!("failed to parse a prompt: {error}").into())
 }

@@ -113,7 +113,6 @@ pub(super) fn is_route_unsupported(response: &HttpResponse) -> bool {
         StatusCode::METHOD_NOT_ALLOWED,
         StatusCode::NOT_IMPLEMENTED,
     ];
-    let is_too_early =
-        response.status == StatusCode::SERVICE_UNAVAILABLE && response.body_text().contains("feature level");
+    let is_too_early = crate::error_responses::reason_of(response) == Some(crate::Reason::FeatureLevel);
     rejected.contains(&response.status) || response.headers.contains_key(ALLOW) || is_too_early
 }

@@ -243,7 +243,7 @@ impl Client {
             bytes += part.len();
             if bytes > COMPACT_LIST_BYTES_MAX {
                 return Err(ClientError::Refused(
-                    "the config list from the server exceeds the size limit".to_owned(),
+                    "the config list from the server exceeds the size limit".into(),
                 ));
             }
             received.extend_from_slice(&part);

@@ -263,7 +263,7 @@ impl Client {
         let rejected = match published {
             Ok(response) if response.body_text() == "true" => return Ok(()),
             Ok(response) => {
-                ClientError::Refused(format!("failed to publish the config: {}", response.body_text()))
+                ClientError::Refused(format!("failed to publish the config: {}", response.body_text()).into())
             }
             Err(error @ ClientError::Refused(_)) => error,
             Err(error) => return Err(error),
@@ -283,7 +283,7 @@ impl Client {
         match self.data_key_transport().await? {
             DataKeyTransport::Http => Ok(false),
             DataKeyTransport::Grpc => Ok(true),
-            DataKeyTransport::None => Err(ClientError::Refused(DATA_KEYS_UNSUPPORTED_REASON.to_owned())),
+            DataKeyTransport::None => Err(ClientError::Refused(DATA_KEYS_UNSUPPORTED_REASON.into())),
         }
     }
 
@@ -298,7 +298,7 @@ impl Client {
             return Ok(there);
         }
         Err(ClientError::Conflict(
-            "the config was modified concurrently".to_owned(),
+            "the config was modified concurrently".into(),
         ))
     }
 
@@ -330,7 +330,7 @@ impl Client {
 /// Converts a `false` response, which some routes return on failure, into an error.
 pub(super) fn check_response_is_true(response: &Value, otherwise: &str) -> Result<()> {
     if *response == Value::Bool(false) {
-        return Err(ClientError::Refused(otherwise.to_owned()));
+        return Err(ClientError::Refused(otherwise.into()));
     }
     Ok(())
 }

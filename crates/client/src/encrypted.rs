@@ -53,9 +53,9 @@ impl Client {
             return Ok(config);
         }
         let withheld = |reason: &dyn std::fmt::Display| {
-            ClientError::Refused(format!(
-                "Nacos returns this config only in decrypted form ({reason})"
-            ))
+            ClientError::Refused(
+                format!("Nacos returns this config only in decrypted form ({reason})").into(),
+            )
         };
         let key = config.rows(key).first().map_or(key, |(key, _)| *key);
         for _ in 0..CIPHERTEXT_FETCH_ATTEMPTS {
@@ -80,7 +80,7 @@ impl Client {
             tokio::time::sleep(CIPHERTEXT_RETRY_DELAY).await;
         }
         Err(ClientError::Conflict(
-            "the config was modified concurrently".to_owned(),
+            "the config was modified concurrently".into(),
         ))
     }
 
@@ -132,12 +132,12 @@ impl Client {
         let connection = self.open_grpc_connection().await.map_err(|error| {
             ClientError::Refused(format!(
                 "the config is encrypted by a client, and this Nacos version accepts the key only over gRPC ({error})"
-            ))
+            ).into())
         })?;
         match connection.request_sender().send_grpc_request(&request).await {
-            Err(ClientError::Refused(reason)) => {
-                Err(ClientError::Refused(error_responses::readable_message(&reason)))
-            }
+            Err(ClientError::Refused(reason)) => Err(ClientError::Refused(
+                error_responses::readable_message(&reason).into(),
+            )),
             response => {
                 self.transport.write_status = WriteStatus::MaybeApplied;
                 response.map(drop)
@@ -150,7 +150,7 @@ impl Client {
     async fn open_grpc_connection(&mut self) -> Result<WatchConnection> {
         if self.transport.http.route().proxy.is_some() {
             let reason = "the server's gRPC port cannot be reached through a proxy";
-            return Err(ClientError::Unreachable(reason.to_owned()));
+            return Err(ClientError::Unreachable(reason.into()));
         }
         if let Some((at, error)) = &self.grpc_failure
             && at.elapsed() < GRPC_RETRY_DELAY

@@ -4,7 +4,8 @@
 
 use serde_json::Value;
 
-use super::{ClientError, HttpResponse, first_field_as_string};
+use super::{ClientError, HttpResponse, Message, first_field_as_string};
+use domain::model::{REASON_HEADER, Reason};
 
 /// API v3 code for an item that does not exist.
 const RESOURCE_NOT_FOUND_CODE: i64 = 20_004;
@@ -29,21 +30,68 @@ pub(super) fn explain_oversized_form(error: ClientError, params: &[(&str, &str)]
         {
             let reason = "the request exceeds the Nacos form size limit of 2 MiB; increase \
                  server.tomcat.max-http-form-post-size in Nacos";
-            ClientError::Refused(reason.to_owned())
+            ClientError::Refused(reason.into())
         }
         error => error,
     }
 }
 
-/// The reason for a failed login.
-pub(super) fn login_failure_reason(response: &HttpResponse) -> String {
-    match error_from_response(response).to_string() {
-        // Nacos also returns these messages for a wrong password.
-        reason if reason == "user not found!" || reason == "unknown user!" => {
-            "wrong user name or password".to_owned()
-        }
-        reason => reason,
+/// Statuses and parts of the messages of Nacos, and of rnacos up to 0.5. These servers send no [`REASON_HEADER`].
+const REASONS_BY_TEXT: &[(&[u16], &str, Reason)] = &[
+    (
+        &[401, 403],
+        "incorrect username or password",
+        Reason::InvalidCredentials,
+    ),
+    (&[401, 403], "were wrong at the login", Reason::InvalidCredentials),
+    (&[401, 403], "User not found!", Reason::LoginRequired),
+    (&[401, 403], "user not found!", Reason::LoginRequired),
+    (&[401, 403], "unknown user!", Reason::LoginRequired),
+    (&[401, 403], "token invalid!", Reason::InvalidToken),
+    (&[401, 403], "token expired!", Reason::InvalidToken),
+    (&[401, 403], "Invalid signature", Reason::InvalidToken),
+    (
+        &[401, 403],
+        "permission for the secret",
+        Reason::SecretPermissionDenied,
+    ),
+    (&[401, 403], "each of its secrets", Reason::SecretPermissionDenied),
+    (&[401, 403], "others must approve", Reason::ApprovalRequired),
+    (&[401, 403], "no administrator", Reason::NoAdministrator),
+    (&[401, 403], "authorization failed", Reason::PermissionDenied),
+    (&[503], "feature level", Reason::FeatureLevel),
+];
+
+/// The cause of an error that has no code.
+pub(super) fn reason_from_text(status: u16, text: &str) -> Option<Reason> {
+    let found = REASONS_BY_TEXT
+        .iter()
+        .find(|(statuses, part, _)| statuses.contains(&status) && text.contains(part));
+    found.map(|(.., reason)| *reason)
+}
+
+/// The cause of an error response.
+pub(super) fn reason_of(response: &HttpResponse) -> Option<Reason> {
+    match response.headers.get(REASON_HEADER) {
+        Some(code) => Reason::from_code(code.to_str().ok()?),
+        None => reason_from_text(response.status.as_u16(), &response.body_text()),
     }
+}
+
+/// The error for a failed login.
+pub(super) fn login_error(name: &str, response: &HttpResponse) -> ClientError {
+    let (text, reason) = match error_from_response(response) {
+        // Servers do not distinguish a wrong password from an unknown user.
+        error if error.reason() == Some(Reason::LoginRequired) => (
+            "wrong user name or password".to_owned(),
+            Some(Reason::InvalidCredentials),
+        ),
+        error => (error.to_string(), error.reason()),
+    };
+    ClientError::NotAllowed(Message::new(
+        format!("failed to log in as {name}: {text}"),
+        reason,
+    ))
 }
 
 /// Converts an HTTP error response that has no API v3 result code.
@@ -71,7 +119,7 @@ pub(super) fn error_from_v3_code(response: &HttpResponse, code: i64, body: &Valu
 }
 
 fn error_from_message(response: &HttpResponse, code: Option<i64>, reported: &str) -> ClientError {
-    let status = response.status.as_u16();
+    let (status, mut cause) = (response.status.as_u16(), reason_of(response));
     let reason = match readable_message(reported) {
         reason if !reason.is_empty() => reason,
         // Nacos 3 rejects role and permission requests with a successful HTTP status.
@@ -81,6 +129,7 @@ fn error_from_message(response: &HttpResponse, code: Option<i64>, reported: &str
         // A 404 or 405 without a message means that the route does not exist: an existing route would name the missing
         // item.
         _ if matches!(status, 404 | 405) => {
+            cause = Some(Reason::Unsupported);
             format!(
                 "the server does not support this operation (HTTP {})",
                 response.status
@@ -88,6 +137,7 @@ fn error_from_message(response: &HttpResponse, code: Option<i64>, reported: &str
         }
         _ => format!("the server answered {}", response.status),
     };
+    let reason = Message::new(reason, cause);
     match (status, code) {
         (401 | 403, _) => ClientError::NotAllowed(reason),
         (_, Some(RESOURCE_NOT_FOUND_CODE | SERVICE_NOT_FOUND_CODE)) | (404, _) => {
@@ -96,7 +146,7 @@ fn error_from_message(response: &HttpResponse, code: Option<i64>, reported: &str
         (_, Some(MD5_CONFLICT_CODE)) | (409, _) => ClientError::Conflict(reason),
         _ if reason.starts_with("service not found") => ClientError::NotFound(reason),
         _ if reason.starts_with("Cas publish") => {
-            ClientError::Conflict("the config was modified concurrently".to_owned())
+            ClientError::Conflict("the config was modified concurrently".into())
         }
         _ => ClientError::Refused(reason),
     }
@@ -153,7 +203,7 @@ mod tests {
 
     #[test]
     fn nacos_errors_become_readable_messages() {
-        let refused = |reason: &str| ClientError::Refused(reason.to_owned());
+        let refused = |reason: &str| ClientError::Refused(reason.into());
         let no_parameter = "caused: Required request parameter &#39;dataId&#39; for method parameter type String is not present;";
         let large = "x".repeat(NACOS_FORM_BYTES_MAX);
         let of_content = |content: &str| {
@@ -183,7 +233,7 @@ mod tests {
                 403,
                 r#"{"timestamp":"","status":403,"message":"authorization failed!"}"#
             ),
-            ClientError::NotAllowed("authorization failed!".to_owned())
+            ClientError::NotAllowed(Message::new("authorization failed!", Reason::PermissionDenied))
         );
         assert_eq!(
             error_for_body(
@@ -192,6 +242,23 @@ mod tests {
             ),
             refused("the server answered 500 Internal Server Error")
         );
+    }
+
+    #[test]
+    fn header_determines_reason_whatever_the_message() {
+        for (code, reason) in [
+            ("approval-required", Some(Reason::ApprovalRequired)),
+            ("of-a-later-version", None),
+        ] {
+            let mut headers = HeaderMap::new();
+            headers.insert(REASON_HEADER, code.parse().expect("a header value"));
+            let response = HttpResponse {
+                status: StatusCode::FORBIDDEN,
+                headers,
+                body: "token expired!".into(),
+            };
+            assert_eq!(error_from_response(&response).reason(), reason);
+        }
     }
 
     #[test]

@@ -75,7 +75,7 @@ impl Client {
                 // Some API v3 servers do not have both the beta and the gray route, and the Nacos gray route requires
                 // the name of a gray version.
                 Err(ClientError::Refused(text))
-                    if path.ends_with("/gray") || text.contains("does not support this operation") =>
+                    if path.ends_with("/gray") || text.reason == Some(crate::Reason::Unsupported) =>
                 {
                     tracing::debug!(%path, %text, "gray versions are not available");
                 }
@@ -102,7 +102,9 @@ impl Client {
                     .map_err(|_| super::invalid_response("a beta version"))?;
                 // Nacos 1 and 2 report a failure only in the body.
                 if body["code"] == 500 {
-                    return Err(ClientError::Refused(first_field_as_string(&body, &["message"])));
+                    return Err(ClientError::Refused(
+                        first_field_as_string(&body, &["message"]).into(),
+                    ));
                 }
                 Ok(body
                     .get("data")

@@ -70,7 +70,8 @@ async fn connect(route: Route) -> Result<Channel> {
 }
 
 fn grpc_unreachable_error(reason: impl Display) -> ClientError {
-    ClientError::Unreachable(format!("failed to connect over gRPC: {reason}"))
+    let text = format!("failed to connect over gRPC: {reason}");
+    ClientError::Unreachable(crate::Message::new(&*text, crate::http::tls_failure(&text)))
 }
 
 /// A gRPC connection, shared by its clones.

@@ -86,7 +86,7 @@ impl Client {
         let row = self.fetch_history_row(key, number).await?;
         if first_field_as_string(&row, &["publishType"]) == "gray" {
             let reason = format!("version {number} belongs to a gray release; view it in the console");
-            return Err(ClientError::Refused(reason));
+            return Err(ClientError::Refused(reason.into()));
         }
         if first_field_as_string(&row, &["opType"]).trim() != "U" {
             return Ok(parse_history_content(&row));
@@ -98,7 +98,7 @@ impl Client {
             return Ok(parse_history_content(&self.fetch_history_row(key, next).await?));
         }
         let current = current.map(|config| (config.content, config.attributes));
-        current.ok_or_else(|| ClientError::NotFound("the config was deleted concurrently".to_owned()))
+        current.ok_or_else(|| ClientError::NotFound("the config was deleted concurrently".into()))
     }
 
     /// Content and attributes that a config history entry replaced; `None` if the config did not exist
@@ -115,7 +115,8 @@ impl Client {
             return Ok(None);
         }
         let number = change.id.parse();
-        let number = number.map_err(|_| ClientError::NotFound(format!("invalid version {}", change.id)))?;
+        let number =
+            number.map_err(|_| ClientError::NotFound(format!("invalid version {}", change.id).into()))?;
         Ok(Some(parse_history_content(
             &self.fetch_history_row(key, number).await?,
         )))
@@ -145,7 +146,7 @@ impl Client {
     async fn fetch_history_row(&mut self, key: ResourceKey<'_>, number: u64) -> Result<Value> {
         let number = number.to_string();
         let params = [v3_config_params(key), vec![("nid", number.as_str())]].concat();
-        let none = || ClientError::NotFound(format!("config version {number} not found"));
+        let none = || ClientError::NotFound(format!("config version {number} not found").into());
         let found = match self
             .request_v3(Method::GET, "/v3/admin/cs/history", &params)
             .await

@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use domain::model::Reason;
 use http::header::HOST;
 use http::{HeaderValue, Request, Response};
 use http_body_util::{Either, Full};
@@ -47,6 +48,9 @@ pub enum HttpError {
         /// The reason why the file cannot be used.
         why: String,
     },
+    /// A client key was specified without its certificate.
+    #[error("{}: cannot use a key without its certificate", .0.display())]
+    KeyWithoutCertificate(PathBuf),
     /// No CA certificates are available to verify the server's certificate.
     #[error("no CA certificates found in the system trust store")]
     NoCaCertificate,
@@ -80,6 +84,30 @@ pub enum HttpError {
     /// The response body is larger than [`Limits::body_bytes`].
     #[error("the response has more than {0} bytes")]
     TooLarge(usize),
+}
+
+impl HttpError {
+    pub(crate) fn reason(&self) -> Option<Reason> {
+        match self {
+            HttpError::KeyWithoutCertificate(_) => Some(Reason::KeyWithoutCertificate),
+            HttpError::NoCaCertificate => Some(Reason::UnknownIssuer),
+            HttpError::Unreachable { why, .. } => tls_failure(why).or(Some(Reason::ConnectionFailed)),
+            HttpError::NoResponse { why, .. } => tls_failure(why),
+            _ => None,
+        }
+    }
+}
+
+/// Recognizes a TLS failure by the name of the alert or certificate error that rustls reports.
+pub(crate) fn tls_failure(causes: &str) -> Option<Reason> {
+    let has = |name| causes.contains(name);
+    if has("CertificateRequired") {
+        Some(Reason::CertificateRequired)
+    } else if has("received fatal alert") && (has("ertificate") || has("UnknownCA")) {
+        Some(Reason::CertificateRejected)
+    } else {
+        has("UnknownIssuer").then_some(Reason::UnknownIssuer)
+    }
 }
 
 /// Result of a request.

@@ -36,9 +36,9 @@ struct NamespaceIdSet(BTreeSet<String>);
 impl NamespaceIdSet {
     fn add(&mut self, id: &str) -> Result<()> {
         if self.0.len() >= NAMESPACE_IDS_MAX {
-            return Err(ClientError::Refused(format!(
-                "the server has more than {NAMESPACE_IDS_MAX} namespaces"
-            )));
+            return Err(ClientError::Refused(
+                format!("the server has more than {NAMESPACE_IDS_MAX} namespaces").into(),
+            ));
         }
         self.0
             .insert(if id.is_empty() { "public" } else { id }.to_owned());
@@ -162,9 +162,9 @@ impl Client {
             }
         }
         if clients.len() > SCANNED_NACOS_CLIENTS_MAX {
-            return Err(ClientError::Refused(format!(
-                "the server has more than {SCANNED_NACOS_CLIENTS_MAX} clients"
-            )));
+            return Err(ClientError::Refused(
+                format!("the server has more than {SCANNED_NACOS_CLIENTS_MAX} clients").into(),
+            ));
         }
         Ok(())
     }

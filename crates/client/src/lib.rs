@@ -19,6 +19,7 @@ pub mod http;
 mod implicit_namespaces;
 mod limits;
 mod listeners;
+mod message;
 mod namespaces;
 #[cfg(not(feature = "grpc"))]
 mod no_grpc;
@@ -51,6 +52,7 @@ pub use self::http::TlsFiles;
 pub use self::implicit_namespaces::ImplicitNamespaces;
 pub use self::limits::{DATA_KEYS_UNSUPPORTED_REASON, Limits, ServerInfo};
 pub use self::listeners::{Listener, Listeners};
+pub use self::message::Message;
 pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]
 use self::no_grpc as grpc;
@@ -69,28 +71,44 @@ pub use self::transport::{
 pub use self::watch_connection::{
     ChangeNotification, ConfigName, ConnectionModule, RequestSender, SYNC_CLIENT_VERSION, WatchConnection,
 };
+pub use domain::model::Reason;
 
 /// Reason why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
     /// The requested item does not exist.
     #[error("{0}")]
-    NotFound(String),
+    NotFound(Message),
     /// The item was modified concurrently.
     #[error("{0}")]
-    Conflict(String),
+    Conflict(Message),
     /// The server requires a login, or the user does not have the permission.
     #[error("{0}")]
-    NotAllowed(String),
+    NotAllowed(Message),
     /// The server rejected the request or could not execute it.
     #[error("{0}")]
-    Refused(String),
+    Refused(Message),
     /// The server did not respond.
     #[error("{0}")]
-    Unreachable(String),
+    Unreachable(Message),
 }
 
 impl ClientError {
+    /// The cause, if it is one that programs handle.
+    pub fn reason(&self) -> Option<Reason> {
+        let (ClientError::NotFound(message)
+        | ClientError::Conflict(message)
+        | ClientError::NotAllowed(message)
+        | ClientError::Refused(message)
+        | ClientError::Unreachable(message)) = self;
+        message.reason
+    }
+
+    /// Whether the server does not support the route, because it is another product or an older version.
+    pub fn is_unsupported(&self) -> bool {
+        self.reason() == Some(Reason::Unsupported)
+    }
+
     /// Whether a retry may succeed.
     pub fn is_transient(&self) -> bool {
         matches!(self, ClientError::Unreachable(_) | ClientError::Refused(_))
@@ -99,13 +117,14 @@ impl ClientError {
 
 impl From<HttpError> for ClientError {
     fn from(error: HttpError) -> ClientError {
-        ClientError::Unreachable(error.to_string())
+        ClientError::Unreachable(Message::new(error.to_string(), error.reason()))
     }
 }
 
 /// The error for a failure on a gRPC connection.
 fn grpc_connection_error(reason: &dyn std::fmt::Display) -> ClientError {
-    ClientError::Unreachable(format!("gRPC connection failed: {reason}"))
+    let text = format!("gRPC connection failed: {reason}");
+    ClientError::Unreachable(Message::new(&*text, self::http::tls_failure(&text)))
 }
 
 /// Result of a request.
@@ -197,7 +216,7 @@ impl Client {
                 "the server does not support this operation: it has no endpoint {}",
                 asked.path
             );
-            return Err(ClientError::Refused(reason));
+            return Err(ClientError::Refused(Message::new(reason, Reason::Unsupported)));
         }
         self.is_v1_only = response.is_none();
         Ok(response)
@@ -307,7 +326,7 @@ impl Client {
     async fn request_v1_json(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
         let response = self.request_v1(verb, path, params).await?;
         serde_json::from_slice(&response.body).map_err(|error| {
-            ClientError::Refused(format!("the response from {path} is not valid JSON: {error}"))
+            ClientError::Refused(format!("the response from {path} is not valid JSON: {error}").into())
         })
     }
 
@@ -408,7 +427,7 @@ impl Client {
 
 /// The error for a successful response that does not have the expected form. It must not be read as "nothing found".
 fn invalid_response(what: &str) -> ClientError {
-    ClientError::Refused(format!("the server sent an invalid response instead of {what}"))
+    ClientError::Refused(format!("the server sent an invalid response instead of {what}").into())
 }
 
 /// Like [`page_rows_and_total`], but rejects a response that is not a page.
@@ -422,17 +441,8 @@ fn parse_page(page: &Value) -> Result<(Vec<Value>, u64)> {
 }
 
 fn unsupported_error() -> ClientError {
-    ClientError::Refused("the server does not support this operation: it requires an rnacos server".into())
-}
-
-/// Prefix of every error message for a route that the server does not have.
-const UNSUPPORTED_ERROR_PREFIX: &str = "the server does not support this operation";
-
-impl ClientError {
-    /// Whether the server does not support the route, because it is another product or an older version.
-    pub fn is_unsupported(&self) -> bool {
-        matches!(self, ClientError::Refused(why) | ClientError::NotFound(why) if why.starts_with(UNSUPPORTED_ERROR_PREFIX))
-    }
+    let text = "the server does not support this operation: it requires an rnacos server";
+    ClientError::Refused(Message::new(text, Reason::Unsupported))
 }
 
 /// The value of the first of the given JSON fields that exists, as a string; empty if none exists.

@@ -47,7 +47,8 @@ impl Client {
             .request_extension_if_supported(Method::GET, path, &v3_config_params(key))
             .await
         {
-            return serde_json::from_value(found).map_err(|error| ClientError::Refused(error.to_string()));
+            return serde_json::from_value(found)
+                .map_err(|error| ClientError::Refused(error.to_string().into()));
         }
         let status = match self
             .request_v3(

@@ -215,6 +215,7 @@ fn release_request_body(
 }
 
 pub(super) fn parse_response<T: serde::de::DeserializeOwned>(response: Value) -> Result<T> {
-    serde_json::from_value(response)
-        .map_err(|error| ClientError::Refused(format!("failed to parse the server's response: {error}")))
+    serde_json::from_value(response).map_err(|error| {
+        ClientError::Refused(format!("failed to parse the server's response: {error}").into())
+    })
 }

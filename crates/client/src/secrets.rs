@@ -92,9 +92,9 @@ impl Client {
             self.request_extension(Method::GET, "/v3/admin/rnacos/secrets/ciphertext", &params)
                 .await?,
         )?;
-        STANDARD
-            .decode(row)
-            .map_err(|error| ClientError::Refused(format!("invalid ciphertext of secret {name}: {error}")))
+        STANDARD.decode(row).map_err(|error| {
+            ClientError::Refused(format!("invalid ciphertext of secret {name}: {error}").into())
+        })
     }
 
     /// Reads the content of a config version with the values of its secrets. The audit log records this.
@@ -122,7 +122,7 @@ impl Client {
         }
         match self.list_secrets("public").await {
             Err(error) if error.is_unsupported() => Err(ClientError::Refused(
-                "the content refers to secrets, which this server does not support".to_owned(),
+                "the content refers to secrets, which this server does not support".into(),
             )),
             Err(error @ ClientError::Unreachable(_)) => Err(error),
             // A server that denies permission to list secrets still supports them.

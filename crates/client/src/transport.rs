@@ -253,7 +253,7 @@ impl Transport {
             .add_token_headers(Request::post(path_with_query(path, params)))
             .header(CONTENT_TYPE, content_type)
             .body(body.clone());
-        let request = request.map_err(|error| ClientError::Unreachable(error.to_string()))?;
+        let request = request.map_err(|error| ClientError::Unreachable(error.to_string().into()))?;
         read_response(self.http.stream(request).await?).await
     }
 
@@ -360,10 +360,7 @@ impl Transport {
         match token.into_iter().flatten().find_map(serde_json::Value::as_str) {
             Some(token) => self.token = Some(token.to_owned()),
             None => {
-                return Err(ClientError::NotAllowed(format!(
-                    "failed to log in as {name}: {}",
-                    error_responses::login_failure_reason(&response)
-                )));
+                return Err(error_responses::login_error(name, &response));
             }
         }
         Ok(())
@@ -395,7 +392,7 @@ impl Transport {
 
     async fn send_once(&mut self, asked: ApiRequest<'_>) -> Result<Response<Body>> {
         let request = self.build_request(asked);
-        let request = request.map_err(|error| ClientError::Unreachable(error.to_string()))?;
+        let request = request.map_err(|error| ClientError::Unreachable(error.to_string().into()))?;
         let response = self.http.stream(request).await;
         if asked.method != Method::GET && !asked.path.ends_with("/login") {
             let status = match response.as_ref().map(|it| it.status().as_u16()) {

@@ -353,8 +353,11 @@ async fn send_grpc_request<M: Message>(calls: &mut GrpcChannel, token: &str, mes
     }
     let reason = ack.message.unwrap_or_default().into_owned();
     Err(match ack.error_code {
-        401 | 403 => ClientError::NotAllowed(reason),
-        _ => ClientError::Refused(reason),
+        401 | 403 => ClientError::NotAllowed(crate::Message::new(
+            &*reason,
+            crate::error_responses::reason_from_text(403, &reason),
+        )),
+        _ => ClientError::Refused(reason.into()),
     })
 }
 

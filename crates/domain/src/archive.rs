@@ -25,6 +25,9 @@ pub use manifest::{MANIFEST_FILE_NAME, ManifestFormat, read_manifest, write_mani
 
 use crate::model::{Attributes, ConfigType};
 
+/// The end of the [`ArchiveError::Manifest`] for an export that has matched no configs.
+pub const EMPTY_MANIFEST: &str = "it lists no configs";
+
 /// Maximum size of the manifest, which is read into memory entirely.
 const MANIFEST_BYTES_MAX: u64 = 64 << 20;
 

@@ -4,6 +4,7 @@
 pub use domain::model::with_causes;
 
 use crate::consensus::{ProposeError, ReadError};
+use domain::model::Reason;
 
 /// Result of an operation of the service layer.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -99,6 +100,9 @@ pub enum Error {
     /// Temporarily unavailable. Nothing was changed, so a retry is safe.
     #[error("{0}")]
     Unavailable(String),
+    /// The operation requires a higher feature level. Clients see it as [`Error::Unavailable`].
+    #[error("{0}")]
+    FeatureLevel(String),
     /// The server is overloaded. Nothing was changed, so a later retry is safe.
     #[error("{0}")]
     Overloaded(String),
@@ -158,9 +162,26 @@ pub enum AiRejection {
 }
 
 impl Error {
+    /// The stable code, if programs handle this error.
+    pub fn reason(&self) -> Option<Reason> {
+        match self {
+            Error::Denied(denied) => denied.reason(),
+            Error::NeedsApproval => Some(Reason::ApprovalRequired),
+            Error::FeatureLevel(_) => Some(Reason::FeatureLevel),
+            Error::Ai {
+                refusal: AiRejection::ServerVersionExists | AiRejection::AgentVersionExists,
+                ..
+            } => Some(Reason::VersionExists),
+            _ => None,
+        }
+    }
+
     /// Returns whether nothing was changed and the same request can safely be retried.
     pub fn is_retryable(&self) -> bool {
-        matches!(self, Error::Unavailable(_) | Error::Overloaded(_))
+        matches!(
+            self,
+            Error::Unavailable(_) | Error::FeatureLevel(_) | Error::Overloaded(_)
+        )
     }
 
     /// The error for a missing parameter of type `String`.

@@ -161,10 +161,14 @@ impl ConnectionHandler for UnimplementedHandler {
 
 /// The port could not be bound.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot listen on {address} (gRPC port): {}", bind_error_hint(.source))]
+#[error("cannot listen on {address} ({purpose}): {hint}")]
 pub struct BindError {
     /// The address that could not be bound.
     pub address: SocketAddr,
+    /// The name of the port in the message.
+    pub purpose: &'static str,
+    /// How to fix the error.
+    pub hint: String,
     /// The OS error.
     #[source]
     pub source: io::Error,
@@ -206,7 +210,12 @@ impl Listener {
     /// # Errors
     /// [`BindError`], which says what to do.
     pub fn bind(address: SocketAddr, limits: Limits) -> Result<Listener, BindError> {
-        Listener::try_bind(address, limits).map_err(|source| BindError { address, source })
+        Listener::try_bind(address, limits).map_err(|source| BindError {
+            address,
+            purpose: "gRPC port",
+            hint: bind_error_hint(&source),
+            source,
+        })
     }
 
     fn try_bind(address: SocketAddr, limits: Limits) -> io::Result<Listener> {

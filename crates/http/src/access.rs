@@ -149,7 +149,7 @@ fn login_denied_reply(denied: AccessDenied) -> Reply {
         AccessDenied::NoUser => "User not found! Please check user exist or password is right!".to_owned(),
         denied => denied.to_string(),
     };
-    reply::reply(status, Some(TEXT_PLAIN_UTF8), text)
+    reply::with_reason(reply::reply(status, Some(TEXT_PLAIN_UTF8), text), denied.reason())
 }
 
 /// POST `/users/admin`: creates the first administrator. Requires the setup code from the log of a node.
@@ -159,7 +159,7 @@ fn create_first_admin(call: Call<'_>) -> Result<HandlerOutput> {
     let code = call.params.get("setupCode").unwrap_or_default().to_owned();
     let (services, from) = (Arc::clone(call.services), guard::trusted_client_ip(call.request));
     Ok(HandlerOutput::deferred(async move {
-        if services.access.is_initialized() {
+        if services.access.user_directory().is_initialized() {
             return Ok(admin_exists_reply(dialect));
         }
         if !services.access.is_setup_code(&code) {

@@ -213,7 +213,7 @@ impl Dialect {
 
 /// An error in the format of the route's API version.
 pub(super) fn error_reply(dialect: Dialect, error: &Error) -> Reply {
-    let mut reply = dialect.render_error(error);
+    let mut reply = reply::with_reason(dialect.render_error(error), error.reason());
     if error.is_retryable() {
         reply
             .headers_mut()

@@ -313,7 +313,7 @@ pub(super) fn denied_reply(route: &Route, path: &str, denied: AccessDenied) -> R
             .headers_mut()
             .insert(RETRY_AFTER, HeaderValue::from_static("60"));
     }
-    reply
+    reply::with_reason(reply, denied.reason())
 }
 
 fn describe_unauthorized_request<'a>(

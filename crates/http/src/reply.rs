@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::io;
 
 use bytes::Bytes;
+use domain::model::{REASON_HEADER, Reason};
 use http::header::{CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, EXPIRES, HeaderName, HeaderValue, PRAGMA};
 use http::{HeaderMap, Response, StatusCode};
 use http_body_util::Full;
@@ -209,4 +210,14 @@ pub(super) fn spring_error(
 /// Maps an empty string to null, as the Java server does.
 pub(super) fn empty_to_null(text: &str) -> Option<&str> {
     (!text.is_empty()).then_some(text)
+}
+
+/// Adds the stable code of an error.
+pub(super) fn with_reason(mut reply: Reply, reason: Option<Reason>) -> Reply {
+    if let Some(reason) = reason {
+        reply
+            .headers_mut()
+            .insert(REASON_HEADER, HeaderValue::from_static(reason.code()));
+    }
+    reply
 }

@@ -168,7 +168,12 @@ pub(super) fn strip_context_path(path: &str) -> &str {
 pub(super) mod tests {
     use super::*;
 
-    pub fn test_request(method: Method, uri: &str, headers: &[(&'static str, &str)], body: &str) -> Request {
+    pub(crate) fn test_request(
+        method: Method,
+        uri: &str,
+        headers: &[(&'static str, &str)],
+        body: &str,
+    ) -> Request {
         let mut map = HeaderMap::new();
         for (name, value) in headers {
             map.insert(*name, value.parse().expect("a header value"));

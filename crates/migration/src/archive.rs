@@ -15,9 +15,6 @@ use client::{Attributes, is_cipher_data_id};
 /// Maximum size of a config. The server enforces and reports a lower limit.
 const CONTENT_BYTES_MAX: usize = 64 << 20;
 
-/// Suffix of the error message for an archive whose metadata file lists no configs.
-const EMPTY_ARCHIVE_ERROR_SUFFIX: &str = "it lists no configs";
-
 /// Reads a zip file whose configs belong to `namespace`. Nacos exports encrypted configs without their data key, and as
 /// plaintext if it has the encryption plugin. Such configs are skipped unless `decrypts` is true.
 ///
@@ -34,7 +31,9 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
             let failed = |name| each(SkippedItem::failure_event(format!("file {name}"), reason));
             return unrecognized.iter().try_for_each(failed);
         }
-        Err(ArchiveError::Manifest(reason)) if reason.ends_with(EMPTY_ARCHIVE_ERROR_SUFFIX) => return Ok(()),
+        Err(ArchiveError::Manifest(reason)) if reason.ends_with(domain::archive::EMPTY_MANIFEST) => {
+            return Ok(());
+        }
         Err(error) => return Err(SourceError::Unreadable(error.to_string())),
     };
     let target = NamespaceId::new(namespace);

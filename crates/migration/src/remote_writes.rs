@@ -31,7 +31,7 @@ pub(crate) async fn replace_service(
         expected.unwrap_or(&Service::default()),
     ) {
         return Err(ClientError::Conflict(
-            "the service was modified concurrently".to_owned(),
+            "the service was modified concurrently".into(),
         ));
     }
     set_service(client, it, there.is_none()).await?;
@@ -55,7 +55,7 @@ pub(crate) async fn replace_service(
         }
     }
     Err(ClientError::Refused(
-        "Nacos accepted the service settings but did not store them".to_owned(),
+        "Nacos accepted the service settings but did not store them".into(),
     ))
 }
 
@@ -97,7 +97,7 @@ async fn set_service(client: &mut Client, service: &Service, is_new: bool) -> Re
             Err(ClientError::NotFound(_)) if client.server_version().await?.starts_with("2.") => {
                 let reason = "Nacos before 2.2 cannot store these service settings until an application has registered; retry \
                      after one has registered";
-                return Err(ClientError::Refused(reason.to_owned()));
+                return Err(ClientError::Refused(reason.into()));
             }
             // Nacos 1 does not distinguish ephemeral and persistent services.
             Err(ClientError::NotFound(_)) => {}

@@ -55,7 +55,7 @@ pub fn http_status(error: &Error) -> u16 {
         Error::Ai { refusal, .. } => ai_error_code(*refusal).0,
         Error::CasMismatch | Error::CasMismatchWithSecrets | Error::Internal(_) => 500,
         Error::TooLarge(_) => 413,
-        Error::Unavailable(_) | Error::Overloaded(_) => 503,
+        Error::Unavailable(_) | Error::FeatureLevel(_) | Error::Overloaded(_) => 503,
         Error::Indeterminate(_) => 504,
     }
 }
@@ -144,9 +144,11 @@ pub fn to_v2_error(error: &Error) -> CodedError {
         }
         Error::TooLarge(_) => (5_034, "over max size"),
         Error::Denied(_) | Error::NeedsApproval => (10_001, "access denied"),
-        Error::Unavailable(_) | Error::Overloaded(_) | Error::Indeterminate(_) | Error::Internal(_) => {
-            (30_000, "server error")
-        }
+        Error::Unavailable(_)
+        | Error::FeatureLevel(_)
+        | Error::Overloaded(_)
+        | Error::Indeterminate(_)
+        | Error::Internal(_) => (30_000, "server error"),
     };
     let data = match error {
         Error::Missing { name, kind } => missing_parameter_message(name, kind),
@@ -265,7 +267,7 @@ pub fn to_grpc_error(error: &Error) -> GrpcError {
         Error::Ai { refusal, .. } => (ai_error_code(*refusal).0.into(), false),
         Error::CasMismatch | Error::CasMismatchWithSecrets | Error::Indeterminate(_) => (500, false),
         Error::Overloaded(_) => (503, false),
-        Error::Unavailable(_) => (503, true),
+        Error::Unavailable(_) | Error::FeatureLevel(_) => (503, true),
         Error::Internal(_) => (500, true),
     };
     let message = match error {

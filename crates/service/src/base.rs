@@ -8,7 +8,7 @@ pub(super) mod error_mapping;
 pub mod failure_log;
 pub mod log;
 pub mod node;
-pub mod read_index;
+pub(crate) mod read_index;
 pub mod readiness;
 pub mod release_options;
 pub mod wall_clock;

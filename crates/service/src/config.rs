@@ -345,13 +345,11 @@ impl Configs {
 
     /// Rejects label-based gray versions until all nodes support them.
     fn check_gray_feature_level(&self, gray: Option<NewGrayVersion<'_>>) -> Result<()> {
-        let needed = match gray.map(|gray| RuleKind::from_name(gray.kind)) {
-            Some(RuleKind::Label) => Feature::LabelGrayReleases.level(),
-            Some(RuleKind::LabelTerms) => Feature::LabelTerms.level(),
-            _ => return Ok(()),
-        };
+        let needed = gray.map_or(0, |gray| {
+            Feature::for_gray_rule(&RuleKind::from_name(gray.kind)).level()
+        });
         if self.state.feature_level() < needed {
-            return Err(Error::Unavailable(format!(
+            return Err(Error::FeatureLevel(format!(
                 "label-based gray releases need feature level {needed}: every node of the cluster must run this \
                  version"
             )));

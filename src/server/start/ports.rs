@@ -12,7 +12,7 @@ use super::certificates::Certificates;
 use crate::http::{HttpAcceptor, Port, StartupState};
 use crate::service::Services;
 use engine::capacity::Capacity;
-use engine::listener::{Limits, Listener, maximize_backlog};
+use engine::listener::{BindError, Limits, Listener, maximize_backlog};
 use engine::open_files::FileDescriptorBudget;
 use engine::secret_keys::{self, KeyRing};
 use engine::settings::{Network, Settings};
@@ -122,9 +122,12 @@ impl Ports {
 async fn bind_http(address: SocketAddr) -> anyhow::Result<TcpListener> {
     let listener = TcpListener::bind(address).await;
     let listener = listener.and_then(|listener| maximize_backlog(&listener).map(|()| listener));
-    listener.with_context(|| {
-        format!("cannot listen on {address} (HTTP port): stop the process that uses this port, or set RNACOS_HTTP_PORT")
-    })
+    Ok(listener.map_err(|source| BindError {
+        address,
+        purpose: "HTTP port",
+        hint: "stop the process that uses this port, or set RNACOS_HTTP_PORT".to_owned(),
+        source,
+    })?)
 }
 
 async fn open_dns(settings: &Settings) -> anyhow::Result<Option<DnsServer>> {
@@ -132,12 +135,12 @@ async fn open_dns(settings: &Settings) -> anyhow::Result<Option<DnsServer>> {
         return Ok(None);
     };
     let port = DnsServer::check_bindable(dns, &settings.cluster.node_address).await;
-    port.map(Some).with_context(|| {
-        format!(
-            "cannot listen on {} (DNS, over UDP and TCP): change RNACOS_DNS_PORT or RNACOS_DNS_HOST",
-            dns.address
-        )
-    })
+    Ok(Some(port.map_err(|source| BindError {
+        address: dns.address,
+        purpose: "DNS, over UDP and TCP",
+        hint: "change RNACOS_DNS_PORT or RNACOS_DNS_HOST".to_owned(),
+        source,
+    })?))
 }
 
 /// Opens the port of the console. If the port is in use, this is only an error if it was set explicitly.
@@ -147,12 +150,13 @@ async fn bind_console(network: &Network) -> anyhow::Result<Option<TcpListener>> 
     };
     match TcpListener::bind(address).await {
         Ok(listener) => Ok(Some(listener)),
-        Err(error) if network.console_is_wanted => Err(error).with_context(|| {
-            format!(
-                "cannot listen on {address} (console): change RNACOS_HTTP_CONSOLE_PORT, or set it to 0 to disable \
-                 this port"
-            )
-        }),
+        Err(source) if network.console_is_wanted => Err(BindError {
+            address,
+            purpose: "console",
+            hint: "change RNACOS_HTTP_CONSOLE_PORT, or set it to 0 to disable this port".to_owned(),
+            source,
+        }
+        .into()),
         Err(error) => {
             tracing::warn!(%address, %error, "failed to open the console port; the console is served on the HTTP port");
             Ok(None)

@@ -43,7 +43,7 @@ fn changelog_has_heading_for_each_version() {
 fn only_changelog_and_tests_cite_commits() {
     let mut wrong = Vec::new();
     for (file, text) in text_files() {
-        if file.starts_with("tests") || file == Path::new("CHANGELOG.md") {
+        if file.starts_with("tests") || file.starts_with(".ci") || file == Path::new("CHANGELOG.md") {
             continue;
         }
         for (version, commit) in RELEASES.iter().filter(|(_, commit)| text.contains(commit)) {

@@ -176,11 +176,10 @@ pub(super) async fn put(
     let released = if kind == AiEntryKind::Mcp && route == ReleaseOptions::default() {
         // Nacos can add a version to an existing MCP server only through the client API.
         params.push(("reason", &way.message));
-        let sent = context
+        context
             .client
             .request_extension(method, "/v3/client/ai/mcp", &params)
-            .await;
-        sent.map_err(|error| with_version_conflict_hint(error.into()))?;
+            .await?;
         ReleaseResult::default()
     } else {
         let change = AiWriteRequest {
@@ -189,8 +188,7 @@ pub(super) async fn put(
             params: &params,
             file: None,
         };
-        let sent = change.send(&mut context, &way.message, &route).await;
-        sent.map_err(with_version_conflict_hint)?.1
+        change.send(&mut context, &way.message, &route).await?.1
     };
     let mut output = outcome_message(["release", "released"], &what, &released, &route);
     output.push_str(&latest_version_message(&document, before.as_deref(), is_latest));
@@ -215,14 +213,5 @@ fn latest_version_message(document: &McpOrAgentVersion, previous: Option<&str>, 
             not_latest_version_hint(previous)
         }
         None => String::new(),
-    }
-}
-
-fn with_version_conflict_hint(failure: Failure) -> Failure {
-    match failure.to_string() {
-        reason if reason.contains("version") && reason.ends_with(" already") => {
-            Failure::Failed(format!("{reason}; set a new version in the file"))
-        }
-        _ => failure,
     }
 }

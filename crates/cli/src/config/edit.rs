@@ -114,7 +114,7 @@ async fn publish_if_unchanged(
 ) -> Result<ReleaseResult, Failure> {
     let now = context.client.get_config(config_key(name)).await?;
     if there.map(|there| &there.md5) != now.as_ref().map(|now| &now.md5) {
-        return Err(ClientError::Conflict("the config was modified concurrently".to_owned()).into());
+        return Err(ClientError::Conflict("the config was modified concurrently".into()).into());
     }
     let mut attributes = now.map(|now| now.attributes).unwrap_or_default();
     if attributes.kind.is_empty() {

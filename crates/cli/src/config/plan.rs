@@ -309,7 +309,7 @@ impl PublishPlan {
                 delete_planned_config(context, namespace, &one).await
             } else {
                 Err(ClientError::Refused(
-                    "config not deleted because other configs failed to publish".to_owned(),
+                    "config not deleted because other configs failed to publish".into(),
                 ))
             };
             if let Err(error) = done {
@@ -476,7 +476,7 @@ async fn prepare_publish(
     planned: Option<&ListedConfig>,
 ) -> client::Result<(Option<Config>, Attributes)> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
-    let changed = |what: &str| ClientError::Conflict(format!("the config was {what} concurrently"));
+    let changed = |what: &str| ClientError::Conflict(format!("the config was {what} concurrently").into());
     // Read the config again: the request must include all attributes, and another user may have changed them.
     let known = match planned {
         None => None,
@@ -533,7 +533,7 @@ async fn delete_planned_config(
     match context.client.get_config(key).await? {
         None => Ok(()),
         Some(there) if one.md5.is_some() && there.md5 != one.md5() => Err(ClientError::Conflict(
-            "not deleted because the config was modified concurrently".to_owned(),
+            "not deleted because the config was modified concurrently".into(),
         )),
         Some(_) => context.client.delete_config(key).await,
     }

@@ -289,10 +289,13 @@ async fn put(
             done => return done,
         }
     }
-    Err(ClientError::Conflict(format!(
-        "failed to publish {}: too many concurrent modifications",
-        full_name(name)
-    ))
+    Err(ClientError::Conflict(
+        format!(
+            "failed to publish {}: too many concurrent modifications",
+            full_name(name)
+        )
+        .into(),
+    )
     .into())
 }
 
@@ -393,16 +396,18 @@ fn check_md5(
     is_proposal: bool,
 ) -> Result<(), ClientError> {
     match (new.if_md5, known) {
-        (Some(_), None) => Err(ClientError::Conflict(format!(
-            "{} does not exist",
-            full_name(name)
-        ))),
+        (Some(_), None) => Err(ClientError::Conflict(
+            format!("{} does not exist", full_name(name)).into(),
+        )),
         (Some(md5), Some(known)) if is_proposal && !known.has_md5(&md5.to_ascii_lowercase()) => {
-            Err(ClientError::Conflict(format!(
-                "MD5 mismatch for {}: found {}, expected {md5}",
-                full_name(name),
-                known.md5
-            )))
+            Err(ClientError::Conflict(
+                format!(
+                    "MD5 mismatch for {}: found {}, expected {md5}",
+                    full_name(name),
+                    known.md5
+                )
+                .into(),
+            ))
         }
         _ => Ok(()),
     }

@@ -52,7 +52,7 @@ impl ExportBase {
         let mut base = ExportBase::default();
         let Some(stored) = last_synced::read(own).await? else {
             base.stop_recording(ClientError::NotAllowed(
-                "the user may not read it, or the server is older than 0.5".to_owned(),
+                "the user may not read it, or the server is older than 0.5".into(),
             ));
             return Ok(base);
         };
@@ -105,7 +105,7 @@ impl ExportBase {
         if resembles.iter().any(|id| !is_own(*id)) {
             let reason = "the target resembles another registry, and an item has only one base below feature level 6; \
                 if they are the same registry, add --same-as";
-            self.stop_recording(ClientError::NotAllowed(reason.to_owned()));
+            self.stop_recording(ClientError::NotAllowed(reason.into()));
         }
         for LastSyncedEntry { key, md5s, registry } in stored {
             let own = SyncRecord::from_last_synced_entry(md5s, registry).into();
@@ -224,7 +224,7 @@ impl BaseStore for Recorder<'_> {
         let revision = base.store(self.own, &[(key.clone(), new)]).await;
         match deletes && base.is_unavailable() {
             true => Err(ClientError::Refused(
-                "not deleted, because the cluster cannot record it".to_owned(),
+                "not deleted, because the cluster cannot record it".into(),
             )),
             false => Ok(revision),
         }

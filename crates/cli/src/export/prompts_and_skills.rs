@@ -171,5 +171,5 @@ async fn set_labels(
 }
 
 fn to_json_string(value: &impl serde::Serialize) -> Result<String> {
-    serde_json::to_string(value).map_err(|error| ClientError::Refused(error.to_string()))
+    serde_json::to_string(value).map_err(|error| ClientError::Refused(error.to_string().into()))
 }

@@ -42,7 +42,7 @@ impl SecretFilter {
                         .export_resolved_content(config.name.key(), gray_name)
                         .await
                 }
-                false => Err(ClientError::Refused(SKIPPED_REASON.to_owned())),
+                false => Err(ClientError::Refused(SKIPPED_REASON.into())),
             };
             match resolved {
                 Ok(content) => {

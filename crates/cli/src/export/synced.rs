@@ -232,10 +232,13 @@ impl SyncedExport<'_> {
         it: &GrayVersionItem,
     ) -> Result<ItemImportResult> {
         if it.rule.kind != "tag" {
-            return Err(ClientError::Refused(format!(
-                "the Nacos API does not support gray releases of type {}",
-                it.rule.kind
-            )));
+            return Err(ClientError::Refused(
+                format!(
+                    "the Nacos API does not support gray releases of type {}",
+                    it.rule.kind
+                )
+                .into(),
+            ));
         }
         if !self.overwrites {
             let reason =

@@ -37,10 +37,7 @@ impl TlsFiles {
         match (&self.certificate, &self.key) {
             (None, None) => Ok(None),
             (Some(certificate), key) => Ok(Some((certificate, key.as_ref().unwrap_or(certificate)))),
-            (None, Some(key)) => Err(invalid_file_error(
-                key,
-                "cannot use a key without its certificate",
-            )),
+            (None, Some(key)) => Err(HttpError::KeyWithoutCertificate(key.clone())),
         }
     }
 }

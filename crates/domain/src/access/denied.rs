@@ -1,6 +1,7 @@
 //! Authentication and authorization errors.
 
 use super::TokenError;
+use crate::model::Reason;
 
 /// Reason why a request is denied. The messages match those of Nacos, because tools compare them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -61,6 +62,21 @@ pub enum AccessDenied {
 }
 
 impl AccessDenied {
+    /// The stable code, if programs handle this error.
+    pub fn reason(self) -> Option<Reason> {
+        match self {
+            AccessDenied::NoUser => Some(Reason::LoginRequired),
+            AccessDenied::NoAdministrator => Some(Reason::NoAdministrator),
+            AccessDenied::NotLoggedIn => Some(Reason::InvalidCredentials),
+            AccessDenied::Token(_) => Some(Reason::InvalidToken),
+            AccessDenied::NotAllowed => Some(Reason::PermissionDenied),
+            AccessDenied::NoSecretReadPermission | AccessDenied::NoSecretWritePermission => {
+                Some(Reason::SecretPermissionDenied)
+            }
+            _ => None,
+        }
+    }
+
     /// True if the same request may succeed later, or on another node.
     pub fn is_temporary(self) -> bool {
         matches!(

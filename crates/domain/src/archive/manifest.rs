@@ -148,7 +148,7 @@ impl ManifestFormat {
                 let rows = read_manifest(text)?;
                 match files {
                     _ if !rows.is_empty() => {}
-                    0 => return Err(self.error_message("it lists no configs")),
+                    0 => return Err(self.error_message(super::EMPTY_MANIFEST)),
                     _ => {
                         return Err(self.error_message("the manifest lists none of the files in the archive"));
                     }

@@ -323,7 +323,7 @@ impl Command {
             }
             (_, Command::ConfigPut(publish))
                 if publish.has_empty_attribute()
-                    || has_tagv2_gray_rule(publish)
+                    || matches!(&publish.version, VersionSelector::Gray { rule, .. } if gray_rule_entry_level(&rule.kind) > 0)
                     || !publish.imported_history.is_empty() =>
             {
                 Feature::FullAttributes.level()
@@ -553,8 +553,7 @@ impl Command {
     fn adapt_to_feature_level(mut self, level: u32) -> Command {
         if let Command::ConfigPut(publish) = &mut self
             && let VersionSelector::Gray { rule, .. } = &mut publish.version
-            && rule.kind == RuleKind::LabelTerms
-            && !Feature::LabelTerms.is_enabled_at_level(level)
+            && gray_rule_entry_level(&rule.kind) > level
         {
             rule.kind = RuleKind::Other(rule.kind.as_str().into());
         }
@@ -672,8 +671,14 @@ impl Envelope {
     }
 }
 
-fn has_tagv2_gray_rule(publish: &Publish) -> bool {
-    matches!(&publish.version, VersionSelector::Gray { rule, .. } if rule.kind == RuleKind::LabelTerms)
+/// The feature level below which a log entry with this kind of rule is rejected. A kind above level 3 also needs its own
+/// arm where the level of a command is computed.
+fn gray_rule_entry_level(kind: &RuleKind) -> u32 {
+    match kind {
+        // Released versions check the level of label rules only before they propose the entry.
+        RuleKind::Beta | RuleKind::Tag | RuleKind::Label | RuleKind::Other(_) => 0,
+        RuleKind::LabelTerms => Feature::for_gray_rule(kind).level(),
+    }
 }
 
 fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {

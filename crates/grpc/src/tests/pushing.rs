@@ -7,11 +7,11 @@ use proto::nacos::config::ConfigChangeNotifyRequest;
 use tokio::time::Instant;
 
 use super::support::*;
-use crate::{self, PushError};
+use crate::PushError;
 
 const ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
-async fn push_config_change(client: &grpc::Client, data_id: &str) -> Result<(), PushError> {
+async fn push_config_change(client: &crate::Client, data_id: &str) -> Result<(), PushError> {
     let message = |id| ConfigChangeNotifyRequest {
         request_id: Some(id),
         data_id: data_id.into(),

@@ -126,7 +126,7 @@ impl ServerReader<'_> {
                 return Ok(None);
             };
             if config.tenants_differ {
-                return Err(ClientError::Refused(client::TENANTS_DIFFER_REASON.to_owned()));
+                return Err(ClientError::Refused(client::TENANTS_DIFFER_REASON.into()));
             }
             let was_decrypted = config.is_decrypted;
             if self.decrypts {

@@ -31,7 +31,7 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
                 "failed to download a backup from r-nacos: {}",
                 response.body_text()
             );
-            return Err(ClientError::Refused(reason));
+            return Err(ClientError::Refused(reason.into()));
         }
     };
     let (mut bytes, mut waiting) = (0, Vec::new());
@@ -39,7 +39,7 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
         bytes += part.len();
         if bytes > bytes_max {
             let reason = format!("the r-nacos backup exceeds {bytes_max} bytes");
-            return Err(ClientError::Refused(reason));
+            return Err(ClientError::Refused(reason.into()));
         }
         waiting.extend_from_slice(&part);
         if waiting.len() >= WRITE_CHUNK_BYTES {
@@ -53,5 +53,6 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
 async fn write_chunk<Out: Write + Send + 'static>(mut out: Out, bytes: Vec<u8>) -> Result<Out, ClientError> {
     let written = tokio::task::spawn_blocking(move || out.write_all(&bytes).map(|()| out)).await;
     let written = written.unwrap_or_else(|error| Err(io::Error::other(error)));
-    written.map_err(|error| ClientError::Refused(format!("failed to save the r-nacos backup: {error}")))
+    written
+        .map_err(|error| ClientError::Refused(format!("failed to save the r-nacos backup: {error}").into()))
 }

@@ -50,7 +50,7 @@ impl InstanceLists {
                 let flag = client
                     .fetch_ephemeral_flag(name.public_namespace(), first)
                     .await?;
-                flag.ok_or_else(|| ClientError::Conflict("the service was modified concurrently".to_owned()))?
+                flag.ok_or_else(|| ClientError::Conflict("the service was modified concurrently".into()))?
             }
         };
         let list = Arc::new(

@@ -130,7 +130,7 @@ impl RemoteRegistry {
             Listing::Written => Ok(()),
             Listing::Other(now, _) if is_replaced(&now) => Ok(()),
             Listing::Other(..) => Err(ClientError::Refused(
-                "the registry accepted the instance but does not list it with the written values".to_owned(),
+                "the registry accepted the instance but does not list it with the written values".into(),
             )),
         }
     }

@@ -74,7 +74,7 @@ impl RemoteRegistry {
                 };
                 let response = Some(it.config.clone());
                 let item = GrayVersionItem::from_remote(name, it)
-                    .map_err(|error| ClientError::Refused(error.to_string()))?;
+                    .map_err(|error| ClientError::Refused(error.to_string().into()))?;
                 Ok(Some(Snapshot {
                     response,
                     ..Item::Variant(Box::new(item)).into()
@@ -131,7 +131,7 @@ impl RemoteRegistry {
             return Ok(None);
         };
         if response.tenants_differ {
-            return Err(ClientError::Refused(TENANTS_DIFFER_REASON.to_owned()));
+            return Err(ClientError::Refused(TENANTS_DIFFER_REASON.into()));
         }
         let (content, attributes) = (response.content.clone(), response.attributes.clone());
         let mut found = Snapshot::from(Item::Config(Box::new(Config {
@@ -179,7 +179,7 @@ impl Snapshot {
         };
         let Item::Config(it) = &mut self.item else {
             return Err(ClientError::Refused(
-                "Nacos returns this gray version only in decrypted form".to_owned(),
+                "Nacos returns this gray version only in decrypted form".into(),
             ));
         };
         let stored = client

@@ -201,10 +201,9 @@ impl RemoteRegistry {
             }
             (None, SyncKey::Config(_)) => client.delete_config(name.key()).await,
             (None, SyncKey::Gray(_, variant)) if **variant == *"beta" => client.stop_beta(name.key()).await,
-            _ => Err(ClientError::Refused(format!(
-                "{} cannot be written to the remote registry",
-                item.key
-            ))),
+            _ => Err(ClientError::Refused(
+                format!("{} cannot be written to the remote registry", item.key).into(),
+            )),
         }
     }
 

@@ -20,7 +20,7 @@ const SCANNED_ROWS_MAX: usize = 200;
 const MERGE_WINDOW_MS: i64 = 60_000;
 
 /// Maximum number of login records that a node returns, latest first.
-pub const LISTED_LOGINS_MAX: usize = 1_000;
+pub(crate) const LISTED_LOGINS_MAX: usize = 1_000;
 
 /// Result of a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
@@ -114,7 +114,7 @@ impl LoginHistory {
 }
 
 /// Sorts login records, newest first, and keeps the first [`LISTED_LOGINS_MAX`].
-pub fn sort_newest_and_truncate(rows: &mut Vec<LoginRecord>) {
+pub(crate) fn sort_newest_and_truncate(rows: &mut Vec<LoginRecord>) {
     rows.sort_by_key(|row| std::cmp::Reverse((row.at_ms, row.node)));
     rows.truncate(LISTED_LOGINS_MAX);
 }
@@ -126,7 +126,7 @@ impl Access {
     }
 
     /// Logins on this node, latest first.
-    pub fn logins(&self) -> Vec<LoginRecord> {
+    pub(crate) fn logins(&self) -> Vec<LoginRecord> {
         let mut rows: Vec<_> = self
             .logins
             .lock_records(LoginResult::LoggedIn)

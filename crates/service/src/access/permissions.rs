@@ -14,7 +14,11 @@ impl Access {
     ///
     /// # Errors
     /// The caller does not have the permission.
-    pub fn check_caller_permission(&self, caller: &Caller, needs: &AccessRequirement<'_>) -> Result<()> {
+    pub(crate) fn check_caller_permission(
+        &self,
+        caller: &Caller,
+        needs: &AccessRequirement<'_>,
+    ) -> Result<()> {
         if self.requires_auth(caller.area) {
             self.check_permission(&caller.identity, needs)?;
             // The state machine verifies a write against the access control revision at which its request was

@@ -19,7 +19,7 @@ use engine::settings::Guarded;
 const UNAUTHORIZED_ENTRIES_MAX: usize = 10_000;
 
 /// Maximum number of unauthorized request entries that a node returns, latest first.
-pub const LISTED_REQUESTS_MAX: usize = 1_000;
+pub(crate) const LISTED_REQUESTS_MAX: usize = 1_000;
 
 /// Maximum length of each string that a client reports about itself, in bytes.
 const CLIENT_FIELD_BYTES_MAX: usize = 128;
@@ -228,7 +228,7 @@ impl UnauthorizedRequestLog {
 }
 
 /// Sorts request summaries, newest first, and keeps the first [`LISTED_REQUESTS_MAX`].
-pub fn sort_newest_and_truncate(rows: &mut Vec<UnauthorizedRequestSummary>) {
+pub(crate) fn sort_newest_and_truncate(rows: &mut Vec<UnauthorizedRequestSummary>) {
     rows.sort_by(|one, other| {
         let place = |row: &UnauthorizedRequestSummary| (row.address.clone(), row.request.clone());
         other

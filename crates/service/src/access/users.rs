@@ -51,7 +51,7 @@ impl Access {
         // Wait until the leader has stored the first administrator and the token secret. It does so soon after the
         // first start, and stores a new secret after a restore.
         self.wait_for_bootstrap_condition(|access| {
-            access.settings.first_administrator.is_none() || access.is_initialized()
+            access.settings.first_administrator.is_none() || access.user_directory().is_initialized()
         })
         .await;
         let known = match self.check_password(user, password, from).await {
@@ -184,11 +184,6 @@ impl Access {
     pub fn is_setup_code(&self, code: &str) -> bool {
         self.setup_code()
             .is_some_and(|right| constant_time_eq(&right, code))
-    }
-
-    /// True once the cluster has had an administrator.
-    pub fn is_initialized(&self) -> bool {
-        self.user_directory().is_initialized()
     }
 
     /// Verifies the current password of a user before a new one is set.

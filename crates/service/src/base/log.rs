@@ -221,7 +221,7 @@ impl ReplicatedLog {
             return Ok(());
         }
         let level = feature.level();
-        Err(Error::Unavailable(format!(
+        Err(Error::FeatureLevel(format!(
             "{what} need feature level {level}, which is enabled once every node of the cluster runs this version"
         )))
     }

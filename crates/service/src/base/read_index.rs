@@ -25,7 +25,7 @@ const ROUND_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// Batches concurrent reads into shared ReadIndex rounds, one round at a time.
 #[derive(Debug, Default)]
-pub struct ReadIndexBatcher {
+pub(crate) struct ReadIndexBatcher {
     /// Number of ReadIndex rounds that have started.
     rounds_started: AtomicU64,
     rounds: watch::Sender<ReadIndexRounds>,
@@ -58,7 +58,7 @@ pub struct ReadPoint {
 
 impl ReadIndexBatcher {
     /// Returns the current read point. Call this before doing any other work for a request.
-    pub fn read_point(&self) -> ReadPoint {
+    pub(crate) fn read_point(&self) -> ReadPoint {
         ReadPoint {
             round: self.rounds_started.load(SeqCst) + 1,
         }
@@ -76,7 +76,7 @@ impl ReadIndexBatcher {
     /// # Cancel safety
     /// If the caller that runs a round is dropped, the round does not count, and another waiting caller starts a new
     /// one.
-    pub async fn wait_for_read_index<F>(
+    pub(crate) async fn wait_for_read_index<F>(
         &self,
         moment: ReadPoint,
         deadline: Instant,

@@ -36,9 +36,9 @@ pub struct Node {
     pub load: Option<NodeLoad>,
 }
 
-#[cfg(test)]
 impl Node {
     /// Creates a test node with this number of clients; `None` for an unresponsive node.
+    #[doc(hidden)]
     pub fn with_clients(id: u64, clients: Option<usize>) -> Node {
         Node {
             id,

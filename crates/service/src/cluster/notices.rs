@@ -241,6 +241,10 @@ impl Notices {
             &[],
             self.resolver.blocked_rotations().len() as u64,
         );
+        self.render_expiry_metrics(page);
+    }
+
+    fn render_expiry_metrics(&self, page: &mut MetricsWriter) {
         let in_use: Vec<(ActiveCertificate, String)> = self
             .tls
             .iter()

@@ -41,10 +41,10 @@ impl SyncedKind for RemoteConfigs {
         &changes.configs
     }
 
-    async fn list(tools: &mut SyncContext<ConfigKey>) -> Result<RemoteConfigs> {
-        let client = tools.pool.primary_client()?;
-        let mut theirs = RemoteConfigs::for_namespaces(&tools.namespaces);
-        for namespace in &tools.namespaces {
+    async fn list(context: &mut SyncContext<ConfigKey>) -> Result<RemoteConfigs> {
+        let client = context.pool.primary_client()?;
+        let mut theirs = RemoteConfigs::for_namespaces(&context.namespaces);
+        for namespace in &context.namespaces {
             let id = namespace.as_public_str();
             // Read the config count before listing, so that the next count reveals configs added during the
             // listing.
@@ -76,9 +76,9 @@ impl SyncedKind for RemoteConfigs {
         self.diff_with_listing(&newer)
     }
 
-    async fn poll(&mut self, tools: &mut SyncContext<ConfigKey>) -> Result<PollResult<ConfigKey>> {
-        let (client, mut changed, mut wants_list) = (tools.pool.primary_client()?, Vec::new(), false);
-        for namespace in &tools.namespaces {
+    async fn poll(&mut self, context: &mut SyncContext<ConfigKey>) -> Result<PollResult<ConfigKey>> {
+        let (client, mut changed, mut wants_list) = (context.pool.primary_client()?, Vec::new(), false);
+        for namespace in &context.namespaces {
             let total = client.config_count(namespace.as_public_str()).await?;
             match self.compare_count(namespace, total) {
                 CountComparison::New(count) if count <= NEW_CONFIG_LOOKUPS_MAX => {
@@ -88,8 +88,8 @@ impl SyncedKind for RemoteConfigs {
                 CountComparison::Same | CountComparison::Different => {}
             }
         }
-        let is_removing = tools.worker.lock_report().config_removals.waiting > 0;
-        let backlog = tools.worker.config_backlog.lock().await;
+        let is_removing = context.worker.lock_report().config_removals.waiting > 0;
+        let backlog = context.worker.config_backlog.lock().await;
         Ok(PollResult {
             changed,
             due: backlog
@@ -102,29 +102,29 @@ impl SyncedKind for RemoteConfigs {
         })
     }
 
-    async fn read(&mut self, tools: &mut SyncContext<ConfigKey>, names: &[ConfigKey]) -> Result<()> {
+    async fn read(&mut self, context: &mut SyncContext<ConfigKey>, names: &[ConfigKey]) -> Result<()> {
         let mut asked = Vec::new();
-        for (client, part) in tools.pool.distribute_work(names, WORKERS) {
+        for (client, part) in context.pool.distribute_work(names, WORKERS) {
             asked.push(remote_md5s(client, part));
         }
         let read = try_join_all(asked).await?.into_iter().flatten();
-        self.update(&tools.watch, names.iter().cloned().zip(read));
+        self.update(&context.watch, names.iter().cloned().zip(read));
         Ok(())
     }
 
     async fn compare(
         &mut self,
-        tools: &mut SyncContext<ConfigKey>,
+        context: &mut SyncContext<ConfigKey>,
         scope: ComparisonScope<ConfigKey>,
     ) -> Result<()> {
-        let follower = &tools.worker;
+        let follower = &context.worker;
         if let ComparisonScope::Changed(keys) = &scope
             && follower.task.is_read_only
         {
             // A new value of a secret changes only the attributes of its configs.
             for key in keys.iter().filter(|key| follower.uses_secrets(key)) {
                 follower
-                    .copy_attributes_of(tools.pool.primary_client()?, key)
+                    .copy_attributes_of(context.pool.primary_client()?, key)
                     .await?;
             }
         }
@@ -150,7 +150,7 @@ impl SyncedKind for RemoteConfigs {
             follower.forget_unlisted(backlog, |key| keys.contains(key));
         }
         let synced = follower
-            .sync_listed(&mut tools.pool, backlog, listed, confirmed)
+            .sync_listed(&mut context.pool, backlog, listed, confirmed)
             .await;
         let mut report = follower.lock_report();
         (report.configs, report.config_removals) = (backlog.equal.len() as u64, backlog.held);
@@ -158,7 +158,7 @@ impl SyncedKind for RemoteConfigs {
         let remote = synced?
             .into_iter()
             .filter_map(|(key, print)| Some((config_key(&key)?, print.map(|it| Some(it.md5)))));
-        self.update(&tools.watch, remote);
+        self.update(&context.watch, remote);
         Ok(())
     }
 }

@@ -44,10 +44,10 @@ pub(super) fn isolate_item_failure<T>(done: Result<T>) -> Result<Result<T>> {
 impl From<ClientError> for SyncError {
     fn from(error: ClientError) -> SyncError {
         match error {
-            ClientError::Unreachable(reason) => SyncError::Unreachable(reason),
-            ClientError::NotAllowed(reason) => SyncError::NeedsOperator(reason),
+            ClientError::Unreachable(reason) => SyncError::Unreachable(reason.into()),
+            ClientError::NotAllowed(reason) => SyncError::NeedsOperator(reason.into()),
             ClientError::NotFound(reason) | ClientError::Conflict(reason) | ClientError::Refused(reason) => {
-                SyncError::Transient(reason)
+                SyncError::Transient(reason.into())
             }
         }
     }

@@ -52,19 +52,19 @@ impl SyncedKind for RemoteServices {
         &changes.services
     }
 
-    async fn list(tools: &mut SyncContext<ServiceKey>) -> Result<RemoteServices> {
-        let product = tools.pool.product;
+    async fn list(context: &mut SyncContext<ServiceKey>) -> Result<RemoteServices> {
+        let product = context.pool.product;
         let (contact, client) = (
-            tools.watch.connection_epoch(product),
-            tools.pool.primary_client()?,
+            context.watch.connection_epoch(product),
+            context.pool.primary_client()?,
         );
         let mut theirs = RemoteServices::default();
-        for id in &tools.namespaces {
+        for id in &context.namespaces {
             // Read the service count before listing, so that the next count reveals services added during the
             // listing.
             let count = client.service_count(id.as_public_str()).await?;
             theirs.counts.insert(id.clone(), count);
-            let listed = tools.worker.list_remote_services(client, product, id).await?;
+            let listed = context.worker.list_remote_services(client, product, id).await?;
             theirs.services.extend(listed);
         }
         theirs
@@ -96,9 +96,9 @@ impl SyncedKind for RemoteServices {
         gone.chain(changed.map(|(name, _)| name)).cloned().collect()
     }
 
-    async fn poll(&mut self, tools: &mut SyncContext<ServiceKey>) -> Result<PollResult<ServiceKey>> {
-        let (client, mut changed) = (tools.pool.primary_client()?, Vec::new());
-        for id in &tools.namespaces {
+    async fn poll(&mut self, context: &mut SyncContext<ServiceKey>) -> Result<PollResult<ServiceKey>> {
+        let (client, mut changed) = (context.pool.primary_client()?, Vec::new());
+        for id in &context.namespaces {
             let count = client.service_count(id.as_public_str()).await?;
             if self.counts.insert(id.clone(), count) == Some(count) {
                 continue;
@@ -107,7 +107,7 @@ impl SyncedKind for RemoteServices {
             let names = listed.map(|one| ServiceKey::new(id, &one.group, &one.name));
             changed.extend(names.filter(|name| !self.services.contains_key(name)));
         }
-        let (now_ms, memory) = (tools.worker.now_ms(), tools.worker.lock_sync_state());
+        let (now_ms, memory) = (context.worker.now_ms(), context.worker.lock_sync_state());
         let expects_news = |name: &&ServiceKey| {
             memory
                 .services
@@ -126,11 +126,11 @@ impl SyncedKind for RemoteServices {
         })
     }
 
-    async fn read(&mut self, tools: &mut SyncContext<ServiceKey>, names: &[ServiceKey]) -> Result<()> {
-        let product = tools.pool.product;
-        let (session_id, mut asked) = (tools.watch.connection_epoch(product), Vec::new());
-        for (client, part) in tools.pool.distribute_work(names, WORKERS) {
-            asked.push(tools.worker.read_remote_services(client, product, part));
+    async fn read(&mut self, context: &mut SyncContext<ServiceKey>, names: &[ServiceKey]) -> Result<()> {
+        let product = context.pool.product;
+        let (session_id, mut asked) = (context.watch.connection_epoch(product), Vec::new());
+        for (client, part) in context.pool.distribute_work(names, WORKERS) {
+            asked.push(context.worker.read_remote_services(client, product, part));
         }
         let read = try_join_all(asked).await?.into_iter().flatten();
         for (name, there) in names.iter().zip(read) {
@@ -139,7 +139,7 @@ impl SyncedKind for RemoteServices {
                 .insert(name.clone(), RemoteService { session_id, ..there });
         }
         if !names.is_empty() {
-            tools
+            context
                 .watch
                 .request_watches(names.iter().map(|name| (name.clone(), None)));
         }
@@ -148,15 +148,15 @@ impl SyncedKind for RemoteServices {
 
     async fn compare(
         &mut self,
-        tools: &mut SyncContext<ServiceKey>,
+        context: &mut SyncContext<ServiceKey>,
         scope: ComparisonScope<ServiceKey>,
     ) -> Result<()> {
-        let follower = Arc::clone(&tools.worker);
+        let follower = Arc::clone(&context.worker);
         if follower.services.registry.discovery.readiness() != Readiness::Ready {
             let reason = "this node has not loaded all instances yet";
             return Err(SyncError::Transient(reason.to_owned()));
         }
-        let is_followed = |name: &ServiceKey| tools.namespaces.contains(&name.namespace_id());
+        let is_followed = |name: &ServiceKey| context.namespaces.contains(&name.namespace_id());
         let confirmed = match scope {
             ComparisonScope::Listed(confirmed) => Some(confirmed),
             ComparisonScope::All | ComparisonScope::Changed(_) => None,
@@ -183,15 +183,15 @@ impl SyncedKind for RemoteServices {
                 ours
             }
         };
-        let plans = self.plan_service_sync(tools, &ours, confirmed);
+        let plans = self.plan_service_sync(context, &ours, confirmed);
         // Remote writes are read back immediately, before a remote operator can change them unnoticed.
         for (name, _) in plans.iter().filter(|(_, plan)| !plan.writes.is_empty()) {
             self.services.entry(name.clone()).or_default();
-            tools.watch.pending.add([name.clone()]);
+            context.watch.pending.add([name.clone()]);
         }
         let total = self.instance_counts.total();
         let removing = follower
-            .execute_plans(&mut tools.pool, plans, total, confirmed)
+            .execute_plans(&mut context.pool, plans, total, confirmed)
             .await?;
         follower.report_instance_removals(|state| state.mirror_removals = removing);
         let mut report = follower.lock_report();
@@ -208,12 +208,12 @@ impl RemoteServices {
     /// changes.
     fn plan_service_sync(
         &mut self,
-        tools: &SyncContext<ServiceKey>,
+        context: &SyncContext<ServiceKey>,
         ours: &BTreeMap<ServiceKey, LocalInstances>,
         confirmed: Option<u64>,
     ) -> Vec<(ServiceKey, SyncPlan)> {
-        let follower = &tools.worker;
-        let rules = follower.sync_rules(tools.pool.product);
+        let follower = &context.worker;
+        let rules = follower.sync_rules(context.pool.product);
         let (now_ms, nothing, mut plans) = (follower.now_ms(), RemoteService::default(), Vec::new());
         let mut memory = follower.lock_sync_state();
         memory.persistent.confirmed = memory.persistent.confirmed.max(confirmed);

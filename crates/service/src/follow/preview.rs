@@ -73,8 +73,8 @@ pub(super) async fn preview(
     task: &mut SyncTask,
     options: SyncOptions,
 ) -> Result<(Preview, RegistryAddress, RemoteConfigs)> {
-    let mut tools = SyncContext::new(open_worker(parts, task, None).await?);
-    let listed = list_namespaces(parts, task, &mut tools, &mut Vec::new()).await?;
+    let mut context = SyncContext::new(open_worker(parts, task, None).await?);
+    let listed = list_namespaces(parts, task, &mut context, &mut Vec::new()).await?;
     let names: Vec<_> = listed
         .iter()
         .map(|it| (it.id.as_str(), it.name.as_str()))
@@ -87,7 +87,7 @@ pub(super) async fn preview(
         .map(|unknown| format!("in the remote registry, {unknown}"))
         .collect();
     let created_there = listed.iter().map(|it| NamespaceId::new(&it.id)).collect();
-    let theirs = RemoteConfigs::list(&mut tools).await?;
+    let theirs = RemoteConfigs::list(&mut context).await?;
     let mut preview = Preview {
         warnings,
         ..Preview::default()
@@ -104,19 +104,19 @@ pub(super) async fn preview(
                 .warnings
                 .extend(parts.follow.select_base(&used).await?.notice());
         }
-        tools.worker = open_worker(parts, task, Some(used)).await?;
-        tools
+        context.worker = open_worker(parts, task, Some(used)).await?;
+        context
             .worker
             .lock_sync_state()
             .namespaces
-            .extend(tools.namespaces.iter().cloned());
+            .extend(context.namespaces.iter().cloned());
     }
-    let worker = Arc::clone(&tools.worker);
+    let worker = Arc::clone(&context.worker);
     let (namespaces, configs) = (
         worker.namespace_bases().await?,
         worker.list_configs(&theirs, None).await?,
     );
-    let (instances, copies_there) = list_all_instances(&mut tools.for_other_resource_kind()).await?;
+    let (instances, copies_there) = list_all_instances(&mut context.for_other_resource_kind()).await?;
     worker.preview_namespaces(&created_there, &namespaces, &mut preview);
     preview.has_base = namespaces.values().any(|it| it.synced.is_some());
     for it in configs.iter().chain(&instances) {
@@ -229,12 +229,12 @@ pub(super) async fn open_worker(
 pub(super) async fn list_namespaces<K>(
     parts: &SyncDependencies,
     task: &SyncTask,
-    tools: &mut SyncContext<K>,
+    context: &mut SyncContext<K>,
     failures: &mut Vec<String>,
 ) -> Result<Vec<client::Namespace>> {
-    let client = tools.pool.connect(task).await?;
+    let client = context.pool.connect(task).await?;
     let created = client.namespaces().await?;
-    let follower = &tools.worker;
+    let follower = &context.worker;
     follower.find_implicit_namespaces(client).await?;
     let ours = parts.namespaces.all().into_iter().map(|one| one.id.clone());
     let others = ours
@@ -248,7 +248,7 @@ pub(super) async fn list_namespaces<K>(
     follower
         .add_namespaces(client, listed, others.collect(), failures)
         .await?;
-    tools.namespaces = follower.lock_sync_state().namespaces.iter().cloned().collect();
+    context.namespaces = follower.lock_sync_state().namespaces.iter().cloned().collect();
     Ok(created)
 }
 

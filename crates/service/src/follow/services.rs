@@ -55,7 +55,8 @@ impl SyncWorker {
             let key = (id.as_public_str(), service.group(), service.name());
             read.push(match client.all_service_instances(key, product).await {
                 Err(ClientError::Refused(reason)) => {
-                    self.lock_sync_state().set_service_failure(service, Some(reason));
+                    self.lock_sync_state()
+                        .set_service_failure(service, Some(reason.into()));
                     None
                 }
                 listed => Some(self.partition_by_kind(client, service, listed?).await?),

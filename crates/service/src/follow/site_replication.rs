@@ -69,7 +69,7 @@ async fn query_source_cluster(client: &mut Client) -> client::Result<SiteInfo> {
     let response = client
         .request_extension(Method::GET, SITE_INFO_ROUTE, &[])
         .await?;
-    serde_json::from_value(response).map_err(|error| ClientError::Refused(error.to_string()))
+    serde_json::from_value(response).map_err(|error| ClientError::Refused(error.to_string().into()))
 }
 
 /// Checks that the local cluster (`id`) can replicate the task's namespaces. Returns the ID of the primary cluster.

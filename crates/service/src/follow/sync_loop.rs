@@ -97,7 +97,7 @@ pub(super) trait SyncedKind: Sized + Send {
     /// The pending local changes for this resource kind.
     fn local_changes(changes: &LocalChanges) -> &ChangedKeySet<Self::Key>;
     /// Lists all resources of this kind in the remote registry.
-    fn list(tools: &mut SyncContext<Self::Key>) -> impl Future<Output = Result<Self>> + Send;
+    fn list(context: &mut SyncContext<Self::Key>) -> impl Future<Output = Result<Self>> + Send;
     /// Subscribes to remote change notifications for all resources of this kind.
     fn watch_all(&self, watch: &RemoteChangeWatcher<Self::Key>);
     /// Resolves change notifications to the configs or services that they refer to.
@@ -108,18 +108,18 @@ pub(super) trait SyncedKind: Sized + Send {
     /// Polls for changes that notifications do not cover.
     fn poll(
         &mut self,
-        tools: &mut SyncContext<Self::Key>,
+        context: &mut SyncContext<Self::Key>,
     ) -> impl Future<Output = Result<PollResult<Self::Key>>> + Send;
     /// Re-reads the given resources from the remote registry, and subscribes to their change notifications.
     fn read(
         &mut self,
-        tools: &mut SyncContext<Self::Key>,
+        context: &mut SyncContext<Self::Key>,
         names: &[Self::Key],
     ) -> impl Future<Output = Result<()>> + Send;
     /// Compares both registries once, and copies what has changed.
     fn compare(
         &mut self,
-        tools: &mut SyncContext<Self::Key>,
+        context: &mut SyncContext<Self::Key>,
         scope: ComparisonScope<Self::Key>,
     ) -> impl Future<Output = Result<()>> + Send;
 }
@@ -127,43 +127,43 @@ pub(super) trait SyncedKind: Sized + Send {
 /// Syncs both registries until the future is dropped. `confirmed` is the number of removals that an operator
 /// has confirmed.
 pub(super) async fn run_sync_loop<S: SyncedKind>(follower: Arc<SyncWorker>, mut confirmed: u64) {
-    let mut tools = SyncContext::new(follower);
+    let mut context = SyncContext::new(follower);
     let mut watching = JoinSet::new();
-    watching.spawn(Arc::clone(&tools.watch).run(tools.worker.task.clone()));
+    watching.spawn(Arc::clone(&context.watch).run(context.worker.task.clone()));
     loop {
-        if let Err(error) = run_sync_round::<S>(&mut tools, &mut confirmed).await {
-            tools.worker.record_failure(S::LOOP_KIND, &error);
-            tools.pool.handle_error(&error);
-            tools.watch.advance_connection_epoch();
+        if let Err(error) = run_sync_round::<S>(&mut context, &mut confirmed).await {
+            context.worker.record_failure(S::LOOP_KIND, &error);
+            context.pool.handle_error(&error);
+            context.watch.advance_connection_epoch();
             sleep(error.backoff()).await;
         }
     }
 }
 
 /// Compares full listings, then syncs incremental changes. Returns when full listings must be compared again.
-async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirmed: &mut u64) -> Result<()> {
-    let worker = Arc::clone(&tools.worker);
-    let client = tools.pool.connect(&worker.task).await?;
+async fn run_sync_round<S: SyncedKind>(context: &mut SyncContext<S::Key>, confirmed: &mut u64) -> Result<()> {
+    let worker = Arc::clone(&context.worker);
+    let client = context.pool.connect(&worker.task).await?;
     worker.verify_sync_ownership(client).await?;
-    tools.namespaces = worker.sync_namespaces(&mut tools.pool).await?;
+    context.namespaces = worker.sync_namespaces(&mut context.pool).await?;
     let (started, began_ms) = (clock::now(), clock::wall_ms());
-    let mut subject = S::list(tools).await?;
+    let mut subject = S::list(context).await?;
     let took = started.elapsed();
-    subject.watch_all(&tools.watch);
+    subject.watch_all(&context.watch);
     // An operator's confirmation covers only the deletions that are pending now, not later ones.
     subject
-        .compare(tools, ComparisonScope::Listed(std::mem::take(confirmed)))
+        .compare(context, ComparisonScope::Listed(std::mem::take(confirmed)))
         .await?;
     worker.record_comparison(S::LOOP_KIND, began_ms);
     let for_lists = SyncContext {
         worker,
-        pool: tools.pool.clone(),
-        watch: Arc::clone(&tools.watch),
-        namespaces: tools.namespaces.clone(),
+        pool: context.pool.clone(),
+        watch: Arc::clone(&context.watch),
+        namespaces: context.namespaces.clone(),
     };
     let (relisting, (lists, newer)) = (RelistSchedule::default(), mpsc::channel(1));
     tokio::select! {
-        ended = Box::pin(sync_incrementally(&mut subject, tools, newer, &relisting)) => ended,
+        ended = Box::pin(sync_incrementally(&mut subject, context, newer, &relisting)) => ended,
         ended = Box::pin(relist_periodically::<S>(for_lists, lists, took, &relisting)) => ended.map(|never| match never {}),
     }
 }
@@ -171,17 +171,17 @@ async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirme
 /// Periodically reads full listings of the remote registry and sends them to the sync loop. The first delay is based on
 /// the duration of the initial listing.
 async fn relist_periodically<S: SyncedKind>(
-    mut tools: SyncContext<S::Key>,
+    mut context: SyncContext<S::Key>,
     lists: Sender<Result<S>>,
     mut took: Duration,
     relisting: &RelistSchedule,
 ) -> Result<Infallible> {
     loop {
         relisting
-            .wait_until_due(took, S::RELIST_DELAYS, tools.watch.is_connected())
+            .wait_until_due(took, S::RELIST_DELAYS, context.watch.is_connected())
             .await;
         let started = clock::now();
-        let listed = S::list(&mut tools).await;
+        let listed = S::list(&mut context).await;
         took = started.elapsed();
         // The send cannot fail: the receiver lives as long as this future.
         drop(lists.send(listed).await);
@@ -191,11 +191,11 @@ async fn relist_periodically<S: SyncedKind>(
 /// Syncs incremental changes from either registry.
 async fn sync_incrementally<S: SyncedKind>(
     subject: &mut S,
-    tools: &mut SyncContext<S::Key>,
+    context: &mut SyncContext<S::Key>,
     mut lists: Receiver<Result<S>>,
     relisting: &RelistSchedule,
 ) -> Result<()> {
-    let (follower, watch) = (Arc::clone(&tools.worker), Arc::clone(&tools.watch));
+    let (follower, watch) = (Arc::clone(&context.worker), Arc::clone(&context.watch));
     let here = S::local_changes(&follower.services.follow.changes);
     let (mut listed, mut next_poll) = (clock::now(), clock::now() + POLL_INTERVAL);
     loop {
@@ -207,7 +207,7 @@ async fn sync_incrementally<S: SyncedKind>(
         };
         let mut scope = here.take().map_or(ComparisonScope::All, ComparisonScope::Changed);
         let mut changed = match watch.pending.take() {
-            Some(noticed) => subject.resolve_notified(noticed, &tools.namespaces),
+            Some(noticed) => subject.resolve_notified(noticed, &context.namespaces),
             None => {
                 subject.watch_all(&watch);
                 relisting.request();
@@ -220,12 +220,12 @@ async fn sync_incrementally<S: SyncedKind>(
         }
         let mut due = Vec::new();
         if clock::now() >= next_poll {
-            let client = tools.pool.primary_client()?;
+            let client = context.pool.primary_client()?;
             follower.verify_sync_ownership(client).await?;
-            if follower.sync_namespaces(&mut tools.pool).await? != tools.namespaces {
+            if follower.sync_namespaces(&mut context.pool).await? != context.namespaces {
                 return Ok(());
             }
-            let polled = subject.poll(tools).await?;
+            let polled = subject.poll(context).await?;
             if polled.wants_list || (polled.is_removing && listed.elapsed() > REMOVAL_RELIST_DELAY) {
                 relisting.request();
             }
@@ -237,12 +237,12 @@ async fn sync_incrementally<S: SyncedKind>(
         if changed.len() > S::FULL_LISTING_THRESHOLD {
             return Ok(());
         }
-        subject.read(tools, &changed).await?;
+        subject.read(context, &changed).await?;
         if follower.task.is_read_only && !changed.is_empty() {
             // The data that was just read may come from a remote cluster that was just restored from a
             // backup, so verify its cluster ID.
             follower
-                .verify_sync_ownership(tools.pool.primary_client()?)
+                .verify_sync_ownership(context.pool.primary_client()?)
                 .await?;
         }
         if let ComparisonScope::Changed(names) = &mut scope {
@@ -250,7 +250,7 @@ async fn sync_incrementally<S: SyncedKind>(
         }
         let is_up_to_date = matches!(scope, ComparisonScope::Listed(_)) || watch.is_connected();
         if !matches!(&scope, ComparisonScope::Changed(none) if none.is_empty()) {
-            subject.compare(tools, scope).await?;
+            subject.compare(context, scope).await?;
             sleep(BATCH_DELAY).await;
         }
         match is_up_to_date {

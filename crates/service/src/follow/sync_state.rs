@@ -20,7 +20,7 @@ const RETRY_BACKOFF_MIN: Duration = Duration::from_secs(1);
 /// Maximum backoff before a failed copy is retried.
 const RETRY_BACKOFF_MAX: Duration = Duration::from_mins(1);
 /// Maximum length of a failure message in a report, in characters.
-const FAILURE_MESSAGE_CHARS_MAX: usize = 200;
+const FAILURE_MESSAGE_CHARS_MAX: usize = 300;
 
 /// The MD5s of an item in the two synced registries.
 pub(super) type Md5Pair = Sides<Option<Md5>>;

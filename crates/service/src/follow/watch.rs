@@ -320,7 +320,7 @@ async fn subscribe(mut requester: RequestSender, wishes: &[WatchRequest<ServiceK
             Ok(_) => {}
             // Nacos rejects gRPC subscriptions for some service names, even though it lists those services.
             Err(ClientError::Refused(why)) => {
-                tracing::warn!(%service, why, "failed to subscribe to a remote service; its changes are detected only \
+                tracing::warn!(%service, %why, "failed to subscribe to a remote service; its changes are detected only \
                     by periodic polling");
             }
             Err(error) => return Err(error),

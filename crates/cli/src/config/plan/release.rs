@@ -167,7 +167,7 @@ impl ReleaseBatch<'_> {
 /// Adds the config's name to an error.
 fn with_config_name(name: &str, error: ClientError) -> ClientError {
     match error {
-        ClientError::Conflict(reason) => ClientError::Conflict(format!("{name}: {reason}")),
+        ClientError::Conflict(reason) => ClientError::Conflict(format!("{name}: {reason}").into()),
         other => other,
     }
 }

@@ -1,0 +1,49 @@
+//! Stable codes for errors that programs handle, so that messages can be reworded.
+
+/// The HTTP response header with the code of a [`Reason`].
+pub const REASON_HEADER: &str = "x-rnacos-reason";
+
+macro_rules! reasons {
+    ($($name:ident $code:literal $meaning:literal;)*) => {
+        /// The cause of an error. The server sends some in [`REASON_HEADER`], and the client detects the others.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Reason {
+            $(#[doc = $meaning] $name,)*
+        }
+
+        impl Reason {
+            /// The code, which never changes.
+            pub fn code(self) -> &'static str {
+                match self {
+                    $(Reason::$name => $code,)*
+                }
+            }
+
+            /// Parses a code; `None` for one of a newer version.
+            pub fn from_code(code: &str) -> Option<Reason> {
+                match code {
+                    $($code => Some(Reason::$name),)*
+                    _ => None,
+                }
+            }
+        }
+    };
+}
+
+reasons! {
+    LoginRequired "login-required" "The request has no credentials, or their user does not exist.";
+    InvalidCredentials "invalid-credentials" "The username or the password is incorrect.";
+    InvalidToken "invalid-token" "The token is invalid or has expired.";
+    NoAdministrator "no-administrator" "The cluster has no administrator yet.";
+    PermissionDenied "permission-denied" "The user does not have the required permission.";
+    SecretPermissionDenied "secret-permission-denied" "The user does not have the permission for a secret.";
+    ApprovalRequired "approval-required" "An approval rule applies to the change.";
+    FeatureLevel "feature-level" "The operation requires a higher feature level.";
+    VersionExists "version-exists" "This version of an MCP server or an agent already exists.";
+    Unsupported "unsupported" "The server does not have the route.";
+    ConnectionFailed "connection-failed" "No connection was established.";
+    CertificateRequired "certificate-required" "The server requires a client certificate.";
+    CertificateRejected "certificate-rejected" "The server has rejected the client certificate.";
+    UnknownIssuer "unknown-issuer" "No trusted CA has issued the server's certificate.";
+    KeyWithoutCertificate "key-without-certificate" "A client key was specified without its certificate.";
+}
