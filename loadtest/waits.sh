@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # How long developers wait for the compiler: the first run, the first test, and each step after a changed line.
-# `bash loadtest/waits.sh` builds everything twice in a folder of its own, which takes some 20 minutes on two cores.
+# `bash loadtest/waits.sh` builds everything in its own directory.
 # `--changed` measures only the steps after a changed line, with the builds that exist. Compare processor time ("user"
 # and "sys") if other programs run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-changed=crates/service/src/config.rs
+changed=crates/http/src/config/v1.rs
 scratch=$(mktemp -d)
 cp "$changed" "$scratch/kept"
 trap 'cp "$scratch/kept" "$changed"; rm -rf "$scratch"' EXIT

@@ -58,7 +58,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &AuthRolloutPlan) ->
         applications.expected_unauthenticated(),
     );
     report.add_measurement("unauthenticated applications", noted.len());
-    report.mark_inconclusive_unless(noted == known, || {
+    report.mark_incomplete_unless(noted == known, || {
         format!("observed unauthenticated applications {noted:?}, expected {known:?}")
     });
 
@@ -68,7 +68,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &AuthRolloutPlan) ->
     let since = unix_time_ms();
     sleep(OBSERVATION_PERIOD).await;
     let left = administrator.unauthenticated_clients(since).await?;
-    report.mark_inconclusive_unless(left.is_empty(), || {
+    report.mark_incomplete_unless(left.is_empty(), || {
         format!("applications still observed as unauthenticated: {left:?}")
     });
 
@@ -78,7 +78,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &AuthRolloutPlan) ->
     let stranger = Client::new(cluster.addresses()[1], HEAL_TIMEOUT)
         .publish("stranger", "1")
         .await;
-    report.mark_inconclusive_unless(matches!(stranger, Outcome::Refused(_)), || {
+    report.mark_incomplete_unless(matches!(stranger, Outcome::Refused(_)), || {
         format!("an unauthenticated write returned {stranger:?}")
     });
     for node in &mut cluster.nodes {

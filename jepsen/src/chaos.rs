@@ -248,7 +248,7 @@ fn create_disks(
         Err(error) => {
             let reason = format!("{error:#}");
             if plan.faults.is_some() {
-                report.mark_inconclusive(format!(
+                report.mark_incomplete(format!(
                     "failed to mount a disk image (requires root and loop devices): {reason}"
                 ));
             }

@@ -71,7 +71,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DataDirTestPlan) ->
     cases.truncate(plan.cases.unwrap_or(known));
     if plan.list {
         cases.iter().for_each(log_progress);
-        report.mark_inconclusive("--list only lists the test cases; none was run");
+        report.mark_incomplete("--list only lists the test cases; none was run");
         return Ok(report);
     }
     let started = Instant::now();
@@ -122,7 +122,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DataDirTestPlan) ->
     for (outcome, count) in outcomes {
         report.add_measurement(&outcome, count);
     }
-    report.mark_inconclusive_unless(happened > 0 && happened * 2 >= tried, || {
+    report.mark_incomplete_unless(happened > 0 && happened * 2 >= tried, || {
         format!("the fault was triggered in only {happened} of {tried} cases")
     });
     Ok(report)

@@ -73,9 +73,8 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DegradedPlan) -> an
         || !rustix::process::geteuid().is_root()
         || !plan.library.exists()
     {
-        report.mark_inconclusive(
-            "this scenario needs root, network namespaces and the Debian package faketime",
-        );
+        report
+            .mark_incomplete("this scenario needs root, network namespaces and the Debian package faketime");
         return Ok(report);
     }
     let template = InitialData::create(server, &scratch.path().join("template")).await?;
@@ -84,7 +83,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DegradedPlan) -> an
     }
     for condition in select_conditions(plan, seed) {
         if condition.requires_secrets() && !template.supports_secrets {
-            report.mark_inconclusive_unless(plan.only.is_empty(), || {
+            report.mark_incomplete_unless(plan.only.is_empty(), || {
                 format!("the condition {condition} needs a server that supports secrets")
             });
             continue;

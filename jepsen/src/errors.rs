@@ -75,7 +75,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, only: &[String]) -> anyhow
                 log_progress(format!("{case}:\n    {}", words.replace('\n', "\n    ")));
                 report.add_measurement(case, "clean");
             }
-            Ok(CaseOutcome::Unsupported(reason)) => report.mark_inconclusive(format!("{case}: {reason}")),
+            Ok(CaseOutcome::Unsupported(reason)) => report.mark_incomplete(format!("{case}: {reason}")),
             Err(error) => report.add_violation(format!("{case}: {error:#}")),
         }
     }

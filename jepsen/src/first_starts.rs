@@ -39,7 +39,7 @@ pub async fn run(
     let mut right = 0;
     for round in 1..=count {
         if load != "none" && !BackgroundLoad::wait_for_load_average(bound).await? {
-            report.mark_inconclusive(format!("the load average did not rise above {bound}"));
+            report.mark_incomplete(format!("the load average did not rise above {bound}"));
             break;
         }
         lowest_load = lowest_load.min(procfs::load_average()?);
@@ -75,7 +75,7 @@ pub async fn run(
         "lowest load average at server startup",
         format!("{lowest_load:.1}"),
     );
-    report.mark_inconclusive_unless(right > 0, || "no start succeeded".to_owned());
+    report.mark_incomplete_unless(right > 0, || "no start succeeded".to_owned());
     Ok(report)
 }
 

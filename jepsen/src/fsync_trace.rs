@@ -30,7 +30,7 @@ const MEASUREMENT_DURATION: Duration = Duration::from_secs(3);
 pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     let mut report = Report::new("syncs");
     if !strace::is_available() {
-        report.mark_inconclusive("strace is unavailable (not installed, or tracing is not permitted)");
+        report.mark_incomplete("strace is unavailable (not installed, or tracing is not permitted)");
         return Ok(report);
     }
     trace_writes(server, scratch, &mut report)
@@ -113,7 +113,7 @@ async fn trace_writes(server: &Path, scratch: &ScratchDir, report: &mut Report) 
             .filter(is_http_response_write)
             .find(|call| call.entered >= *sent && call.entered <= *received);
         let Some(response) = response else {
-            report.mark_inconclusive(format!(
+            report.mark_incomplete(format!(
                 "the response sent by node {} is missing from its strace output",
                 node + 1
             ));
@@ -137,7 +137,7 @@ async fn trace_writes(server: &Path, scratch: &ScratchDir, report: &mut Report) 
         "writes acknowledged after an fsync on a majority of nodes",
         format!("{on_majority} of {}", writes.len()),
     );
-    report.mark_inconclusive_unless(writes.len() == TRACED_WRITES, || {
+    report.mark_incomplete_unless(writes.len() == TRACED_WRITES, || {
         format!(
             "only {} of {TRACED_WRITES} writes were acknowledged",
             writes.len()
@@ -169,7 +169,7 @@ async fn count_writes_per_fsync(
     let calls = read_traced_syscalls(&files[leader])?;
     for (clients, figures, from, to) in runs {
         let syncs = count_log_fsyncs(&calls, from, to);
-        report.mark_inconclusive_unless(figures.operations > 0 && syncs > 0, || {
+        report.mark_incomplete_unless(figures.operations > 0 && syncs > 0, || {
             format!(
                 "{clients} clients: {} writes, {syncs} fsyncs in the strace output",
                 figures.operations

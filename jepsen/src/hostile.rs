@@ -258,7 +258,7 @@ fn check_client_results(report: &mut Report, name: &str, diary: &ClientRecorder,
     if p99 > p99_max {
         report.add_violation(format!("{name}: p99 of {} ms under attack", p99.as_millis()));
     }
-    report.mark_inconclusive_unless(found.under_attack.count() >= 100, || {
+    report.mark_incomplete_unless(found.under_attack.count() >= 100, || {
         format!(
             "{name}: only {} requests completed during the attacks",
             found.under_attack.count()
@@ -284,7 +284,7 @@ fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
             attack.name,
             format!("{done} times, {} lines: {first}", lines.len()),
         );
-        report.mark_inconclusive_unless(done > 0, || format!("attack {} was not executed", attack.name));
+        report.mark_incomplete_unless(done > 0, || format!("attack {} was not executed", attack.name));
         if attack.logged && lines.is_empty() {
             report.add_violation(format!(
                 "{}: the log does not contain the attacker's address",

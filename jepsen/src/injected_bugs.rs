@@ -165,14 +165,14 @@ async fn detect_bug(
                 );
                 return Ok(());
             }
-            Verdict::Void if found.measurement("disks").starts_with("none") => {
-                report.mark_inconclusive(format!(
+            Verdict::Void | Verdict::Incomplete if found.measurement("disks").starts_with("none") => {
+                report.mark_incomplete(format!(
                     "{}: power cuts cannot be simulated on this host",
                     bug.name
                 ));
                 return Ok(());
             }
-            Verdict::Void | Verdict::Passed => {}
+            Verdict::Void | Verdict::Incomplete | Verdict::Passed => {}
         }
     }
     report.add_violation(format!(

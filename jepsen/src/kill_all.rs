@@ -59,7 +59,7 @@ pub async fn run(
             "round {round} of {rounds}: {written} acknowledged, recovered after {} ms",
             killed.elapsed().as_millis()
         ));
-        report.mark_inconclusive_unless(written > 0, || {
+        report.mark_incomplete_unless(written > 0, || {
             format!("round {round}: nothing was acknowledged before the kill")
         });
     }
@@ -69,7 +69,7 @@ pub async fn run(
     report.add_measurement("rounds", recoveries.count());
     report.add_measurement("time from the kill until all nodes accept writes", &recoveries);
     ledger.verify_on_nodes(&cluster.addresses(), &mut report).await;
-    report.mark_inconclusive_unless(recoveries.count() == rounds, || {
+    report.mark_incomplete_unless(recoveries.count() == rounds, || {
         "not all kill-and-restart rounds were completed".to_owned()
     });
     Ok(report)

@@ -128,8 +128,8 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: LeaderKillPlan) -> a
 }
 
 fn check_minimum_load(kills: usize, wanted: usize, writes: usize, report: &mut Report) {
-    report.mark_inconclusive_unless(kills == wanted, || format!("only {kills} of {wanted} kills"));
-    report.mark_inconclusive_unless(writes >= wanted * WRITES_PER_KILL, || {
+    report.mark_incomplete_unless(kills == wanted, || format!("only {kills} of {wanted} kills"));
+    report.mark_incomplete_unless(writes >= wanted * WRITES_PER_KILL, || {
         format!("only {writes} writes were acknowledged: the load is too low")
     });
 }
@@ -158,7 +158,7 @@ fn check_failover_time(
     if on_a_sound_disk.percentile(99) > limit {
         report.add_violation(format!("p99 failover time exceeds {} ms", limit.as_millis()));
     }
-    report.mark_inconclusive_unless(on_a_sound_disk.count() * 2 > kills, || {
+    report.mark_incomplete_unless(on_a_sound_disk.count() * 2 > kills, || {
         format!(
             "the disk stalled during {} of {kills} failovers",
             kills - on_a_sound_disk.count()

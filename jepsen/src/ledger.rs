@@ -150,7 +150,7 @@ impl Ledger {
                         .into_iter()
                         .for_each(|what| report.add_violation(format!("node {}: {what}", place + 1))),
                     Err(error) => {
-                        report.mark_inconclusive(format!("a checker for node {} failed: {error}", place + 1))
+                        report.add_violation(format!("a checker for node {} failed: {error}", place + 1))
                     }
                 }
             }
@@ -195,7 +195,7 @@ async fn check_applied_once(lines: &[LedgerEntry], address: SocketAddr, report: 
                 node + 1
             )),
             Outcome::Refused(reason) | Outcome::Unknown(reason) => {
-                report.mark_inconclusive(format!("failed to read the history of write {number}: {reason}"));
+                report.mark_incomplete(format!("failed to read the history of write {number}: {reason}"));
                 return;
             }
         }

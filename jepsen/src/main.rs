@@ -568,8 +568,8 @@ impl RunSeries {
             .push(format!("{seed}: {verdict}, {}", report.measurement(figure)));
         match verdict {
             Verdict::Passed => self.passed += 1,
-            Verdict::Void if self.retries_left > 0 => self.retries_left -= 1,
-            Verdict::Void | Verdict::Violated => self.passed = u64::MAX,
+            Verdict::Void | Verdict::Incomplete if self.retries_left > 0 => self.retries_left -= 1,
+            Verdict::Void | Verdict::Incomplete | Verdict::Violated => self.passed = u64::MAX,
         }
         if self.passed >= self.wanted {
             if self.table.len() > 1 {

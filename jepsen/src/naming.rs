@@ -201,7 +201,7 @@ async fn check_convergence(
         sleep(POLL_INTERVAL).await;
     }
     let settled = world.settled.load(Ordering::Relaxed);
-    report.mark_inconclusive_unless(settled == CLIENTS, || {
+    report.mark_incomplete_unless(settled == CLIENTS, || {
         format!(
             "{} clients did not complete their final registration or deregistration",
             CLIENTS - settled
@@ -425,7 +425,7 @@ fn evaluate_run(
         .for_each(|violation| report.add_violation(violation));
     report.add_measurement("faults", format!("{:?}", nemesis.fault_counts()));
     for group in nemesis.missing_fault_groups(history) {
-        report.mark_inconclusive(format!("the requested fault {group:?} was not injected"));
+        report.mark_incomplete(format!("the requested fault {group:?} was not injected"));
     }
     let ended = |how: EndReason| {
         let ends = record.lives.values().filter_map(|life| life.end);
@@ -475,18 +475,24 @@ fn evaluate_run(
         );
     }
     let seconds = usize::try_from(plan.duration.as_secs()).unwrap_or(usize::MAX);
-    report.mark_inconclusive_unless(registered + beats >= OPERATIONS_PER_SECOND_MIN * seconds, || {
-        format!("only {registered} registrations and {beats} heartbeats were acknowledged")
-    });
-    report.mark_inconclusive_unless(presence_checks > 0 && absence_checks > 0, || {
+    report.require_throughput(
+        "acknowledged registrations and heartbeats",
+        registered + beats,
+        OPERATIONS_PER_SECOND_MIN * seconds,
+    );
+    report.mark_incomplete_unless(presence_checks > 0 && absence_checks > 0, || {
         "too few instance lists were checked for missing and stale instances".to_owned()
     });
     let answered_alone: usize = isolated_requests.values().sum();
-    let cuts = plan.faults.contains(&FaultGroup::Partition) && seconds >= 60;
-    report.mark_inconclusive_unless(!cuts || answered_alone >= ISOLATED_NODE_REQUESTS_MIN, || {
-        format!("isolated nodes served only {answered_alone} requests")
-    });
-    report.mark_inconclusive_unless(pushes > 0, || "no pushes were received".to_owned());
+    if plan.faults.contains(&FaultGroup::Partition) {
+        let wanted = if seconds < 60 {
+            1
+        } else {
+            ISOLATED_NODE_REQUESTS_MIN
+        };
+        report.require_throughput("requests served by isolated nodes", answered_alone, wanted);
+    }
+    report.mark_incomplete_unless(pushes > 0, || "no pushes were received".to_owned());
 }
 
 /// Latencies of successful requests to running nodes.

@@ -1,14 +1,11 @@
 //! A server process: started with environment variables, killed and paused with signals.
 
-use std::ffi::OsString;
-use std::io;
-use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
 use std::process::ExitStatus;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::process::{Child, Program, describe_exit_status};
+pub use loadtest::node::NodeSpec;
+use loadtest::process::{Child, describe_exit_status};
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep};
 
@@ -19,100 +16,6 @@ const PAUSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Polling interval when waiting for a condition.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// Parameters of a node. They are the same on every start, as in a real deployment.
-#[derive(Debug, Clone)]
-pub struct NodeSpec {
-    /// Server binary.
-    pub server: PathBuf,
-    /// Wrapper command for the binary (`nsenter …`, `strace …`); may be empty.
-    pub wrapper: Vec<OsString>,
-    /// Node ID (`RNACOS_RAFT_NODE_ID`).
-    pub id: u64,
-    /// Address on which the node listens.
-    pub host: IpAddr,
-    /// HTTP port.
-    pub http: u16,
-    /// gRPC port.
-    pub grpc: u16,
-    /// Address at which other nodes connect to this node (`RNACOS_RAFT_NODE_ADDR`).
-    pub advertised: String,
-    /// Address of the node to join (`RNACOS_RAFT_JOIN_ADDR`); `None` if this node bootstraps a cluster.
-    pub join: Option<String>,
-    /// Working directory, which also contains the log output.
-    pub directory: PathBuf,
-    /// Data directory (`RNACOS_CONFIG_DB_DIR`).
-    pub data: PathBuf,
-    /// Additional environment variables. They override those derived from the other fields.
-    pub extra: Vec<(String, String)>,
-}
-
-impl NodeSpec {
-    /// Creates `directory` and a spec for a single node on loopback.
-    pub fn standalone(server: PathBuf, id: u64, http: u16, directory: PathBuf) -> io::Result<Self> {
-        std::fs::create_dir_all(&directory)?;
-        let grpc = http + loadtest::ports::GRPC_OFFSET;
-        Ok(Self {
-            server,
-            wrapper: Vec::new(),
-            id,
-            host: IpAddr::from([127, 0, 0, 1]),
-            http,
-            grpc,
-            advertised: format!("127.0.0.1:{grpc}"),
-            join: None,
-            data: directory.join("db"),
-            directory,
-            extra: Vec::new(),
-        })
-    }
-
-    /// HTTP address.
-    #[must_use]
-    pub fn address(&self) -> SocketAddr {
-        SocketAddr::new(self.host, self.http)
-    }
-
-    /// Returns the environment variables that configure this node.
-    #[must_use]
-    pub fn environment(&self) -> Vec<(String, String)> {
-        let mut environment: Vec<(String, String)> = [
-            ("RNACOS_HTTP_PORT", self.http.to_string()),
-            ("RNACOS_HTTP_CONSOLE_PORT", "0".to_owned()),
-            ("RNACOS_GRPC_PORT", self.grpc.to_string()),
-            ("RNACOS_SDK_HOST", self.host.to_string()),
-            ("RNACOS_RAFT_NODE_ADDR", self.advertised.clone()),
-            ("RNACOS_CONFIG_DB_DIR", self.data.to_string_lossy().into_owned()),
-            ("RNACOS_RAFT_NODE_ID", self.id.to_string()),
-            ("RUST_LOG", "info".to_owned()),
-        ]
-        .map(|(name, value)| (name.to_owned(), value))
-        .into();
-        match &self.join {
-            Some(join) => environment.push(("RNACOS_RAFT_JOIN_ADDR".to_owned(), join.clone())),
-            None => environment.push(("RNACOS_RAFT_AUTO_INIT".to_owned(), "true".to_owned())),
-        }
-        environment.retain(|(name, _)| self.extra.iter().all(|(other, _)| other != name));
-        environment.extend(self.extra.iter().cloned());
-        environment
-    }
-
-    fn program(&self) -> Program {
-        let mut words = self
-            .wrapper
-            .iter()
-            .cloned()
-            .chain([self.server.clone().into_os_string()]);
-        let path = words.next().unwrap_or_default().into();
-        Program {
-            path,
-            arguments: words.collect(),
-            environment: self.environment(),
-            directory: self.directory.clone(),
-            output: self.directory.join("output.log"),
-        }
-    }
-}
 
 /// A node: its spec and, while it runs, its process.
 #[derive(Debug)]

@@ -95,13 +95,13 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &CrashUpgradePlan) -
         "large writes",
         written.iter().map(|written| written.times.start()).sum::<u32>(),
     );
-    report.mark_inconclusive_unless(tables >= plan.tables, || {
+    report.mark_incomplete_unless(tables >= plan.tables, || {
         format!(
             "only {tables} of the required {} SST files were created",
             plan.tables
         )
     });
-    report.mark_inconclusive_unless(ledger.count_with_outcome(WriteOutcome::Done) > 0, || {
+    report.mark_incomplete_unless(ledger.count_with_outcome(WriteOutcome::Done) > 0, || {
         "no small write was acknowledged".to_owned()
     });
     node.spec.server = server.to_owned();

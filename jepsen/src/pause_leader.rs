@@ -83,11 +83,11 @@ pub async fn run(
         "linearizable reads served after the leader resumed",
         tally.fresh_reads,
     );
-    report.mark_inconclusive_unless(tally.new_leaders == rounds, || {
+    report.mark_incomplete_unless(tally.new_leaders == rounds, || {
         "in at least one round, no new leader accepted a write during the pause".to_owned()
     });
     let answered = tally.acknowledged_late + tally.refused_late;
-    report.mark_inconclusive_unless(answered > 0, || {
+    report.mark_incomplete_unless(answered > 0, || {
         "no write sent to the paused leader received a response".to_owned()
     });
     Ok(report)

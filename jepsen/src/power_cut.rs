@@ -37,7 +37,7 @@ pub async fn run(
         match Disk::new(scratch.path(), &format!("disk{place}")) {
             Ok(disk) => disks.push(disk),
             Err(error) => {
-                report.mark_inconclusive(format!(
+                report.mark_incomplete(format!(
                     "failed to mount a disk image (requires root and loop devices): {error:#}"
                 ));
                 return Ok(report);
@@ -70,7 +70,7 @@ pub async fn run(
         log_progress(format!(
             "power cut {round} of {rounds}: {written} writes acknowledged before it"
         ));
-        report.mark_inconclusive_unless(written > 0, || {
+        report.mark_incomplete_unless(written > 0, || {
             format!("round {round}: nothing was acknowledged before the power cut")
         });
     }
@@ -79,7 +79,7 @@ pub async fn run(
     }
     ledger.verify_on_nodes(&cluster.addresses(), &mut report).await;
     report.add_measurement("power cuts of all nodes", cuts);
-    report.mark_inconclusive_unless(cuts == rounds, || "not all power cuts were completed".to_owned());
+    report.mark_incomplete_unless(cuts == rounds, || "not all power cuts were completed".to_owned());
     drop(cluster);
     Ok(report)
 }

@@ -43,7 +43,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
         written += usize::from(client.publish(&data_id(number), "kept").await.is_success());
     }
     report.add_measurement("writes acknowledged after the data directory was copied", written);
-    report.mark_inconclusive_unless(written == WRITES_AFTER_COPY, || {
+    report.mark_incomplete_unless(written == WRITES_AFTER_COPY, || {
         format!("only {written} of {WRITES_AFTER_COPY} writes were acknowledged")
     });
     log_progress("stopping node 1; restoring node 2 from the copy");

@@ -51,7 +51,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, writers: usize, rate: f64)
         report.add_violation(format!("at the end: {error:#}"));
     }
     let status = run_cluster_command(server, &cluster.nodes[0], &["status"]).await?;
-    report.mark_inconclusive_unless(status.status.code() == Some(0), || {
+    report.mark_incomplete_unless(status.status.code() == Some(0), || {
         format!("`rnacos cluster status` at the end: {}", output_text(&status))
     });
     ledger.verify_on_nodes(&addresses, &mut report).await;
@@ -79,7 +79,7 @@ async fn scale_down(server: &Path, cluster: &mut Cluster, report: &mut Report) -
         );
         let mut gone = cluster.nodes.pop().context("no node left to remove")?;
         let ended = wait_for_exit(&mut gone).await?;
-        report.mark_inconclusive_unless(
+        report.mark_incomplete_unless(
             ended.code == Some(1) && ended.output.contains("was removed from the cluster"),
             || {
                 format!(
@@ -102,13 +102,13 @@ async fn rolling_restart(cluster: &mut Cluster, report: &mut Report) -> anyhow::
         let started = Instant::now();
         let status = node.terminate(REMOVAL_TIMEOUT).await?;
         stops.add(started.elapsed());
-        report.mark_inconclusive_unless(status.is_some_and(|status| status.success()), || {
+        report.mark_incomplete_unless(status.is_some_and(|status| status.success()), || {
             format!("node {} after SIGTERM: {status:?}", place + 1)
         });
         start(node).await?;
     }
     report.add_measurement("time from SIGTERM to exit", &stops);
-    report.mark_inconclusive_unless(stops.max() < SHUTDOWN_TIMEOUT, || {
+    report.mark_incomplete_unless(stops.max() < SHUTDOWN_TIMEOUT, || {
         format!("a shutdown took more than {} ms", SHUTDOWN_TIMEOUT.as_millis())
     });
     log_progress("completed a rolling restart");
@@ -123,7 +123,7 @@ async fn replace_lost_disk(server: &Path, cluster: &mut Cluster, report: &mut Re
     std::fs::remove_dir_all(&cluster.nodes[place].spec.data)?;
     cluster.nodes[place].start()?;
     let rejected = wait_for_exit(&mut cluster.nodes[place]).await?;
-    report.mark_inconclusive_unless(
+    report.mark_incomplete_unless(
         rejected.output.contains(&format!("rnacos cluster remove {id}")),
         || {
             format!(

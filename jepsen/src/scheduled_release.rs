@@ -105,7 +105,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: ScheduledReleasePlan
             }
         }
     }
-    report.mark_inconclusive_unless(killed == plan.count, || {
+    report.mark_incomplete_unless(killed == plan.count, || {
         format!("only {killed} of {} kills", plan.count)
     });
     if plan.clocks.is_zero() {
@@ -124,7 +124,7 @@ async fn check_kill_timing(client: &mut Client, moments: &[i64], report: &mut Re
     }
     report.add_measurement("scheduled changes published by the next leader", by_next);
     let least = moments.len() / 10;
-    report.mark_inconclusive_unless((least..=moments.len() - least).contains(&by_next), || {
+    report.mark_incomplete_unless((least..=moments.len() - least).contains(&by_next), || {
         "the kills were nearly all before, or nearly all after, the scheduled publish".to_owned()
     });
     Ok(())

@@ -110,7 +110,15 @@ pub(crate) async fn server_supports_secrets(spec: &NodeSpec) -> anyhow::Result<b
         Outcome::Done(Reply { status: 404, .. }) => return Ok(false),
         other => anyhow::bail!("node {}: GET /metrics: {other:?}", spec.id),
     };
-    Ok(page.contains(UNRESOLVABLE_CONFIGS_METRIC))
+    // A server with the route must have the metric, so that renaming either does not turn the workload off.
+    let listed = Session::anonymous(spec).call("GET", SECRETS_PATH, &[]).await;
+    let has_route = !matches!(listed, Outcome::Done(Reply { status: 404, .. }));
+    anyhow::ensure!(
+        has_route == page.contains(UNRESOLVABLE_CONFIGS_METRIC),
+        "node {} has only one of the secrets API and the metric {UNRESOLVABLE_CONFIGS_METRIC}: {listed:?}",
+        spec.id
+    );
+    Ok(has_route)
 }
 
 /// Creates [`APPLICATION_USER`], and logs it in to each node. The administrator also gets its role, so that SDK clients

@@ -40,7 +40,7 @@ pub async fn run(
         let volume = match SmallVolume::mount(directory.join("volume"), size << 20) {
             Ok(volume) => volume,
             Err(error) => {
-                report.mark_inconclusive(format!("failed to mount a tmpfs (requires root): {error:#}"));
+                report.mark_incomplete(format!("failed to mount a tmpfs (requires root): {error:#}"));
                 return Ok(report);
             }
         };

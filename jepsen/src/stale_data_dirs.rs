@@ -55,7 +55,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
         let watch = WriteLatencyMonitor::start(&ledger, &survivor);
         cluster.nodes[place].start()?;
         let reported = wait_for_log(&mut cluster.nodes[place], "has left cluster").await;
-        report.mark_inconclusive_unless(reported, || {
+        report.mark_incomplete_unless(reported, || {
             format!(
                 "old node {} was not notified that it no longer belongs to the cluster",
                 place + 1
@@ -69,7 +69,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
     let watch = WriteLatencyMonitor::start(&ledger, &survivor);
     stranger.start()?;
     let reported = wait_for_log(&mut stranger, "belongs to cluster").await;
-    report.mark_inconclusive_unless(reported, || {
+    report.mark_incomplete_unless(reported, || {
         "the node from another cluster was not notified of the cluster mismatch".to_owned()
     });
     watch
@@ -91,7 +91,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
         report.add_violation(format!("at the end: {error:#}"));
     }
     let writes = ledger.count_with_outcome(WriteOutcome::Done);
-    report.mark_inconclusive_unless(writes > 100, || format!("only {writes} writes were acknowledged"));
+    report.mark_incomplete_unless(writes > 100, || format!("only {writes} writes were acknowledged"));
     ledger.verify_on_nodes(&cluster.addresses(), &mut report).await;
     Ok(report)
 }
@@ -163,7 +163,7 @@ async fn restore_old_copy(
     cluster.nodes[2].start()?;
     cluster.nodes[1].start()?;
     let reported = wait_for_log(&mut cluster.nodes[2], "is an outdated copy").await;
-    report.mark_inconclusive_unless(reported, || {
+    report.mark_incomplete_unless(reported, || {
         "node 3 did not detect that its data directory is an outdated copy".to_owned()
     });
     cluster.nodes[0].start()?;
@@ -192,7 +192,7 @@ async fn run_duplicate_node(
     let watch = WriteLatencyMonitor::start(ledger, &cluster.addresses());
     copy.start()?;
     let reported = wait_for_log(&mut copy, "another process is running as node 3").await;
-    report.mark_inconclusive_unless(reported, || {
+    report.mark_incomplete_unless(reported, || {
         "the copy of node 3's data directory was not rejected".to_owned()
     });
     watch

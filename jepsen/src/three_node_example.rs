@@ -49,7 +49,7 @@ pub async fn run(server: &std::path::Path, scratch: &ScratchDir, own_ports: bool
         }
     }
     report.add_measurement("correct reads, out of 9", responses);
-    report.mark_inconclusive_unless(responses > 0, || {
+    report.mark_incomplete_unless(responses > 0, || {
         "no read returned the correct content".to_owned()
     });
     Ok(report)

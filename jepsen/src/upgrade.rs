@@ -104,7 +104,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &UpgradePlan) -> any
         report.add_violation(format!("at the end: {error:#}"));
     }
     report.add_measurement("time to replace a node's binary", &replacements);
-    report.mark_inconclusive_unless(
+    report.mark_incomplete_unless(
         ledger.count_with_outcome(WriteOutcome::Done) >= replacements.count(),
         || "fewer than one write per node replacement was acknowledged".to_owned(),
     );
@@ -204,7 +204,7 @@ impl RetryingClients {
     async fn stop(self, report: &mut Report) {
         self.stop.store(true, Ordering::Relaxed);
         if let Err(error) = self.publisher.await {
-            report.mark_inconclusive(format!("the writing client failed: {error}"));
+            report.mark_incomplete(format!("the writing client failed: {error}"));
         }
         let last = {
             let changes = self.changes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -236,8 +236,8 @@ impl RetryingClients {
             "time from a config change until listeners are notified",
             &notes.notification_delays,
         );
-        report.mark_inconclusive_unless(last > 0, || "no config change was acknowledged".to_owned());
-        report.mark_inconclusive_unless(notes.notification_delays.count() > 0, || {
+        report.mark_incomplete_unless(last > 0, || "no config change was acknowledged".to_owned());
+        report.mark_incomplete_unless(notes.notification_delays.count() > 0, || {
             "no listener was notified of a change".to_owned()
         });
     }

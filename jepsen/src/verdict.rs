@@ -14,8 +14,10 @@ pub enum Verdict {
     Passed,
     /// A guarantee was violated.
     Violated,
-    /// The run is inconclusive: a requested fault did not occur, or too few requests succeeded. Counts as a failure.
+    /// The run is inconclusive: requests succeeded, but too few. A slow machine can cause this.
     Void,
+    /// A check did not run: a tool is missing, a requested fault did not occur, or no request succeeded.
+    Incomplete,
 }
 
 impl fmt::Display for Verdict {
@@ -24,6 +26,7 @@ impl fmt::Display for Verdict {
             Self::Passed => "PASSED",
             Self::Violated => "VIOLATED",
             Self::Void => "VOID",
+            Self::Incomplete => "INCOMPLETE",
         })
     }
 }
@@ -35,6 +38,7 @@ pub struct Report {
     figures: Vec<(String, String)>,
     violations: Vec<String>,
     voids: Vec<String>,
+    gaps: Vec<String>,
 }
 
 /// Maximum number of violations that are printed; additional ones are only counted.
@@ -49,6 +53,7 @@ impl Report {
             figures: Vec::new(),
             violations: Vec::new(),
             voids: Vec::new(),
+            gaps: Vec::new(),
         }
     }
 
@@ -71,15 +76,27 @@ impl Report {
         self.violations.push(what.into());
     }
 
-    /// Marks the run as inconclusive, with the reason.
-    pub fn mark_inconclusive(&mut self, reason: impl Into<String>) {
-        self.voids.push(reason.into());
+    /// Marks the run as incomplete, with the reason.
+    pub fn mark_incomplete(&mut self, reason: impl Into<String>) {
+        self.gaps.push(reason.into());
     }
 
-    /// Marks the run as inconclusive if the condition is false.
-    pub fn mark_inconclusive_unless(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
+    /// Marks the run as incomplete if the condition is false.
+    pub fn mark_incomplete_unless(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
         if !holds {
-            self.mark_inconclusive(otherwise());
+            self.mark_incomplete(otherwise());
+        }
+    }
+
+    /// Marks the run as inconclusive if fewer operations than `wanted` succeeded, and as incomplete if none did.
+    pub fn require_throughput(&mut self, what: &str, count: usize, wanted: usize) {
+        let findings = if count == 0 {
+            &mut self.gaps
+        } else {
+            &mut self.voids
+        };
+        if count < wanted {
+            findings.push(format!("{what}: {count}, expected at least {wanted}"));
         }
     }
 
@@ -94,6 +111,8 @@ impl Report {
     pub fn verdict(&self) -> Verdict {
         if !self.violations.is_empty() {
             Verdict::Violated
+        } else if !self.gaps.is_empty() {
+            Verdict::Incomplete
         } else if !self.voids.is_empty() {
             Verdict::Void
         } else {
@@ -101,13 +120,14 @@ impl Report {
         }
     }
 
-    /// Exit code: 0 passed, 1 violated, 2 void (inconclusive).
+    /// Exit code: 0 passed, 1 violated, 2 void (inconclusive), 3 incomplete.
     #[must_use]
     pub fn exit_code(&self) -> u8 {
         match self.verdict() {
             Verdict::Passed => 0,
             Verdict::Violated => 1,
             Verdict::Void => 2,
+            Verdict::Incomplete => 3,
         }
     }
 
@@ -126,6 +146,9 @@ impl Report {
                 "  VIOLATION: {} more",
                 self.violations.len() - PRINTED_VIOLATIONS_MAX
             )?;
+        }
+        for gap in &self.gaps {
+            writeln!(out, "  INCOMPLETE: {gap}")?;
         }
         for void in &self.voids {
             writeln!(out, "  VOID: {void}")?;
@@ -194,10 +217,14 @@ mod tests {
     fn inconclusive_run_fails_and_violation_takes_precedence() {
         let mut report = Report::new("test");
         assert_eq!((report.verdict(), report.exit_code()), (Verdict::Passed, 0));
-        report.mark_inconclusive_unless(true, || "not said".into());
+        report.mark_incomplete_unless(true, || "not said".into());
         assert_eq!(report.verdict(), Verdict::Passed);
-        report.mark_inconclusive_unless(false, || "no leader was killed".into());
+        report.require_throughput("writes", 1, 2);
         assert_eq!((report.verdict(), report.exit_code()), (Verdict::Void, 2));
+        let mut without_fault = report.clone();
+        without_fault.mark_incomplete_unless(false, || "no leader was killed".into());
+        report.require_throughput("reads", 0, 2);
+        assert_eq!((without_fault.exit_code(), report.exit_code()), (3, 3));
         report.add_violation("lost");
         assert_eq!((report.verdict(), report.exit_code()), (Verdict::Violated, 1));
     }

@@ -98,7 +98,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &YearSimulationPlan)
     }
     if report.violations().is_empty() {
         let ahead = year.days_ahead_of_real_time().await?;
-        report.mark_inconclusive_unless(ahead == u64::from(plan.days), || {
+        report.mark_incomplete_unless(ahead == u64::from(plan.days), || {
             format!(
                 "the clock of the server is {ahead} days ahead instead of {}",
                 plan.days

@@ -13,9 +13,10 @@ use serde::Serialize;
 use crate::cpu_quota::CpuQuota;
 use crate::delay_proxy::DelayProxy;
 use crate::metrics::{metric_sum, metrics_text};
+use crate::node::NodeSpec;
 use crate::peers::wait_until_serving;
-use crate::ports::{self, GRPC_OFFSET};
-use crate::process::{Child, Program};
+use crate::ports;
+use crate::process::Child;
 use crate::procfs;
 use crate::run::{LoadPlan, VerificationLevel, Workload, run};
 
@@ -132,37 +133,15 @@ impl Servers {
         let mut founder = None;
         for (number, http) in ports::free_port_pairs(nodes)?.into_iter().enumerate() {
             let directory = dir.join(format!("{nodes}-{}", number + 1));
-            std::fs::create_dir_all(&directory)?;
-            let grpc = http + GRPC_OFFSET;
-            let mut test_server = grpc;
+            let mut spec = NodeSpec::standalone(path.clone(), number as u64 + 1, http, directory)?.quiet();
             if !plan.delay.is_zero() && nodes > 1 {
-                let relay = DelayProxy::open(SocketAddr::from(([127, 0, 0, 1], grpc)), plan.delay).await?;
-                test_server = relay.port;
+                let relay = DelayProxy::open(SocketAddr::new(spec.host, spec.grpc), plan.delay).await?;
+                spec.advertised = format!("127.0.0.1:{}", relay.port);
                 servers._relays.push(relay);
             }
-            let test_server = format!("127.0.0.1:{test_server}");
-            let mut environment = vec![
-                ("RNACOS_HTTP_PORT", http.to_string()),
-                ("RNACOS_GRPC_PORT", grpc.to_string()),
-                ("RNACOS_HTTP_CONSOLE_PORT", "0".to_owned()),
-                ("RNACOS_SDK_HOST", "127.0.0.1".to_owned()),
-                ("RNACOS_DATA_DIR", "db".to_owned()),
-                ("RNACOS_RAFT_NODE_ID", (number + 1).to_string()),
-                ("RNACOS_RAFT_NODE_ADDR", test_server.clone()),
-                ("RUST_LOG", "warn".to_owned()),
-            ];
-            environment.extend(founder.clone().map(|founder| ("RNACOS_RAFT_JOIN_ADDR", founder)));
-            founder.get_or_insert(test_server);
-            let program = Program {
-                path: path.clone(),
-                arguments: Vec::new(),
-                environment: environment
-                    .into_iter()
-                    .map(|(name, value)| (name.to_owned(), value))
-                    .collect(),
-                output: directory.join("output.log"),
-                directory,
-            };
+            spec.join.clone_from(&founder);
+            founder.get_or_insert_with(|| spec.advertised.clone());
+            let program = spec.program();
             let share = plan.cpu_quota.map(CpuQuota::new).transpose()?;
             let program = match &share {
                 Some(share) => share.wrap_program(program),

@@ -51,6 +51,7 @@ pub mod logins;
 pub mod mcp_polling;
 pub mod metrics;
 pub mod naming;
+pub mod node;
 pub mod peers;
 pub mod ports;
 pub mod process;

@@ -14,6 +14,7 @@ use loadtest::fanout::{FanoutPlan, config as fanout};
 use loadtest::footprint::{self, Footprint};
 use loadtest::idle_connections::{IdlePlan, hold_idle_connections};
 use loadtest::mcp_polling::{McpPollingPlan, measure_mcp_polling};
+use loadtest::node::NodeSpec;
 use loadtest::peers::wait_until_serving;
 use loadtest::ports;
 use loadtest::process::{Child, Program, ScratchDir, describe_exit_status};
@@ -561,27 +562,9 @@ fn single_node_program(server: &Path, port: u16, scratch: &ScratchDir) -> anyhow
             server.display()
         )
     })?;
-    let environment = [
-        ("RNACOS_HTTP_PORT", port.to_string()),
-        ("RNACOS_HTTP_CONSOLE_PORT", "0".to_owned()),
-        ("RNACOS_GRPC_PORT", (port + ports::GRPC_OFFSET).to_string()),
-        ("RNACOS_SDK_HOST", "127.0.0.1".to_owned()),
-        (
-            "RNACOS_CONFIG_DB_DIR",
-            scratch.path().join("db").to_string_lossy().into_owned(),
-        ),
-        ("RUST_LOG", "warn".to_owned()),
-    ];
-    Ok(Program {
-        path,
-        arguments: Vec::new(),
-        environment: environment
-            .into_iter()
-            .map(|(name, value)| (name.to_owned(), value))
-            .collect(),
-        directory: scratch.path().to_path_buf(),
-        output: scratch.path().join("output.log"),
-    })
+    Ok(NodeSpec::standalone(path, 1, port, scratch.path().to_owned())?
+        .quiet()
+        .program())
 }
 
 async fn run_compare(arguments: CompareArguments) -> anyhow::Result<()> {

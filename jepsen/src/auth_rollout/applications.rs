@@ -168,7 +168,7 @@ impl Applications {
         self.shared.stop.store(true, Ordering::Relaxed);
         for task in self.tasks {
             if let Err(error) = task.await {
-                report.mark_inconclusive(format!("an application failed: {error}"));
+                report.mark_incomplete(format!("an application failed: {error}"));
             }
         }
         let take = |wrong: &Mutex<Vec<String>>| {
@@ -183,7 +183,7 @@ impl Applications {
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         report.add_measurement("request latency, including retries", &*responses);
-        report.mark_inconclusive_unless(responses.count() > 100, || {
+        report.mark_incomplete_unless(responses.count() > 100, || {
             "too few requests received a response".to_owned()
         });
     }

@@ -48,21 +48,18 @@ impl ActivityCounts {
             notifications,
         } = self;
         let seconds = usize::try_from(duration.as_secs()).unwrap_or(usize::MAX).max(1);
-        let wanted = SUCCESSES_PER_SECOND_MIN * seconds;
-        report.mark_inconclusive_unless(successes >= wanted, || {
-            format!("only {successes} operations succeeded, fewer than {wanted}")
-        });
-        report.mark_inconclusive_unless(compared > 0, || "no CAS succeeded".to_owned());
-        report.mark_inconclusive_unless(acknowledged >= seconds, || {
-            format!("only {acknowledged} unique-key writes were acknowledged, expected at least {seconds}")
-        });
-        report.mark_inconclusive_unless(notifications >= seconds, || {
-            format!("listeners were notified of only {notifications} changes, fewer than {seconds}")
-        });
+        report.require_throughput(
+            "successful operations",
+            successes,
+            SUCCESSES_PER_SECOND_MIN * seconds,
+        );
+        report.require_throughput("successful CAS operations", compared, 1);
+        report.require_throughput("acknowledged unique-key writes", acknowledged, seconds);
+        report.require_throughput("notifications", notifications, seconds);
     }
 }
 
-/// Marks the run as inconclusive if a requested fault did not occur or had no effect.
+/// Marks the run as incomplete if a requested fault did not occur or had no effect.
 pub(super) fn check_fault_coverage(
     nemesis: &Nemesis,
     history: &History,
@@ -75,9 +72,9 @@ pub(super) fn check_fault_coverage(
         history.disk_full_rejections(),
     );
     for group in nemesis.missing_fault_groups(history) {
-        report.mark_inconclusive(format!("the requested fault {group:?} was not injected"));
+        report.mark_incomplete(format!("the requested fault {group:?} was not injected"));
     }
-    report.mark_inconclusive_unless(nemesis.fault_counts().is_empty() || leader_changes > 0, || {
+    report.mark_incomplete_unless(nemesis.fault_counts().is_empty() || leader_changes > 0, || {
         "no fault caused a leader change".to_owned()
     });
 }
@@ -92,7 +89,7 @@ pub(super) fn check_linearizability(history: &History, report: &mut Report) {
             CheckResult::Violation(what) => {
                 report.add_violation(format!("register {key} is not linearizable: {what}"))
             }
-            CheckResult::Undecided => report.mark_inconclusive(format!(
+            CheckResult::Undecided => report.mark_incomplete(format!(
                 "register {key}: too many unknown outcomes to determine linearizability"
             )),
         }

@@ -162,7 +162,7 @@ impl SecretWorkload {
             reads.sum::<usize>(),
             self.listeners.change_count()
         );
-        report.mark_inconclusive_unless(self.has_sufficient_activity(), || {
+        report.mark_incomplete_unless(self.has_sufficient_activity(), || {
             format!("too little activity with secrets: {activity}")
         });
         report.add_measurement("secrets", activity);

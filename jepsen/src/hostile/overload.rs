@@ -96,7 +96,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &OverloadPlan) -> an
     }
     let quiet = join_all(judges.iter().map(|judge| judge.run_requests(|round| round < 100))).await;
     if let Some(error) = quiet.iter().flat_map(|seen| &seen.errors).next() {
-        scene.report.mark_inconclusive(format!(
+        scene.report.mark_incomplete(format!(
             "an SDK request failed before the overload began: {error}"
         ));
     }

@@ -15,6 +15,7 @@ use jepsen::chaos::faults::FaultGroup;
 use jepsen::chaos::network::PartitionMethod;
 use jepsen::verdict::{Report, Verdict};
 use jepsen::{chaos, first_starts, kill_all, leader_kill, pause_leader, three_node_example, upgrade};
+use libtest_mimic::{Arguments, Trial};
 use loadtest::process::ScratchDir;
 use loadtest::run::{LoadPlan, VerificationLevel, Workload};
 
@@ -25,21 +26,61 @@ fn main() {
         server::serve();
         return;
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .enable_all()
-        .build()
-        .expect("runtime");
-    runtime.block_on(Box::pin(async {
-        correct_server_passes_all_scenarios().await;
-        lost_acknowledged_writes_are_detected().await;
-        upgrade_losing_writes_or_notifications_is_detected().await;
-        rejected_but_applied_writes_are_detected().await;
-        stale_resumed_leader_is_detected().await;
-        chaos_detects_read_write_cas_and_notification_bugs().await;
-        load_is_measured_and_wrong_responses_are_counted().await;
-        jepsen::verdict::log_progress("the harness passes the right mock and finds every seeded bug");
-    }));
+    let mut trials = vec![
+        trial("correct_server_passes_chaos", correct_server_passes_chaos),
+        trial(
+            "correct_server_passes_other_scenarios",
+            correct_server_passes_other_scenarios,
+        ),
+        trial(
+            "load_is_measured_and_wrong_responses_are_counted",
+            load_is_measured_and_wrong_responses_are_counted,
+        ),
+        detection("pause_leader", "late-stale", async |bug, _| {
+            run_pause_leader(bug).await
+        }),
+    ];
+    for bug in ["stale-read", "double-apply", "blind-cas", "deaf-listener"] {
+        trials.push(detection("chaos", bug, async |bug, seed| {
+            run_chaos(bug, seed, 4).await
+        }));
+    }
+    for bug in ["lost-ack", "deaf-listener"] {
+        trials.push(detection("upgrade", bug, async |bug, _| run_upgrade(bug).await));
+    }
+    for bug in ["lost-ack", "phantom"] {
+        trials.push(detection("leader_kill", bug, async |bug, _| {
+            run_leader_kill(bug).await
+        }));
+    }
+    let mut arguments = Arguments::from_args();
+    // The scenarios mostly wait.
+    arguments.test_threads.get_or_insert(4);
+    libtest_mimic::run(&arguments, trials).exit();
+}
+
+fn trial(name: &str, test: impl AsyncFnOnce() + Send + 'static) -> Trial {
+    Trial::test(name, || {
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(2)
+            .enable_all()
+            .build()?;
+        runtime.block_on(Box::pin(test()));
+        Ok(())
+    })
+}
+
+fn detection(
+    scenario: &str,
+    bug: &'static str,
+    run: impl AsyncFn(&'static str, u64) -> Report + Send + 'static,
+) -> Trial {
+    trial(
+        &format!("{scenario}_detects_{}", bug.replace('-', "_")),
+        async move || {
+            assert_bug_detected(bug, async |seed| run(bug, seed).await).await;
+        },
+    )
 }
 
 /// Returns a path to this test binary whose file name tells the mock server which bug to simulate.
@@ -114,7 +155,7 @@ async fn run_pause_leader(bug: &str) -> Report {
     .expect("carried out")
 }
 
-async fn correct_server_passes_all_scenarios() {
+async fn correct_server_passes_other_scenarios() {
     let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
     let right = mock_binary_path(&scratch, "right");
     let below = |name: &str| ScratchDir::new(Some(&scratch.path().join(name)), "run").expect("scratch");
@@ -133,11 +174,14 @@ async fn correct_server_passes_all_scenarios() {
     assert_verdict(&run_upgrade("right").await, Verdict::Passed, "upgrade");
     assert_verdict(&run_leader_kill("right").await, Verdict::Passed, "leader-kill");
     assert_verdict(&run_pause_leader("right").await, Verdict::Passed, "pause-leader");
+}
+
+async fn correct_server_passes_chaos() {
     // The run continues until each fault group has occurred and there was enough activity. A slow machine may cause
     // more unknown outcomes than the checker can decide; only then is another seed tried.
     let mut report = run_chaos("right", 7, 6).await;
     for seed in 8..=10 {
-        if report.verdict() == Verdict::Void {
+        if matches!(report.verdict(), Verdict::Void | Verdict::Incomplete) {
             report = run_chaos("right", seed, 6).await;
         }
     }
@@ -157,13 +201,6 @@ async fn assert_bug_detected(what: &str, run: impl AsyncFn(u64) -> Report) {
     panic!("{what} was not found in {DETECTION_ATTEMPTS_MAX} runs");
 }
 
-async fn lost_acknowledged_writes_are_detected() {
-    assert_bug_detected("lost acknowledgements", async |_| {
-        run_leader_kill("lost-ack").await
-    })
-    .await;
-}
-
 /// Upgrades from the correct mock to one with the given bug.
 async fn run_upgrade(bug: &str) -> Report {
     let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
@@ -178,32 +215,6 @@ async fn run_upgrade(bug: &str) -> Report {
     upgrade::run(&mock_binary_path(&scratch, bug), &scratch, &plan)
         .await
         .expect("carried out")
-}
-
-async fn upgrade_losing_writes_or_notifications_is_detected() {
-    for bug in ["lost-ack", "deaf-listener"] {
-        assert_bug_detected(bug, async |_| run_upgrade(bug).await).await;
-    }
-}
-
-async fn rejected_but_applied_writes_are_detected() {
-    assert_bug_detected("refused writes that happen", async |_| {
-        run_leader_kill("phantom").await
-    })
-    .await;
-}
-
-async fn stale_resumed_leader_is_detected() {
-    assert_bug_detected("stale reads after a pause", async |_| {
-        run_pause_leader("late-stale").await
-    })
-    .await;
-}
-
-async fn chaos_detects_read_write_cas_and_notification_bugs() {
-    for bug in ["stale-read", "double-apply", "blind-cas", "deaf-listener"] {
-        assert_bug_detected(bug, async |seed| run_chaos(bug, seed, 4).await).await;
-    }
 }
 
 async fn load_is_measured_and_wrong_responses_are_counted() {
