@@ -14,10 +14,10 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from cluster import Cluster, Node, replace, wait
+from cluster import Cluster, Node, replace
 from monitor import Monitor
 from relay import Relays
-from server import GRPC_OFFSET, HOST
+from testkit import GRPC_OFFSET, HOST, wait
 
 # As in jepsen/src/disk.rs.
 FS_IOC_SHUTDOWN = 0x8004587D
@@ -110,9 +110,9 @@ def killed(lab: Testbed) -> None:
 def paused(lab: Testbed) -> None:
     """The leader is paused."""
     leader, *_ = lab.start()
-    leader.send(signal.SIGSTOP)
+    leader.child.send_signal(signal.SIGSTOP)
     lab.expect(*node_down_alerts(lab, leader))
-    leader.send(signal.SIGCONT)
+    leader.child.send_signal(signal.SIGCONT)
     lab.expect_resolved()
 
 
@@ -360,11 +360,11 @@ def many_connections(lab: Testbed) -> None:
 def files_run_out(lab: Testbed) -> None:
     """A node is close to its open file limit."""
     ill = lab.start()[1]
-    limits = resource.prlimit(ill.pid, resource.RLIMIT_NOFILE)
-    opened = len(os.listdir(f"/proc/{ill.pid}/fd"))
-    resource.prlimit(ill.pid, resource.RLIMIT_NOFILE, (opened + 4, limits[1]))
+    limits = resource.prlimit(ill.child.pid, resource.RLIMIT_NOFILE)
+    opened = len(os.listdir(f"/proc/{ill.child.pid}/fd"))
+    resource.prlimit(ill.child.pid, resource.RLIMIT_NOFILE, (opened + 4, limits[1]))
     lab.expect(f"FilesRunOut {ill}")
-    resource.prlimit(ill.pid, resource.RLIMIT_NOFILE, limits)
+    resource.prlimit(ill.child.pid, resource.RLIMIT_NOFILE, limits)
     lab.expect_resolved()
 
 

@@ -10,8 +10,8 @@ import urllib.request
 from pathlib import Path
 from typing import Any
 
-from cluster import Node, wait
-from server import HOST, Process, free_port
+from cluster import Node
+from testkit import HOST, Process, free_port, wait
 
 RULES = Path(__file__).resolve().parents[3] / "packaging/prometheus/rules.yaml"
 SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}

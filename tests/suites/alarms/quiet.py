@@ -6,8 +6,9 @@ import threading
 import time
 from pathlib import Path
 
-from cluster import Cluster, Node, wait
+from cluster import Cluster, Node
 from monitor import Monitor
+from testkit import wait
 
 INSTANCES = 20
 # Interval at which SDKs send the heartbeat of an instance.

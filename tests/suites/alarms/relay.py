@@ -13,7 +13,7 @@ from functools import partial
 from pathlib import Path
 
 from cluster import Node
-from server import HOST
+from testkit import HOST
 
 PIECE_BYTES = 1 << 16
 
@@ -24,9 +24,9 @@ class Relays:
     def __init__(self, nodes: list[Node]) -> None:
         self.nodes = nodes
         self.cut: set[frozenset[Node]] = set()
-        self.doors = {node: (socket.create_server((HOST, 0)), node.address) for node in nodes}
+        self.doors = {node: (socket.create_server((HOST, 0)), node.peer_address) for node in nodes}
         for node, (door, _) in self.doors.items():
-            node.address = f"{HOST}:{door.getsockname()[1]}"
+            node.peer_address = f"{HOST}:{door.getsockname()[1]}"
         self.loop = asyncio.new_event_loop()
         self.ended = asyncio.Event()
         self.thread = threading.Thread(target=self.run)
@@ -84,6 +84,6 @@ class Relays:
         for node in self.nodes:
             # The process, or one of its files, may be gone.
             with contextlib.suppress(OSError, AssertionError):
-                if sockets & {os.readlink(file) for file in Path(f"/proc/{node.pid}/fd").iterdir()}:
+                if sockets & {os.readlink(file) for file in Path(f"/proc/{node.child.pid}/fd").iterdir()}:
                     return node
         return None

@@ -140,7 +140,7 @@ def logins_close_the_zone(world: World) -> None:
     for name in ("orders.nacos", "other.nacos", "default_group.nacos"):
         assert_equal(node.dig(name).result, ("REFUSED", NOTHING))
     assert "for no namespace, because client authentication is required" in node.status()
-    node.end()
+    node.kill()
     node.settings["RNACOS_DNS_NAMESPACES"] = "public"
     node.start()
     wait("the named namespace", lambda: node.dig("orders.nacos").data == ["10.0.1.1"])
@@ -152,7 +152,7 @@ def copies_of_a_followed_registry(world: World) -> None:
     other.register("orders", "10.0.1.1")
     node.register("orders", "10.0.1.2")
     login = ("--url", f"http://{node.host}:8848", "--user", "nacos", "--password", PASSWORD)
-    begun = node.command("follow", "nacos", f"http://{other.host}:8848", *login)
+    begun = node.run_remotely("follow", "nacos", f"http://{other.host}:8848", *login)
     assert begun.returncode == 0, begun
     wait("the copy", lambda: node.dig("orders.nacos").data == ["10.0.1.1", "10.0.1.2"])
     other.instance("DELETE", "orders", "10.0.1.1")

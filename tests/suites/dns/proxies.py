@@ -116,7 +116,7 @@ def case(start: Callable[[World, int], int], count: int) -> Callable[[World], st
             change("POST", ips[4])
             traffic.reach(*ips[1:])
             if count > 1:
-                nodes[0].end()
+                nodes[0].kill()
                 wait("a leader", lambda: "leader node" in node.status())
             lates.append(traffic.leave(ips[1], lambda: change("PUT", ips[1], enabled="false")))
             if count > 1:
@@ -156,7 +156,7 @@ def haproxy_checks_the_nodes(world: World) -> None:
     for _ in range(2):
         time.sleep(3)
         assert_equal({traffic.request() for _ in range(20)}, {"OK"})
-        nodes[0].end()
+        nodes[0].kill()
 
 
 def tomcat_accepts_the_name(world: World) -> None:

@@ -1,7 +1,6 @@
 """Shared fixtures: an isolated network, nodes, other programs, `dig`, and the examples of the manual."""
 
 import contextlib
-import http.client
 import json
 import os
 import re
@@ -9,11 +8,11 @@ import shutil
 import signal
 import socket
 import subprocess
-import time
-import urllib.parse
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
+
+import testkit
 
 ROOT = Path(__file__).resolve().parents[3]
 PORT = 5353
@@ -63,11 +62,7 @@ def isolate(folder: Path) -> None:
 
 
 def wait(what: str, holds: Callable[[], object], within: float = WITHIN) -> None:
-    deadline = time.monotonic() + within
-    while not holds():
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"{what}: not within {within:.0f} s")
-        time.sleep(0.1)
+    testkit.wait(what, holds, within, pause=0.1)
 
 
 def assert_equal(found: object, expected: object) -> None:
@@ -160,53 +155,30 @@ def end(child: subprocess.Popen[bytes], how: signal.Signals) -> None:
     child.wait(WITHIN)
 
 
-class Node:
+class Node(testkit.Node):
     """A node at 10.0.0.NUMBER, with the usual ports. Its data directory survives restarts."""
 
     def __init__(self, world: World, number: int, settings: dict[str, str]) -> None:
-        self.world = world
-        self.host = f"10.0.0.{number}"
-        self.token = ""
-        self.settings = {
-            "RNACOS_SDK_HOST": self.host,
-            "RNACOS_HTTP_CONSOLE_PORT": "0",
+        super().__init__(
+            Path(world.programs["rnacos"]), world.folder / f"node{number}", number, f"10.0.0.{number}", 8848
+        )
+        self.settings |= {
             "RNACOS_CLUSTER_TOKEN": TOKEN,
-            "RNACOS_DATA_DIR": f"db{number}",
             "RNACOS_DNS_HOST": self.host,
             "RNACOS_DNS_PORT": str(PORT),
         } | settings
-
-    def start(self) -> None:
-        self.child = self.world.start("rnacos", log=self.host, **self.settings)
-
-    def end(self, how: signal.Signals = signal.SIGKILL) -> None:
-        end(self.child, how)
+        world.stack.callback(self.kill)
 
     def wait_until_complete(self) -> None:
         name = f"no-such-service.{self.settings.get('RNACOS_DNS_SUFFIX', 'nacos')}"
         wait(f"{self.host} knows all services", lambda: self.dig(name).code == "NXDOMAIN")
-        wait(f"{self.host} is ready", lambda: self.request("GET", "/v2/console/health/readiness")[0] == 200)
+        self.wait_ready()
 
     def dig(self, *words: str) -> Answer:
         return dig(self.settings["RNACOS_DNS_HOST"], PORT, *words)
 
     def request(self, method: str, path: str, **fields: object) -> tuple[int, str]:
-        """Returns status and body, or status 0 and the error."""
-        connection = http.client.HTTPConnection(self.host, 8848, timeout=20)
-        try:
-            headers = {"accessToken": self.token} if self.token else {}
-            connection.request(method, f"/nacos{path}?{urllib.parse.urlencode(fields)}", headers=headers)
-            answer = connection.getresponse()
-            return answer.status, answer.read().decode()
-        except (OSError, http.client.HTTPException) as error:
-            return 0, str(error)
-        finally:
-            connection.close()
-
-    def must(self, method: str, path: str, **fields: object) -> str:
-        status, body = self.request(method, path, **fields)
-        assert status == 200, f"{method} {path}: {status} {body}"
-        return body
+        return self.exchange(method, path, fields, timeout=20)[:2]
 
     def log_in(self) -> None:
         login = {"username": "nacos", "password": PASSWORD}
@@ -219,9 +191,5 @@ class Node:
     def register(self, service: str, ip: str, port: int = 8080, **fields: object) -> None:
         self.instance("POST", service, ip, port, metadata=PATIENT, **fields)
 
-    def command(self, *words: str) -> subprocess.CompletedProcess[str]:
-        environment = {"RNACOS_CLUSTER_TOKEN": TOKEN, "HOME": str(self.world.folder)}
-        return subprocess.run([self.world.programs["rnacos"], *words], env=environment, capture_output=True, text=True)
-
     def status(self) -> str:
-        return self.command("cluster", "status", "--at", f"{self.host}:9848").stdout
+        return self.run_remotely("cluster", "status", "--at", f"{self.host}:9848").stdout

@@ -15,10 +15,11 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
+import testkit
+
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "tests/suites/sdk/driver"))
 
-import cluster  # noqa: E402
 import sdks  # noqa: E402
 
 PAGE = ROOT / "docs/getting-started.md"
@@ -29,8 +30,8 @@ def free_ports() -> dict[str, str]:
     """Replacements for the ports of the page. SDKs compute the gRPC port from the HTTP port."""
     ports: dict[str, str] = {}
     for written in (8848, 8849, 8850):
-        free = cluster.take_port()
-        ports |= {str(written): str(free), str(written + cluster.GRPC_OFFSET): str(free + cluster.GRPC_OFFSET)}
+        free = testkit.free_port()
+        ports |= {str(written): str(free), str(written + testkit.GRPC_OFFSET): str(free + testkit.GRPC_OFFSET)}
     return ports
 
 

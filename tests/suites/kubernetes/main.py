@@ -21,6 +21,7 @@ import kubernetes_validate
 import yaml
 
 import chart
+import testkit
 
 ROOT = Path(__file__).resolve().parents[3]
 MANIFEST = ROOT / "packaging/kubernetes/rnacos.yaml"
@@ -36,10 +37,7 @@ def sh(*words: str) -> None:
 
 def wait(what: str, holds: Callable[[], bool], within: float = STARTS_WITHIN) -> float:
     begun = time.monotonic()
-    while not holds():
-        if time.monotonic() - begun > within:
-            raise TimeoutError(f"{what}: not within {within:.0f} s")
-        time.sleep(0.2)
+    testkit.wait(what, holds, within)
     return time.monotonic() - begun
 
 

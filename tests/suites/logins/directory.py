@@ -6,7 +6,8 @@ import time
 from pathlib import Path
 from typing import Self
 
-from node import create_certificate, server
+import testkit
+from node import create_certificate
 
 BASE = "dc=example,dc=com"
 PEOPLE = f"ou=people,{BASE}"
@@ -14,7 +15,7 @@ GROUPS = f"ou=groups,{BASE}"
 ACCOUNT = f"cn=rnacos,ou=services,{BASE}"
 SECRET = "secret-of-the-account"
 ADMIN = f"cn=admin,{BASE}"
-URL = f"ldap://{server.HOST}"
+URL = f"ldap://{testkit.HOST}"
 USERS = 10_000
 # Users in the group `shop-developers`.
 SHOP = range(2, 1000, 7)
@@ -72,7 +73,7 @@ def group(cn: str, members: list[str]) -> str:
     return entry(f"cn={cn},{GROUPS}", "groupOfNames", cn=cn, member=members)
 
 
-class Slapd(server.Process):
+class Slapd(testkit.Process):
     """The LDAP server. It stops when the `with` block exits."""
 
     def __init__(self, folder: Path) -> None:
@@ -92,7 +93,7 @@ class Slapd(server.Process):
         ]
         subprocess.run(["/usr/sbin/slapadd", "-q", "-f", str(conf)], input="".join(entries), text=True, check=True)
         # 256: connections and requests.
-        command = ["/usr/sbin/slapd", "-d", "256", "-f", str(conf), "-h", f"{URL} ldaps://{server.HOST} ldaps://[::1]"]
+        command = ["/usr/sbin/slapd", "-d", "256", "-f", str(conf), "-h", f"{URL} ldaps://{testkit.HOST} ldaps://[::1]"]
         super().__init__(command, folder / "slapd.log", {})
         self.add_groups()
 
@@ -119,10 +120,6 @@ class Slapd(server.Process):
         """Number of binds and searches so far."""
         log = self.log.read_text(errors="replace")
         return log.count('" method=') + log.count(" SRCH base=")
-
-    def stop(self) -> None:
-        self.child.terminate()
-        self.child.wait(20)
 
     def __enter__(self) -> Self:
         return self

@@ -13,7 +13,8 @@ import urllib.parse
 from pathlib import Path
 from typing import Any
 
-from node import Node, create_certificate, documented_settings, server, until_listening
+import testkit
+from node import Node, create_certificate, documented_settings, until_listening
 
 VERSION = "26.4.7"
 PROVIDER = "https://login.example.com"
@@ -29,7 +30,7 @@ def download(built: Path) -> None:
         subprocess.run(["tar", "xzf", f"keycloak-quarkus-dist-{VERSION}.tar.gz"], cwd=built, check=True)
 
 
-def start(built: Path, folder: Path) -> server.Process:
+def start(built: Path, folder: Path) -> testkit.Process:
     home = built / f"keycloak-{VERSION}"
     if (home / "data").exists():
         shutil.rmtree(home / "data")
@@ -41,7 +42,7 @@ def start(built: Path, folder: Path) -> server.Process:
         # For so short a run, the optimizing compiler takes more time than it saves.
         "JAVA_OPTS_APPEND": "-XX:TieredStopAtLevel=1",
     }
-    return server.Process(command, folder / "keycloak.log", os.environ | settings)
+    return testkit.Process(command, folder / "keycloak.log", os.environ | settings)
 
 
 def realm(redirect_url: str) -> dict[str, Any]:
@@ -83,7 +84,7 @@ class Web:
         """Returns status, headers and body. With `port`, it acts as the load balancer in front of that node."""
         at = urllib.parse.urlsplit(url)
         if port:
-            connection = http.client.HTTPConnection(server.HOST, port, timeout=60)
+            connection = http.client.HTTPConnection(testkit.HOST, port, timeout=60)
             headers = headers | {"Host": at.netloc, "X-Forwarded-Proto": at.scheme}
         else:
             connection = http.client.HTTPSConnection(at.netloc, timeout=120, context=self.tls)
@@ -146,11 +147,11 @@ def check_client_tokens(web: Web, node: Node) -> None:
 
 
 def through_proxy(web: Web, binary: Path, folder: Path, manual: dict[str, str]) -> None:
-    port, conf = server.free_port(), folder / "tinyproxy.conf"
-    conf.write_text(f"Listen {server.HOST}\nPort {port}\nBasicAuth rnacos proxy-secret\nLogLevel Connect\n")
-    proxied = manual | {"RNACOS_HTTP_PROXY": f"http://rnacos:proxy%2Dsecret@{server.HOST}:{port}"}
+    port, conf = testkit.free_port(), folder / "tinyproxy.conf"
+    conf.write_text(f"Listen {testkit.HOST}\nPort {port}\nBasicAuth rnacos proxy-secret\nLogLevel Connect\n")
+    proxied = manual | {"RNACOS_HTTP_PROXY": f"http://rnacos:proxy%2Dsecret@{testkit.HOST}:{port}"}
     strict = proxied | {"RNACOS_NO_PROXY": "corp.example.com"}
-    with server.Process(["/usr/bin/tinyproxy", "-d", "-c", str(conf)], folder / "proxy.log", {}) as proxy:
+    with testkit.Process(["/usr/bin/tinyproxy", "-d", "-c", str(conf)], folder / "proxy.log", {}) as proxy:
         until_listening(proxy, port)
         with Node(binary, folder, strict) as node:
             assert web.roles_after_login(node, "ann") == ["ROLE_ADMIN"]

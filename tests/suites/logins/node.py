@@ -2,21 +2,18 @@
 
 import asyncio
 import json
-import os
 import re
 import socket
 import subprocess
-import sys
 import tempfile
 import time
 import urllib.parse
 from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(ROOT / "tests/suites/tools"))
+import testkit
 
-import server as server  # noqa: E402
+ROOT = Path(__file__).resolve().parents[3]
 
 
 def documented_settings(heading: str, folder: Path, secret: str) -> dict[str, str]:
@@ -41,39 +38,32 @@ def create_certificate(folder: Path, names: str, is_self_signed: bool = False) -
     return folder / ("tls.pem" if is_self_signed else "ca.pem")
 
 
-def until_listening(process: server.Process, port: int) -> None:
+def until_listening(process: testkit.Process, port: int) -> None:
     deadline = time.monotonic() + 600
     while True:
         process.must_run()
         with socket.socket() as probe:
-            if probe.connect_ex((server.HOST, port)) == 0:
+            if probe.connect_ex((testkit.HOST, port)) == 0:
                 return
         if time.monotonic() > deadline:
             raise RuntimeError(f"nothing listens at port {port}: {process.log.read_text(errors='replace')[-2000:]}")
         time.sleep(0.2)
 
 
-class Node(server.Process):
+class Node(testkit.Node):
     """A node in a new directory below `parent`."""
 
     def __init__(self, binary: Path, parent: Path, settings: dict[str, str]) -> None:
-        folder = Path(tempfile.mkdtemp(dir=parent))
-        self.port = server.free_port()
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith("RNACOS_")}
-        own = {
-            "RNACOS_HTTP_PORT": str(self.port),
-            "RNACOS_GRPC_PORT": str(self.port + server.GRPC_OFFSET),
-            "RNACOS_HTTP_CONSOLE_PORT": "0",
-            "RNACOS_SDK_HOST": server.HOST,
-            "RNACOS_DATA_DIR": str(folder / "db"),
+        super().__init__(binary, Path(tempfile.mkdtemp(dir=parent)))
+        self.settings |= {
             "RNACOS_ENABLE_OPEN_API_AUTH": "true",
-            "RNACOS_INIT_ADMIN_PASSWORD": server.PASSWORD,
-        }
-        super().__init__([str(binary)], folder / "server.log", inherited | own | settings)
+            "RNACOS_INIT_ADMIN_PASSWORD": testkit.PASSWORD,
+        } | settings
+        self.start()
 
     async def request(self, method: str, target: str, form: dict[str, str] | None = None) -> tuple[int, str]:
         """Sends a request over its own connection, and returns status and body."""
-        reader, writer = await asyncio.open_connection(server.HOST, self.port)
+        reader, writer = await asyncio.open_connection(testkit.HOST, self.port)
         body = urllib.parse.urlencode(form or {})
         head = f"{method} {target} HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: {len(body)}\r\n"
         writer.write(f"{head}Content-Type: application/x-www-form-urlencoded\r\n\r\n{body}".encode())
@@ -91,7 +81,7 @@ class Node(server.Process):
         while True:
             self.must_run()
             try:
-                status, token = await self.login("nacos", server.PASSWORD)
+                status, token = await self.login("nacos", testkit.PASSWORD)
                 if status == 200:
                     return token
             except OSError:
@@ -122,5 +112,5 @@ class Node(server.Process):
             time.sleep(0.1)
 
     def hides(self, *secrets: str) -> None:
-        found = re.search("|".join(map(re.escape, (server.PASSWORD, *secrets))), self.log.read_text(errors="replace"))
+        found = re.search("|".join(map(re.escape, (testkit.PASSWORD, *secrets))), self.log.read_text(errors="replace"))
         assert found is None, f"{self.log}: {found}"

@@ -6,7 +6,8 @@ import subprocess
 from pathlib import Path
 
 import directory
-from node import Node, documented_settings, server
+import testkit
+from node import Node, documented_settings
 
 FLEET = 500
 ROUNDS = 10
@@ -48,7 +49,7 @@ async def check_mass_logins(node: Node, slapd: directory.Slapd, loadtest: Path) 
     for what, form in forms:
         status, told = await node.request("POST", f"/nacos/v1/auth/{what}?accessToken={admin}", form)
         assert status == 200, f"{what} {form}: {status} {told}"
-    command = [str(loadtest), "fleet", "--address", f"{server.HOST}:{node.port}", "--password", server.PASSWORD]
+    command = [str(loadtest), "fleet", "--address", f"{testkit.HOST}:{node.port}", "--password", testkit.PASSWORD]
     command += ["--clients", str(FLEET), "--json"]
     for kind, users in (("directory", there), ("local", here)):
         file = slapd.folder / f"{kind}.accounts"

@@ -9,7 +9,8 @@ import subprocess
 import threading
 from pathlib import Path
 
-from node import Node, create_certificate, documented_settings, server, until_listening
+import testkit
+from node import Node, create_certificate, documented_settings, until_listening
 
 DOMAIN = "DC=corp,DC=example,DC=com"
 GROUPS = f"OU=Groups,{DOMAIN}"
@@ -54,10 +55,10 @@ def entries() -> str:
     )
 
 
-def controller(folder: Path) -> server.Process:
+def controller(folder: Path) -> testkit.Process:
     """Provisions a domain, and starts a controller that serves only LDAP."""
     options = {
-        "interfaces": server.HOST,
+        "interfaces": testkit.HOST,
         "bind interfaces only": "yes",
         "server services": "ldap",
         # Keeps the access lists in a file, so that any file system will do.
@@ -78,7 +79,7 @@ def controller(folder: Path) -> server.Process:
     assert made.returncode == 0, made.stderr
     # With --interactive, Samba would exit when stdin closes.
     command = ["/usr/sbin/samba", "--foreground", "--no-process-group", "--model=single", "--debug-stdout"]
-    return server.Process([*command, f"--configfile={folder}/dc/etc/smb.conf", *flags], folder / "out.log", {})
+    return testkit.Process([*command, f"--configfile={folder}/dc/etc/smb.conf", *flags], folder / "out.log", {})
 
 
 def hang(listener: socket.socket, folder: Path) -> None:
@@ -101,10 +102,10 @@ async def check_user_logins(node: Node, roles: dict[str, list[str]]) -> None:
 
 
 def run(binary: Path, folder: Path) -> None:
-    authority = create_certificate(folder, f"DNS:dc1.corp.example.com,DNS:dc2.corp.example.com,IP:{server.HOST}")
+    authority = create_certificate(folder, f"DNS:dc1.corp.example.com,DNS:dc2.corp.example.com,IP:{testkit.HOST}")
     with controller(folder) as samba, socket.create_server(("dc1.corp.example.com", 636)) as first:
         until_listening(samba, 636)
-        add = ["ldapadd", "-x", "-H", f"ldaps://{server.HOST}", "-D", "Administrator@corp.example.com", "-w", SECRET]
+        add = ["ldapadd", "-x", "-H", f"ldaps://{testkit.HOST}", "-D", "Administrator@corp.example.com", "-w", SECRET]
         environment = os.environ | {"LDAPTLS_CACERT": str(authority)}
         subprocess.run(add, input=entries(), text=True, env=environment, stdout=subprocess.DEVNULL, check=True)
         threading.Thread(target=hang, args=(first, folder), daemon=True).start()

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import server
+import testkit
 
 
 @dataclass
@@ -21,7 +21,7 @@ class CommandResult:
     memory_mib: int
 
 
-def run(binary: Path, node: server.Server, *arguments: str, fails: bool = False) -> CommandResult:
+def run(binary: Path, node: testkit.Server, *arguments: str, fails: bool = False) -> CommandResult:
     """Runs a command of rnacos with a node, and returns its JSON."""
     environment = {name: value for name, value in os.environ.items() if not name.startswith("RNACOS_")}
     command = [str(binary), *arguments, "--json", "--url", f"http://127.0.0.1:{node.port}"]
@@ -39,7 +39,7 @@ def run(binary: Path, node: server.Server, *arguments: str, fails: bool = False)
     return CommandResult(json.loads(text), seconds, used.ru_maxrss >> 10)
 
 
-def peak_mib(process: server.Process) -> int:
+def peak_mib(process: testkit.Process) -> int:
     """Peak memory usage of a running process."""
     lines = Path(f"/proc/{process.child.pid}/status").read_text().splitlines()
     return next(int(line.split()[1]) >> 10 for line in lines if line.startswith("VmHWM"))

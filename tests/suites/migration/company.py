@@ -2,7 +2,7 @@
 
 from contextlib import ExitStack
 
-import server
+import testkit
 from registry import GROUP, PUBLIC, Registry, tenant, wait
 
 PROD = "shop-prod"
@@ -98,7 +98,7 @@ def add_user(nacos: Registry, user: str, password: str) -> None:
 
 
 def services(nacos: Registry, stack: ExitStack) -> None:
-    ports = [stack.enter_context(server.Web(HealthCheckHandler)).server_port for _ in range(3)]
+    ports = [stack.enter_context(testkit.Web(HealthCheckHandler)).server_port for _ in range(3)]
     register(nacos, stack, PROD, "database", ports[0], weight=2.5, metadata={"role": "主"})
     register(nacos, stack, PROD, "database", ports[1], clusterName="BJ")
     register(nacos, stack, PROD, "database", ports[2], clusterName="BJ")
@@ -133,14 +133,14 @@ def start_order(nacos: Registry, stack: ExitStack, port: int) -> None:
 
 
 def register(nacos: Registry, stack: ExitStack, namespace: str, service: str, port: int, **more: object) -> None:
-    key = {"namespaceId": namespace, "serviceName": service, "ip": server.HOST, "port": port, "ephemeral": False}
+    key = {"namespaceId": namespace, "serviceName": service, "ip": testkit.HOST, "port": port, "ephemeral": False}
     fields = {"groupName": GROUP, "clusterName": "DEFAULT"} | key | more
     # A cluster that has just started is slow to store its first instance.
     wait(f"the registration for {service}", lambda: nacos.request("POST", "/v1/ns/instance", None, **fields), pause=1)
     stack.callback(nacos.request, "DELETE", "/v1/ns/instance", None, **fields)
 
 
-class HealthCheckHandler(server.Handler):
+class HealthCheckHandler(testkit.Handler):
     """Answers the health checks of Nacos."""
 
     def do_GET(self) -> None:

@@ -7,7 +7,7 @@ from typing import Any
 
 import company
 import inventory
-import server
+import testkit
 from findings import Findings
 from inventory import Inventory, Key
 from nodes import ADMIN, Cluster
@@ -79,7 +79,7 @@ def export(
         company.add_user(empty, user, password)
     with ExitStack() as stack:
         # Nacos removes a service with its settings when it has had no instance for a minute.
-        company.start_order(empty, stack, server.free_port())
+        company.start_order(empty, stack, testkit.free_port())
         second = here.rnacos("export", "nacos", empty.url, "--json", remote=empty)
         check_rights("export", nacos, empty, findings)
         target = inventory.read(empty)

@@ -6,7 +6,7 @@ import subprocess
 import time
 from pathlib import Path
 
-import server
+import testkit
 
 HERE = Path(__file__).resolve().parent
 MYSQL = HERE.parents[2] / "target/migration/mysql/bin"
@@ -18,13 +18,13 @@ def program(name: str) -> str | None:
     return shutil.which(name) or shutil.which(name, path="/usr/sbin")
 
 
-class Database(server.Process):
+class Database(testkit.Process):
     """A running database. It stops when the `with` block exits."""
 
     def __init__(
-        self, kind: str, folder: Path, host: str = server.HOST, port: int = 0, password: str = PASSWORD
+        self, kind: str, folder: Path, host: str = testkit.HOST, port: int = 0, password: str = PASSWORD
     ) -> None:
-        self.host, self.port, self.password = host, port or server.free_port(), password
+        self.host, self.port, self.password = host, port or testkit.free_port(), password
         self.socket = folder / "socket"
         data = f"--datadir={folder}/data"
         if kind == "mysql":

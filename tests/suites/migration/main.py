@@ -8,20 +8,19 @@ import tempfile
 from pathlib import Path
 from urllib.parse import quote
 
-ROOT = Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(ROOT / "tests/suites/tools"))
+import database
+import move
+import peer
+import testkit
+from commands import must, peak_mib, run
+from faults import running
 
-import database  # noqa: E402
-import move  # noqa: E402
-import peer  # noqa: E402
-import server  # noqa: E402
-from commands import must, peak_mib, run  # noqa: E402
-from faults import running  # noqa: E402
+ROOT = Path(__file__).resolve().parents[3]
 
 
 def imports_all(binary: Path, kind: str, count: int, folder: Path) -> str:
     """Imports a database with `count` configs, and compares all MD5s."""
-    with database.Database(kind, folder) as source, server.Server(binary, folder, login=False) as node:
+    with database.Database(kind, folder) as source, testkit.Server(binary, folder, login=False) as node:
         source.wait_ready()
         source.fill(count)
         node.wait_ready()

@@ -10,23 +10,21 @@ import re
 import subprocess
 import sys
 import tempfile
-import time
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(ROOT / "tests/suites/tools"))
+import database
+import peer
+import testkit
+from commands import must
 
-import database  # noqa: E402
-import peer  # noqa: E402
-import server  # noqa: E402
-from commands import must  # noqa: E402
+ROOT = Path(__file__).resolve().parents[3]
 
 OTHER = "10.0.0.1"
 HERE = "127.0.0.1"
 PORT = 8848
-LOGIN = f"export RNACOS_REMOTE_USER=nacos RNACOS_REMOTE_PASSWORD='{server.PASSWORD}'\n"
+LOGIN = f"export RNACOS_REMOTE_USER=nacos RNACOS_REMOTE_PASSWORD='{testkit.PASSWORD}'\n"
 CONFIGS = 200
 
 
@@ -38,19 +36,13 @@ class Programs:
     r_nacos: Path
 
 
-class Node(server.Process):
+class Node(testkit.Node):
     """A node of rnacos on the given address."""
 
     def __init__(self, binary: Path, folder: Path, host: str, more: dict[str, str]) -> None:
-        folder.mkdir()
-        self.settings = {
-            "RNACOS_SDK_HOST": host,
-            "RNACOS_HTTP_CONSOLE_PORT": "0",
-            "RNACOS_DATA_DIR": str(folder / "db"),
-        } | more
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith("RNACOS_")}
-        self.environment = inherited | self.settings | {"PATH": f"{binary.parent}:{os.environ['PATH']}"}
-        super().__init__([str(binary)], folder / "server.log", self.environment)
+        super().__init__(binary, folder, host=host, port=int(more.get("RNACOS_HTTP_PORT", PORT)))
+        self.settings |= more | {"PATH": f"{binary.parent}:{os.environ['PATH']}"}
+        self.start()
 
     def shell(self, script: str, folder: Path) -> str:
         """Runs commands on the machine of this node. All of them must succeed."""
@@ -60,16 +52,6 @@ class Node(server.Process):
         )
         must(done.returncode == 0, f"{script}\n{done.returncode}\n{done.stdout[-2000:]}\n{done.stderr[-2000:]}")
         return done.stdout
-
-    def wait_ready(self) -> None:
-        deadline = time.monotonic() + 60
-        while True:
-            self.must_run()
-            command = ["rnacos", "health"]
-            if subprocess.run(command, env=self.environment, capture_output=True).returncode == 0:
-                return
-            must(time.monotonic() < deadline, f"not ready: {self.log.read_text()[-2000:]}")
-            time.sleep(0.2)
 
 
 def nodes(stack: ExitStack, binary: Path, folder: Path, count: int) -> Node:
@@ -91,7 +73,7 @@ def nodes(stack: ExitStack, binary: Path, folder: Path, count: int) -> Node:
     return all_nodes[0]
 
 
-def blocks(page: str, secret: str = server.PASSWORD) -> list[str]:
+def blocks(page: str, secret: str = testkit.PASSWORD) -> list[str]:
     """The commands of a guide, with the secret of the test where the page has three dots."""
     text = (ROOT / f"docs/guides/{page}.md").read_text()
     found = re.findall(r"^( *)```shell\n(.*?)^ *```", text, re.DOTALL | re.MULTILINE)
@@ -103,7 +85,7 @@ def blocks(page: str, secret: str = server.PASSWORD) -> list[str]:
 
 def nacos(stack: ExitStack, binary: Path, folder: Path) -> Node:
     """A server with the API of Nacos and a login, at the address of the page."""
-    settings = {"RNACOS_ENABLE_OPEN_API_AUTH": "true", "RNACOS_INIT_ADMIN_PASSWORD": server.PASSWORD}
+    settings = {"RNACOS_ENABLE_OPEN_API_AUTH": "true", "RNACOS_INIT_ADMIN_PASSWORD": testkit.PASSWORD}
     node = stack.enter_context(Node(binary, folder / "nacos", OTHER, settings))
     node.wait_ready()
     return node
@@ -112,7 +94,7 @@ def nacos(stack: ExitStack, binary: Path, folder: Path) -> Node:
 def from_nacos(programs: Programs, folder: Path, count: int) -> int:
     with ExitStack() as stack:
         (folder / "mysql").mkdir()
-        source = stack.enter_context(database.Database("mariadb", folder / "mysql", OTHER, 3306, server.PASSWORD))
+        source = stack.enter_context(database.Database("mariadb", folder / "mysql", OTHER, 3306, testkit.PASSWORD))
         source.wait_ready()
         source.fill(CONFIGS)
         there = nacos(stack, programs.server, folder)

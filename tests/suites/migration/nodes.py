@@ -1,13 +1,12 @@
 """The target rnacos cluster of a migration: on loopback, with authentication, and with CLI helpers."""
 
 import json
-import os
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
-import server
+import testkit
 from commands import must
 from registry import Registry, wait
 
@@ -31,41 +30,26 @@ class CommandOutput:
         return json.loads(self.out)
 
 
-class Node:
-    """A node whose data survives restarts."""
+class Node(testkit.Node):
+    """A node with authentication."""
 
     def __init__(self, binary: Path, folder: Path, port: int, settings: dict[str, str]) -> None:
-        self.binary, self.log = binary, folder / f"node-{port}.log"
-        self.api = Registry(f"http://{server.HOST}:{port}", ADMIN, server.PASSWORD, major=3)
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith("RNACOS_")}
-        own = {
-            "RNACOS_SDK_HOST": server.HOST,
-            "RNACOS_HTTP_PORT": str(port),
-            "RNACOS_GRPC_PORT": str(port + server.GRPC_OFFSET),
-            "RNACOS_HTTP_CONSOLE_PORT": "0",
-            "RNACOS_DATA_DIR": str(folder / f"db-{port}"),
+        super().__init__(binary, folder / f"node-{port}", port=port)
+        self.api, self.is_serving = Registry(f"http://{self.host}:{port}", ADMIN, testkit.PASSWORD, major=3), False
+        self.settings |= {
             "RNACOS_ENABLE_OPEN_API_AUTH": "true",
             "RNACOS_INIT_ADMIN_USERNAME": ADMIN,
-            "RNACOS_INIT_ADMIN_PASSWORD": server.PASSWORD,
-        }
-        self.environment = inherited | own | settings
+            "RNACOS_INIT_ADMIN_PASSWORD": testkit.PASSWORD,
+        } | settings
         self.start()
-
-    def start(self) -> None:
-        self.process = server.Process([str(self.binary)], self.log, self.environment)
-        self.is_serving = False
 
     def kill(self) -> None:
         self.is_serving = False
-        self.process.child.kill()
-        self.process.child.wait()
+        super().kill()
 
     def wait_ready(self) -> None:
-        def is_ready() -> object:
-            self.process.must_run()
-            return self.api.request("GET", "/v2/console/health/readiness")
-
-        wait(f"the node {self.api.url}", is_ready)
+        super().wait_ready()
+        wait(f"a login at {self.api.url}", lambda: self.api.request("GET", "/v2/console/health/readiness"))
         self.is_serving = True
 
     def is_leader(self) -> bool:
@@ -81,8 +65,8 @@ class Cluster:
 
     def __enter__(self) -> Self:
         self.folder.mkdir(parents=True, exist_ok=True)
-        ports = [server.free_port() for _ in range(self.count)]
-        members = [f"{server.HOST}:{port + server.GRPC_OFFSET}" for port in ports]
+        ports = [testkit.free_port() for _ in range(self.count)]
+        members = [f"{testkit.HOST}:{port + testkit.GRPC_OFFSET}" for port in ports]
         try:
             for number, port in enumerate(ports):
                 raft = {

@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-import server
+import testkit
 from commands import must, run
 
 SAMPLES = Path(__file__).resolve().parents[2] / "fixtures/migration/samples.tar.gz"
@@ -16,21 +16,21 @@ BACKUP_TOKEN = "there-and-back-there-and-back-there"
 BETA = {"dataId": "gateway-routes.json", "group": "DEFAULT_GROUP", "content": "[]", "type": "json"}
 
 
-class Peer(server.Process):
+class Peer(testkit.Process):
     """A node of r-nacos whose console needs no login."""
 
     def __init__(self, binary: Path, folder: Path, at: tuple[str, int] | None = None) -> None:
         self.binary, self.folder = binary, folder
-        self.host, self.port = at or (server.HOST, server.free_port())
+        self.host, self.port = at or (testkit.HOST, testkit.free_port())
         self.url = f"http://{self.host}:{self.port}"
         settings = {
             "PATH": "/usr/bin:/bin",
             "HOME": str(folder),
             "RNACOS_HTTP_PORT": str(self.port),
-            "RNACOS_GRPC_PORT": str(self.port + server.GRPC_OFFSET),
+            "RNACOS_GRPC_PORT": str(self.port + testkit.GRPC_OFFSET),
             "RNACOS_HTTP_CONSOLE_PORT": "0",
             "RNACOS_SDK_HOST": self.host,
-            "RNACOS_RAFT_NODE_ADDR": f"{self.host}:{self.port + server.GRPC_OFFSET}",
+            "RNACOS_RAFT_NODE_ADDR": f"{self.host}:{self.port + testkit.GRPC_OFFSET}",
             "RNACOS_DATA_DIR": str(folder / "db"),
             "RNACOS_ENABLE_NO_AUTH_CONSOLE": "true",
             "RNACOS_BACKUP_TOKEN": BACKUP_TOKEN,
@@ -90,13 +90,13 @@ def started(binary: Path, folder: Path, at: tuple[str, int] | None = None) -> Pe
     raise RuntimeError("r-nacos does not start")
 
 
-def names(node: server.Server) -> dict[str, str]:
+def names(node: testkit.Server) -> dict[str, str]:
     """The names of all namespaces, by their ids."""
     found = json.loads(node.request("GET", "/v3/admin/core/namespace/list"))["data"]
     return {row["namespace"]: row["namespaceShowName"] for row in found}
 
 
-def history(node: server.Server) -> dict[str, Any]:
+def history(node: testkit.Server) -> dict[str, Any]:
     """Each config with its attributes and its changes."""
     found: dict[str, Any] = {}
     for namespace in json.loads(node.request("GET", "/v3/admin/core/namespace/list"))["data"]:
@@ -115,7 +115,7 @@ def history(node: server.Server) -> dict[str, Any]:
     return found
 
 
-def pages(node: server.Server, path: str, **parameters: str) -> list[Any]:
+def pages(node: testkit.Server, path: str, **parameters: str) -> list[Any]:
     rows: list[Any] = []
     for number in range(1, 1000):
         page = json.loads(node.request("GET", path, pageNo=number, pageSize=100, **parameters))["data"]
@@ -131,8 +131,8 @@ def round_trip(binary: Path, peer_binary: Path, folder: Path) -> str:
     for name in ("first", "second"):
         (folder / name).mkdir()
     with (
-        server.Server(binary, folder / "first", login=False) as first,
-        server.Server(binary, folder / "second", login=False) as second,
+        testkit.Server(binary, folder / "first", login=False) as first,
+        testkit.Server(binary, folder / "second", login=False) as second,
         started(peer_binary, folder) as peer,
     ):
         first.wait_ready()
@@ -166,8 +166,8 @@ def round_trip(binary: Path, peer_binary: Path, folder: Path) -> str:
         )
 
 
-def publish_variant(node: server.Server) -> None:
-    connection = http.client.HTTPConnection(server.HOST, node.port, timeout=10)
+def publish_variant(node: testkit.Server) -> None:
+    connection = http.client.HTTPConnection(testkit.HOST, node.port, timeout=10)
     body = "&".join(f"{name}={value}" for name, value in BETA.items())
     headers = {"Content-Type": "application/x-www-form-urlencoded", "betaIps": "10.0.0.1"}
     connection.request("POST", "/nacos/v1/cs/configs", body, headers)

@@ -3,9 +3,11 @@
 import http.client
 import json
 import time
-from collections.abc import Callable
+from functools import partial
 from typing import Any
 from urllib.parse import urlencode, urlsplit
+
+import testkit
 
 PAGE = 100
 PUBLIC = "public"
@@ -153,16 +155,5 @@ def tenant(namespace: str) -> str:
     return "" if namespace == PUBLIC else namespace
 
 
-def wait(what: str, holds: Callable[[], object], within: float = 60, pause: float = 0.2) -> None:
-    """Waits for a state. A refused request means that it is not reached yet."""
-    deadline = time.monotonic() + within
-    while True:
-        why = ""
-        try:
-            if holds():
-                return
-        except Refused as refusal:
-            why = f": {refusal}"
-        if time.monotonic() > deadline:
-            raise RuntimeError(f"{what}: not within {within:.0f} s{why}")
-        time.sleep(pause)
+# A refused request means that the state is not reached yet.
+wait = partial(testkit.wait, retried=(Refused,))

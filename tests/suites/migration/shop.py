@@ -14,7 +14,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import applications
-import server
+import testkit
 from applications import Framework, Host
 from commands import must
 from company import PROD
@@ -61,7 +61,7 @@ class Shop:
         self.journal = stack.enter_context((folder / "actions.log").open("w", buffering=1))
         self.teams: list[Team] = []
         for framework in applications.frameworks(nacos.major):
-            self.teams.append(Team(framework, {name: Provider(name, server.free_port()) for name in "abc"}, {}))
+            self.teams.append(Team(framework, {name: Provider(name, testkit.free_port()) for name in "abc"}, {}))
         for side in (NACOS, RNACOS):
             self.open_hosts(side)
 

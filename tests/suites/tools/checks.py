@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from server import Relay
+from testkit import Relay
 
 
 def differences(found: Any, wanted: Any, where: str = "") -> list[str]:

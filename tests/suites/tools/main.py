@@ -15,7 +15,7 @@ import nacos_mcp_server
 import prometheus
 import scripts
 from checks import Checks
-from server import Server
+from testkit import Server
 
 
 async def check(checks: Checks, binary: Path, programs: Path, folder: Path, login: bool) -> None:

@@ -3,11 +3,7 @@
 import argparse
 import io
 import json
-import os
-import signal
-import socket
 import statistics
-import subprocess
 import sys
 import tempfile
 import threading
@@ -20,6 +16,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 from standardwebhooks.webhooks import Webhook
+
+import testkit
 
 ROOT = Path(__file__).resolve().parents[3]
 IMPORTED = 10_000
@@ -85,33 +83,10 @@ class Receiver:
                     self.targets.append((change["target"], change["number"]))
 
 
-class Node:
-    def __init__(self, server, folder, number, ports, first):
-        http, grpc = ports
-        self.http, self.folder, self.server = http, folder, server
-        folder.mkdir()
-        self.env = {
-            "PATH": os.environ["PATH"],
-            "RNACOS_HTTP_PORT": str(http),
-            "RNACOS_GRPC_PORT": str(grpc),
-            "RNACOS_HTTP_CONSOLE_PORT": "0",
-            "RNACOS_SDK_HOST": "127.0.0.1",
-            "RNACOS_RAFT_NODE_ID": str(number),
-            "RNACOS_RAFT_NODE_ADDR": f"127.0.0.1:{grpc}",
-            "RNACOS_CONFIG_DB_DIR": str(folder / "db"),
-            "RNACOS_ENABLE_CONSOLE_AUTH": "false",
-            "RNACOS_WEBHOOK_NETWORKS": "127.0.0.0/8",
-        }
-        self.env |= {"RNACOS_RAFT_JOIN_ADDR": first} if first else {"RNACOS_RAFT_AUTO_INIT": "true"}
-        self.process = None
-
-    def start(self):
-        with open(self.folder / "log", "ab") as log:
-            self.process = subprocess.Popen([self.server], env=self.env, cwd=self.folder, stdout=log, stderr=log)
-
+class Node(testkit.Node):
     def request(self, method, path, form=None, body=None, kind=None, timeout=60):
         data = body if body is not None else urllib.parse.urlencode(form).encode() if form else None
-        request = urllib.request.Request(f"http://127.0.0.1:{self.http}{path}", data=data, method=method)
+        request = urllib.request.Request(f"http://127.0.0.1:{self.port}{path}", data=data, method=method)
         if kind:
             request.add_header("content-type", kind)
         with urllib.request.urlopen(request, timeout=timeout) as answer:
@@ -128,26 +103,7 @@ class Node:
 
 
 def until(what, condition, seconds=120):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        try:
-            found = condition()
-        except (OSError, urllib.error.URLError):
-            found = None
-        if found:
-            return found
-        time.sleep(0.1)
-    raise SystemExit(f"FAILED: {what} did not happen within {seconds} s")
-
-
-def free_ports(count):
-    sockets = [socket.socket() for _ in range(count)]
-    for one in sockets:
-        one.bind(("127.0.0.1", 0))
-    ports = [one.getsockname()[1] for one in sockets]
-    for one in sockets:
-        one.close()
-    return ports
+    return testkit.wait(what, condition, seconds, retried=(OSError,))
 
 
 def publish(node, name, text):
@@ -200,21 +156,17 @@ def main():
     arguments.add_argument("--server", default=str(ROOT / "target/debug/rnacos"))
     server = str(Path(arguments.parse_args().server).resolve())
     folder = Path(tempfile.mkdtemp(prefix="webhooks-"))
-    ports = free_ports(6)
-    nodes = []
-    for place in range(3):
-        first = f"127.0.0.1:{ports[1]}" if place else None
-        nodes.append(Node(server, folder / f"node{place + 1}", place + 1, ports[place * 2 : place * 2 + 2], first))
+    nodes = [Node(Path(server), folder / f"node{number}", number) for number in (1, 2, 3)]
     try:
         for node in nodes:
+            node.settings |= {"RNACOS_ENABLE_CONSOLE_AUTH": "false", "RNACOS_WEBHOOK_NETWORKS": "127.0.0.0/8"}
+            node.join(nodes[0])
             node.start()
             until("a first write", lambda node=node: publish(node, "probe", "x"))
         run(nodes)
     finally:
         for node in nodes:
-            if node.process:
-                node.process.kill()
-                node.process.wait()
+            node.kill()
     print("PASSED")
 
 
@@ -246,14 +198,16 @@ def compare_writers(node):
 
 
 def run(nodes):
-    until("feature level 4", lambda: "rnacos_feature_level 4" in nodes[0].request("GET", "/metrics"))
+    until(
+        "feature level 4",
+        lambda: int(nodes[0].request("GET", "/metrics").split("\nrnacos_feature_level ")[1].split()[0]) >= 4,
+    )
     latency_ms(nodes[0], "warm")
     receivers = compare_writers(nodes[0])
     until("a message to each receiver", lambda: all(receiver.requests for receiver in receivers.values()))
     import_configs(nodes[0])
     leader = until("a leader", lambda: next((node for node in nodes if node.leads()), None))
-    leader.process.send_signal(signal.SIGKILL)
-    leader.process.wait()
+    leader.kill()
     others = [node for node in nodes if node is not leader]
     until("a write after the kill", lambda: publish(others[0], "after", "x"))
     leader.start()

@@ -8,7 +8,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-import server
+import testkit
 from commands import must
 from mock.configs import Config, ConfigKey
 from mock.naming import Service, ServiceKey
@@ -76,17 +76,17 @@ class Fixture:
     @cached_property
     def node(self) -> Registry:
         """A standalone node without logins. It starts on first use."""
-        port = server.free_port()
+        port = testkit.free_port()
         self.environment |= {
-            "RNACOS_SDK_HOST": server.HOST,
+            "RNACOS_SDK_HOST": testkit.HOST,
             "RNACOS_HTTP_PORT": str(port),
-            "RNACOS_GRPC_PORT": str(port + server.GRPC_OFFSET),
+            "RNACOS_GRPC_PORT": str(port + testkit.GRPC_OFFSET),
             "RNACOS_HTTP_CONSOLE_PORT": "0",
             "RNACOS_DATA_DIR": str(self.directory / "db"),
         }
-        process = server.Process([str(self.binary)], self.directory / "node.log", self.environment)
+        process = testkit.Process([str(self.binary)], self.directory / "node.log", self.environment)
         self.cleanup.enter_context(process)
-        api = Registry(f"http://{server.HOST}:{port}", major=3)
+        api = Registry(f"http://{testkit.HOST}:{port}", major=3)
 
         def is_ready() -> bool:
             process.must_run()

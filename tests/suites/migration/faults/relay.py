@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Self
 from urllib.parse import urlsplit
 
-import server
+import testkit
 
 DELAY_S_MAX = 0.2
 # Requests that write are rare, and the ones whose timing matters most.
@@ -19,13 +19,13 @@ class Relay:
     def __init__(self, url: str, seed: int | None = None) -> None:
         """With a seed, some requests and responses are delayed."""
         self.random = None if seed is None else random.Random(seed)
-        target, port = urlsplit(url), server.free_port()
-        self.url = f"http://{server.HOST}:{port}"
+        target, port = urlsplit(url), testkit.free_port()
+        self.url = f"http://{testkit.HOST}:{port}"
         self.is_open = threading.Event()
         self.is_open.set()
         self.listeners = []
-        for offset in 0, server.GRPC_OFFSET:
-            self.listeners.append(socket.create_server((server.HOST, port + offset)))
+        for offset in 0, testkit.GRPC_OFFSET:
+            self.listeners.append(socket.create_server((testkit.HOST, port + offset)))
             arguments = self.listeners[-1], (target.hostname, (target.port or 8848) + offset)
             threading.Thread(target=self.accept, args=arguments, daemon=True).start()
 

@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Protocol
 
 import roundtrip
-import server
 from compatibility import runner
 from mock.access import ADMIN, ADMIN_PASSWORD
 from mock.check import compare_with
@@ -29,8 +28,6 @@ from .scene import Case, Scenario, Skipped
 
 # Tokens of the mock expire within a run. rnacos logs in again only if its token is older than a minute.
 TOKEN_TTL_S = 62
-# These ports and their gRPC ports are below those of the SDK and fault injection tests, which run in parallel in CI.
-PORTS = range(10_000, 11_000)
 
 
 class Script(Protocol):
@@ -60,7 +57,6 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     """Returns the exit code."""
-    server.PORTS = PORTS
     login = os.environ.get("RNACOS_REMOTE_USER", ""), os.environ.get("RNACOS_REMOTE_PASSWORD", "")
     if options.check_mock:
         return min(1, compare_with(options.check_mock, *login))

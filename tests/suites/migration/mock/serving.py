@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any, Self
 from urllib.parse import parse_qsl, urlsplit
 
-import server
+import testkit
 
 from . import grpc, health, web
 from .routing import Request
@@ -31,7 +31,7 @@ class Port(socketserver.ThreadingTCPServer):
 
     def __init__(self, port: int, nacos: Nacos, serve: Callable[[Nacos, socket.socket], None]) -> None:
         self.nacos, self.serve = nacos, serve
-        super().__init__((server.HOST, port), socketserver.BaseRequestHandler)
+        super().__init__((testkit.HOST, port), socketserver.BaseRequestHandler)
 
     def finish_request(self, request: Any, client_address: Any) -> None:
         self.serve(self.nacos, request)
@@ -68,11 +68,11 @@ class Mock:
         self, version: Version, token_ttl_s: int = TOKEN_TTL_S, requires_login: bool = True, has_grpc: bool = True
     ) -> None:
         self.nacos = Nacos(version, token_ttl_s, requires_login)
-        port = server.free_port()
-        self.url = f"http://{server.HOST}:{port}"
+        port = testkit.free_port()
+        self.url = f"http://{testkit.HOST}:{port}"
         self.ports = [Port(port, self.nacos, serve_http)]
         if has_grpc:
-            self.ports.append(Port(port + server.GRPC_OFFSET, self.nacos, grpc.serve))
+            self.ports.append(Port(port + testkit.GRPC_OFFSET, self.nacos, grpc.serve))
         self.ended = threading.Event()
 
     def __enter__(self) -> Self:

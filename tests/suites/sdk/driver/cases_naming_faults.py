@@ -284,7 +284,7 @@ def rolling(run):
 
 def heal(run):
     """Starts nodes that a failed case has left stopped, so that the next case is not affected."""
-    down = [node for node in run.cluster.nodes if node.process.poll() is not None]
+    down = [node for node in run.cluster.nodes if not node.is_running]
     for node in down:
         node.start()
     if down:

@@ -3,131 +3,37 @@
 import json
 import os
 import random
-import signal
-import socket
-import subprocess
-import threading
 import time
-import urllib.error
-import urllib.parse
-import urllib.request
+from pathlib import Path
 
-_taken: set[int] = set()
-_taking = threading.Lock()
-
-# These ports are below the kernel's range for outgoing connections.
-PORTS = range(12000, 31000)
-# SDKs compute the gRPC port from the HTTP port. The console port of r-nacos is chosen so that it does not collide.
-GRPC_OFFSET = 1000
-CONSOLE_OFFSET = 500
+import testkit
 
 
-def take_port():
-    """A free HTTP port whose gRPC and console ports are also free and not yet used in this run."""
-    with _taking:
-        while True:
-            port = random.choice(PORTS)
-            wanted = [port, port + CONSOLE_OFFSET, port + GRPC_OFFSET]
-            if not _taken.intersection(wanted) and all(map(is_free, wanted)):
-                _taken.update(wanted)
-                return port
-
-
-def is_free(port):
-    with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-        return True
-
-
-class Node:
-    """One server process and its directory; the directory survives restarts."""
+class Node(testkit.Node):
+    """A node of rnacos or of r-nacos."""
 
     def __init__(self, cluster, number):
-        self.cluster = cluster
-        self.number = number
-        self.http = take_port()
-        self.grpc = self.http + GRPC_OFFSET
-        self.folder = os.path.join(cluster.scratch, f"node{number}")
-        os.makedirs(self.folder)
+        super().__init__(Path(cluster.server), Path(cluster.scratch, f"node{number}"), number)
+        self.cluster, self.address = cluster, f"{self.host}:{self.port}"
+        self.http, self.grpc = self.port, self.port + testkit.GRPC_OFFSET
         for name, content in cluster.files.items():
-            with open(os.path.join(self.folder, name), "w", encoding="utf-8") as file:
-                file.write(content)
-        self.process = None
+            (self.folder / name).write_text(content, encoding="utf-8")
+        self.join(cluster.nodes[0] if cluster.nodes else self)
+        self.settings |= {
+            "RNACOS_HTTP_CONSOLE_PORT": str(testkit.free_port()),
+            "RNACOS_CONSOLE_HOST": self.host,
+            "RNACOS_CLIENT_ADDR": self.address,
+            "RUST_LOG": os.environ.get("RUST_LOG", "info"),
+        } | ({} if cluster.nodes else {"RNACOS_RAFT_AUTO_INIT": "true"})
 
     @property
-    def address(self):
-        return f"127.0.0.1:{self.http}"
-
-    def settings(self):
-        """The environment of the server, and of commands on the machine of this node."""
-        founder = self.cluster.nodes[0] if self.cluster.nodes else self
-        settings = {
-            "RNACOS_HTTP_PORT": self.http,
-            "RNACOS_GRPC_PORT": self.grpc,
-            "RNACOS_HTTP_CONSOLE_PORT": self.http + CONSOLE_OFFSET,
-            "RNACOS_SDK_HOST": "127.0.0.1",
-            "RNACOS_CONSOLE_HOST": "127.0.0.1",
-            "RNACOS_RAFT_NODE_ID": self.number,
-            "RNACOS_RAFT_NODE_ADDR": f"127.0.0.1:{self.grpc}",
-            "RNACOS_CLIENT_ADDR": self.address,
-            "RNACOS_DATA_DIR": os.path.join(self.folder, "db"),
-            "RUST_LOG": os.environ.get("RUST_LOG", "info"),
-        }
-        if founder is self:
-            settings["RNACOS_RAFT_AUTO_INIT"] = "true"
-        else:
-            settings["RNACOS_RAFT_JOIN_ADDR"] = f"127.0.0.1:{founder.grpc}"
-        environment = {key: value for key, value in os.environ.items() if not key.startswith("RNACOS_")}
-        environment.update({key: str(value) for key, value in settings.items()})
-        environment.update(self.cluster.environment)
-        return environment
-
-    def start(self):
-        with open(os.path.join(self.folder, "server.log"), "ab") as log:
-            self.process = subprocess.Popen(
-                [self.cluster.server],
-                cwd=self.folder,
-                env=self.settings(),
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-            )
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
-    def stop(self, within=20):
-        """Sends SIGTERM. Returns the exit code, or None if the process had to be killed."""
-        self.process.send_signal(signal.SIGTERM)
-        try:
-            return self.process.wait(within)
-        except subprocess.TimeoutExpired:
-            self.kill()
-            return None
+    def environment(self):
+        return super().environment | self.cluster.environment
 
     def request(self, method, path, within=5, **parameters):
-        """Sends a request. Returns status, body and headers, or status 0 and the reason if there is no answer."""
         if self.cluster.login and "accessToken" not in parameters:
             parameters["accessToken"] = self.cluster.token(self)
-        parameters = urllib.parse.urlencode({key: value for key, value in parameters.items() if value is not None})
-        url = f"http://{self.address}/nacos{path}"
-        body = None
-        if method == "POST":
-            body = parameters.encode()
-        else:
-            url += "?" + parameters
-        try:
-            with urllib.request.urlopen(urllib.request.Request(url, body, method=method), timeout=within) as answer:
-                return answer.status, answer.read().decode(), dict(answer.headers)
-        except urllib.error.HTTPError as error:
-            return error.code, error.read().decode(errors="replace"), dict(error.headers)
-        except OSError as error:
-            return 0, str(error), {}
+        return self.exchange(method, path, parameters, within)
 
 
 # Lifetime of login tokens. It is so short that every SDK has to renew its token within a run. The Java SDK checks this
@@ -208,18 +114,11 @@ class Cluster:
 
     def wait_ready(self, nodes=None, within=90):
         """Waits until each of the nodes returns a config that was just written through it."""
-        deadline = time.monotonic() + within
         for node in nodes or self.nodes:
-            while not self._serves(node):
-                if time.monotonic() > deadline:
-                    raise RuntimeError(
-                        f"node {node.number} is not ready within {within} s, see {node.folder}/server.log"
-                    )
-                time.sleep(0.1)
+            testkit.wait(f"node {node} is ready, see {node.log}", lambda node=node: self._serves(node), within, 0.1)
 
     def _serves(self, node):
-        if node.process.poll() is not None:
-            raise RuntimeError(f"node {node.number} ended ({node.process.returncode}), see {node.folder}/server.log")
+        node.must_run()
         if self.login and not self.token(node):
             return False
         stamp = f"{node.number}-{random.random()}"
@@ -235,7 +134,7 @@ class Cluster:
         said = None
         while time.monotonic() < deadline:
             for node in nodes or self.nodes:
-                if node.process.poll() is None:
+                if node.is_running:
                     said = node.request("POST", "/v1/cs/configs", dataId=data_id, group=group, content=content, **more)
                     if said[:2] == (200, "true"):
                         return
@@ -244,5 +143,4 @@ class Cluster:
 
     def close(self):
         for node in self.nodes:
-            if node.process and node.process.poll() is None:
-                node.kill()
+            node.kill()

@@ -86,7 +86,7 @@ def restore(site):
     command(first, "backup", backup)
     for node in site.cluster.nodes:
         equal(node.stop(), 0, f"exit code of node {node.number}")
-        data = node.settings()["RNACOS_DATA_DIR"]
+        data = node.environment["RNACOS_DATA_DIR"]
         shutil.move(data, f"{data}.before")
     command(first, "restore", backup)
     site.cluster.forget_tokens()
@@ -101,7 +101,7 @@ def command(node, *arguments):
     """Runs the command line on the machine of a node."""
     done = subprocess.run(
         [node.cluster.server, *arguments],
-        env=node.settings(),
+        env=node.environment,
         cwd=node.folder,
         stdin=subprocess.DEVNULL,
         capture_output=True,

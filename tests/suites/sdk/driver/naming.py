@@ -234,7 +234,7 @@ def wait_on_all_nodes(run, service, wanted, within=10, **more):
     deadline = time.monotonic() + within * run.patience
     began = time.monotonic()
     while True:
-        found = {node: listed(node, service, **more) for node in run.cluster.nodes if node.process.poll() is None}
+        found = {node: listed(node, service, **more) for node in run.cluster.nodes if node.is_running}
         wrong = {node: hosts for node, hosts in found.items() if hosts is None or not accepts(hosts)}
         if not wrong:
             return time.monotonic() - began

@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 from collections.abc import Iterator
 
-from cluster import take_port
+from testkit import free_port
 
 # PostgreSQL refuses to run as root.
 OS_USER = "postgres" if os.geteuid() == 0 else None
@@ -18,7 +18,7 @@ class Postgres:
     """Its superuser connects through a socket in the private directory. All TCP connections need a password."""
 
     def __init__(self, folder: str) -> None:
-        self.folder, self.port = folder, take_port()
+        self.folder, self.port = folder, free_port()
         # Debian does not put the programs of the server on the PATH.
         self.path = os.pathsep.join([*sorted(glob.glob("/usr/lib/postgresql/*/bin"), reverse=True), os.environ["PATH"]])
 
