@@ -1,9 +1,8 @@
 //! Black-box tests that start real servers, inject faults, and check that the servers uphold their guarantees.
 //!
 //! The harness uses only the server binary, its environment variables, the HTTP v1 API and `rnacos cluster`. Every
-//! scenario produces a [`verdict::Report`]: *passed*, *violated*, or *void* (inconclusive). A run is inconclusive if a
-//! requested fault did not occur, or if too few requests succeeded. This counts as a failure, since such a run proves
-//! nothing.
+//! scenario produces a [`verdict::Report`]: *passed*, *violated*, *void* (too few requests succeeded) or *incomplete* (a
+//! check did not run). The last two do not pass, since such a run proves nothing.
 //!
 //! Building blocks: [`node`] (one server process), [`cluster`] (several), [`api`] (a client that classifies requests as
 //! succeeded, failed or unknown), [`ledger`] (records and verifies acknowledged writes), [`load`] (background CPU

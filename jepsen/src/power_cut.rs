@@ -22,7 +22,7 @@ const WRITER_RATE_PER_SECOND: f64 = 50.0;
 /// Cuts the power of all `nodes` nodes `rounds` times under load.
 ///
 /// In odd rounds the processes are killed first. In even rounds the disks fail while the processes run, which detects
-/// servers that acknowledge writes although the sync failed. The run is inconclusive if disks cannot be mounted.
+/// servers that acknowledge writes although the sync failed. The run is incomplete if disks cannot be mounted.
 pub async fn run(
     server: &Path,
     scratch: &ScratchDir,

@@ -82,10 +82,17 @@ pub(super) fn reason_of(response: &HttpResponse) -> Option<Reason> {
 pub(super) fn login_error(name: &str, response: &HttpResponse) -> ClientError {
     let (text, reason) = match error_from_response(response) {
         // Servers do not distinguish a wrong password from an unknown user.
-        error if error.reason() == Some(Reason::LoginRequired) => (
-            "wrong user name or password".to_owned(),
-            Some(Reason::InvalidCredentials),
-        ),
+        error
+            if matches!(
+                error.reason(),
+                Some(Reason::LoginRequired | Reason::InvalidCredentials)
+            ) =>
+        {
+            (
+                "wrong user name or password".to_owned(),
+                Some(Reason::InvalidCredentials),
+            )
+        }
         error => (error.to_string(), error.reason()),
     };
     ClientError::NotAllowed(Message::new(

@@ -19,6 +19,7 @@ use super::pagination::{PageJson, parse_page};
 use super::reply::{self, JSON_UTF8, Reply, TEXT_PLAIN_UTF8};
 use super::routes::{Call, Route, route_table};
 use super::{cookie, guard};
+use domain::model::Reason;
 use domain::model::{Page, PageRequest};
 use engine::error::{Error, Result};
 use rnacos_service::access::accounts::AccessFilter;
@@ -149,7 +150,11 @@ fn login_denied_reply(denied: AccessDenied) -> Reply {
         AccessDenied::NoUser => "User not found! Please check user exist or password is right!".to_owned(),
         denied => denied.to_string(),
     };
-    reply::with_reason(reply::reply(status, Some(TEXT_PLAIN_UTF8), text), denied.reason())
+    let reason = match denied {
+        AccessDenied::NoUser => Some(Reason::InvalidCredentials),
+        denied => denied.reason(),
+    };
+    reply::with_reason(reply::reply(status, Some(TEXT_PLAIN_UTF8), text), reason)
 }
 
 /// POST `/users/admin`: creates the first administrator. Requires the setup code from the log of a node.

@@ -327,8 +327,11 @@ impl Proposals {
             return self.check_rules(wanted).map(|()| false);
         }
         let (id, copy) = (proposal.id, proposal.clone());
+        // It is read again, because a proposal that was due at the same time may have become its base.
         if self
-            .read_storage(move |state| state.is_rotation_outdated(&copy, clock::wall_ms()))
+            .read_storage(move |state| {
+                state.is_rotation_outdated(&state.proposal(id)?.unwrap_or(copy), clock::wall_ms())
+            })
             .await?
         {
             return Err(rejection_error(ProposalError::RotationOutdated));

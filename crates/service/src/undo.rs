@@ -68,6 +68,13 @@ impl Services {
             caller.release_options.reason = format!("undo: release {oldest}");
         }
         undone.entries = parts.len() + rotations.len();
+        if !rotations.is_empty() && undone.entries > 1 && caller.release_options.proposal.is_some() {
+            // A rotation that is stored as copies would be outdated by the other proposals.
+            self.configs.log.require_feature(
+                Feature::RotationIntents,
+                "proposals that undo a rotation and other changes",
+            )?;
+        }
         let authorship = self.configs.authorship(&caller);
         for rotation in &rotations {
             Box::pin(releases.rotate(&caller.with_dry_run(), rotation, authorship.clone())).await?;

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use super::history::{ABSENT_REGISTER_VALUE, Action, Operation, OperationResult};
 
 /// Maximum number of cached (linearized operations, state) pairs per register, about 100 bytes each. Above this limit
-/// the register is undecided and the run is inconclusive.
+/// the register is undecided and the run is incomplete.
 const VISITED_STATES_MAX: usize = 3_000_000;
 
 /// Result of checking a register.

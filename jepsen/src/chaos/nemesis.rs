@@ -129,7 +129,7 @@ impl Nemesis {
     }
 
     /// Injects faults until `end`. If a requested group has not occurred by then, continues until `latest` at most, so
-    /// that a slow machine makes the run longer instead of inconclusive. Then heals all faults.
+    /// that a slow machine makes the run longer instead of incomplete. Then heals all faults.
     pub async fn inject_faults(
         &mut self,
         ground: &mut FaultTargets<'_>,

@@ -6,6 +6,7 @@ use tokio::task::LocalSet;
 
 use super::cluster::{self, ADMIN, Cluster, node};
 use super::model::{CONFIGS, REFERENCE, SECRET};
+use super::proposals::run_scheduler;
 use crate::harness::{in_virtual_time, use_network};
 
 fn with_used_secret(level: u32, test: impl AsyncFnOnce(&mut Cluster)) {
@@ -90,8 +91,43 @@ fn undo_by_message_reverts_edit_and_rotation() {
                 }
             }
             let undone = cluster.undo("both", false).await;
-            assert_eq!(undone["changes"].as_array().map(Vec::len), Some(1));
+            assert_eq!(
+                Vec::from_iter(
+                    undone["changes"]
+                        .as_array()
+                        .expect("a list")
+                        .iter()
+                        .map(|it| &it["dataId"])
+                ),
+                ["a", SECRET]
+            );
             assert_eq!(cluster.content().await, "old pw1");
+        });
+    }
+}
+
+#[test]
+fn copied_rotation_follows_earlier_rotation_and_reverts_no_edit() {
+    for (edit, expected) in [
+        (None, "old pw3"),
+        (Some(("new", "")), "new pw1"),
+        (Some(("old", "described")), "old pw1"),
+    ] {
+        with_used_secret(5, async |cluster| {
+            let at_ms = engine::clock::wall_ms() + 1_000;
+            let options = format!("atMs={at_ms}");
+            if let Some((text, description)) = edit {
+                let content = format!("{text} {REFERENCE}");
+                let change = json!({"namespaceId": "prod", "groupName": "DEFAULT_GROUP", "dataId": "a", "content": content, "desc": description});
+                cluster
+                    .post("releases", json!({"changes": [change], "atMs": at_ms}))
+                    .await;
+            } else {
+                cluster.set_secret("pw2", &options).await;
+            }
+            cluster.set_secret("pw3", &options).await;
+            run_scheduler().await;
+            assert_eq!(cluster.content().await, expected);
         });
     }
 }

@@ -24,6 +24,22 @@ pub(super) struct Open {
     approvers: Vec<User>,
 }
 
+/// Lets three seconds pass, and publishes the proposals that become due.
+pub(super) async fn run_scheduler() {
+    let services = node(|it| Arc::clone(&it.services));
+    let publisher = rnacos::service::proposals::run_scheduled_publisher(
+        Arc::clone(&services.proposals),
+        Arc::clone(services.cluster.clock()),
+    );
+    let publisher = tokio::spawn(publisher);
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    // A publish that is due at this very moment must end before the publisher does.
+    while node(|it| it.state.next_scheduled_time_ms()).is_some_and(|at| at <= engine::clock::wall_ms() + 1) {
+        tokio::time::sleep(Duration::from_millis(7)).await;
+    }
+    publisher.abort();
+}
+
 impl Run {
     pub(super) fn add_proposal(&mut self, author: User, intent: Intent, response: &Value, mode: Mode) {
         let mut new = Open {
@@ -119,20 +135,7 @@ impl Run {
     }
 
     pub(super) async fn pass_time(&mut self) -> Checked {
-        let services = node(|it| Arc::clone(&it.services));
-        let publisher = rnacos::service::proposals::run_scheduled_publisher(
-            Arc::clone(&services.proposals),
-            Arc::clone(services.cluster.clock()),
-        );
-        let publisher = tokio::spawn(publisher);
-        tokio::time::sleep(Duration::from_secs(3)).await;
-        // A publish that is due at this very moment must end before the publisher does.
-        while node(|it| it.state.next_scheduled_time_ms())
-            .is_some_and(|at| at <= engine::clock::wall_ms() + 1)
-        {
-            tokio::time::sleep(Duration::from_millis(7)).await;
-        }
-        publisher.abort();
+        run_scheduler().await;
         let now = engine::clock::wall_ms();
         let mut due = Vec::from_iter(
             self.open

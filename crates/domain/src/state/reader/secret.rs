@@ -108,23 +108,35 @@ impl Reader {
         let is_copied = |it: &ProposedChange| proposal.has_common_target(std::slice::from_ref(it));
         Ok(rotation.is_superseded(&self.secrets())
             || self.was_superseded(proposal, &rotation)?
-            || proposal
-                .configs
-                .iter()
-                .any(|it| it.old_md5 != it.new_md5 || it.after != 0)
+            || proposal.configs.iter().any(|it| it.old_md5 != it.new_md5)
+            || self.copies_revert_attributes(proposal)?
             || !self.rotation_changes(&rotation).iter().all(is_copied))
+    }
+
+    /// Whether a scheduled release that has become the base of a copied rotation has changed an attribute.
+    fn copies_revert_attributes(&self, proposal: &Proposal) -> Result<bool, ReadError> {
+        if proposal.configs.iter().all(|it| it.after == 0) {
+            return Ok(false);
+        }
+        let mut changed = self
+            .contents_for_review(proposal)?
+            .into_iter()
+            .flat_map(|it| it.changed_attributes);
+        Ok(changed.any(|it| it.name != "secretVersions"))
     }
 
     /// Whether the history shows a rotation after the proposal that has been undone since. The secret does not record
     /// that at feature level 5, or for a proposed undo.
     fn was_superseded(&self, proposal: &Proposal, rotation: &Rotation) -> Result<bool, ReadError> {
         let tables = self.tables()?;
-        for key in proposal
+        let users = self.versions_using_secret(&rotation.secret());
+        let current = users.iter().take(HISTORIES_MAX).map(|it| it.key().clone());
+        let original = proposal
             .configs
             .iter()
             .take(HISTORIES_MAX)
-            .map(ProposedChange::key)
-        {
+            .map(ProposedChange::key);
+        for key in BTreeSet::from_iter(original.chain(current)) {
             let head = read_history_row_range(&tables, &key)?;
             for stored in read_history_rows(&tables, &key, (head.oldest..head.next).rev()) {
                 let row = stored?.1.row;

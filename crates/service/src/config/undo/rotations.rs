@@ -53,6 +53,15 @@ pub(super) fn merge(all: &mut RotatedSecrets, more: RotatedSecrets) {
     }
 }
 
+fn target(item: &UndoItem) -> [&str; 4] {
+    [
+        &item.namespace_id,
+        &item.group_name,
+        &item.data_id,
+        &item.gray_name,
+    ]
+}
+
 impl Configs {
     /// The rotations that restore the previous values. Adds the configs that the caller may read to `items`.
     pub(super) fn plan_rotation_undo(
@@ -89,24 +98,20 @@ impl Configs {
                     .check_permission(caller, Resource::config(&it.key()), Action::Read)
                     .is_ok()
             });
-            items.extend(
-                users
-                    .is_empty()
-                    .then(|| item("secret".to_owned(), id.name, String::new())),
-            );
-            items.extend(
+            let mut rows = Vec::from_iter(
                 users
                     .into_iter()
                     .map(|it| item(it.group_name, it.data_id, it.gray_name)),
             );
+            // The secret itself stands for the versions that are unreadable, or already listed for another change.
+            let (count, listed) = (rows.len(), BTreeSet::from_iter(items.iter().map(target)));
+            rows.retain(|it| !listed.contains(&target(it)));
+            items.extend(
+                (rows.len() < count.max(1)).then(|| item("secret".to_owned(), id.name, String::new())),
+            );
+            items.extend(rows);
             rotations.extend(is_current.then_some(rotation));
         }
-        // A version that was both edited and rotated is listed once.
-        let mut listed = BTreeSet::new();
-        items.retain(|it| {
-            let target = [&it.namespace_id, &it.group_name, &it.data_id, &it.gray_name].map(String::clone);
-            listed.insert((target, matches!(it.action, UndoEffect::Keep)))
-        });
         Ok(rotations)
     }
 }
