@@ -9,6 +9,7 @@ const folder = new URL('bundle/', here);
 const names = ['index.html', ...readdirSync(new URL('dist/assets/', here)).sort().map(name => `assets/${name}`)];
 const files = names.map(path => {
   if (!/\.(css|html|js)$/.test(path)) throw new Error(`${path}: the server has no content type for this file`);
+  if (!/^index\.html$|BUNDLEHASH/.test(path)) throw new Error(`${path}: the name has no placeholder for the hash`);
   return { path, name: basename(path), content: readFileSync(new URL(`dist/${path}`, here)) };
 });
 

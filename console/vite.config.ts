@@ -14,6 +14,7 @@ export default defineConfig({
   base: './',
   plugins: [react(), tailwindcss(), firstPageTranslations()],
   build: { target: 'es2022', manifest: true, assetsInlineLimit: 0, chunkSizeWarningLimit: 700, modulePreload: { polyfill: false }, rolldownOptions: { output } },
+  worker: { rolldownOptions: { output } },
   server: { host: '127.0.0.1', proxy: { '/v3': server } },
   test: { include: ['src/**/*.test.ts'] },
 });

@@ -19,7 +19,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     for entry in fs::read_dir(BUNDLE)? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        if name == "index.html" || name.contains(PLACEHOLDER) {
+        if !name.starts_with('.') {
             files.insert(name, fs::read_to_string(entry.path())?);
         }
     }

@@ -123,7 +123,12 @@ test('a gray release from a draft keeps a concurrent publish', async () => {
   await at.server.publish('gray.txt', 'new\na\nb\n');
   await page.getByRole('button', { name: /^New gray release/ }).click();
   await page.locator('[name=expression]').fill('127.0.0.1');
-  await page.getByRole('dialog').getByRole('button', { name: /^Start gray release/ }).click();
+  const start = page.getByRole('dialog').getByRole('button', { name: /^Start gray release/ });
+  // The first press only merges, unless the page has already noticed the publish.
+  await until('the gray release starts', async () => {
+    await start.evaluateAll(buttons => buttons[0]?.click());
+    return (await start.count()) === 0;
+  });
   await until('gray clients have both changes', async () => (await at.server.read('gray.txt')) === 'new\na\nb\ndraft');
 });
 
