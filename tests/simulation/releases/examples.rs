@@ -131,3 +131,26 @@ fn copied_rotation_follows_earlier_rotation_and_reverts_no_edit() {
         });
     }
 }
+
+#[test]
+fn release_after_withdrawn_creation_keeps_config_created_by_hand() {
+    with_used_secret(6, async |cluster| {
+        let now = engine::clock::wall_ms();
+        let release = |content: &str, description: &str, delay_ms: Option<i64>| {
+            let change = json!({"namespaceId": "prod", "groupName": "DEFAULT_GROUP", "dataId": "b", "content": content, "desc": description});
+            json!({"changes": [change], "atMs": delay_ms.map(|it| now + it)})
+        };
+        let id = &cluster.post("releases", release("1", "first", Some(1_000))).await["proposal"];
+        cluster
+            .post("releases", release("2", "second", Some(2_000)))
+            .await;
+        let line = format!("PUT /v3/console/rnacos/proposals?id={id}&revision={id}&action=reject");
+        cluster.call(ADMIN, &line, None).await.expect("withdrawn");
+        cluster.post("releases", release("1", "by hand", None)).await;
+        run_scheduler().await;
+        assert_eq!(
+            cluster.read_all().await[&(CONFIGS[1], "")].0.description,
+            "by hand"
+        );
+    });
+}

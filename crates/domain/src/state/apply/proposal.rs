@@ -354,6 +354,11 @@ impl State {
                     one.old_md5.clone_from(&before.new_md5);
                     if is_published {
                         one.old_attributes = self.attributes_md5(pending, before);
+                    } else if one.old_attributes.is_empty()
+                        && Feature::RotationIntents.is_enabled_at_level(self.level)
+                    {
+                        // An empty digest would match any config that is created with this content in the meantime.
+                        one.old_attributes = Md5([0; 16]).to_string();
                     }
                     (one.after, is_changed) = (earlier.id, true);
                 }

@@ -163,7 +163,7 @@ impl Reader {
                 .any(is_awaited))
     }
 
-    /// Whether a proposed deletion would also delete a gray version that was started after the proposal.
+    /// Whether a proposed deletion would also delete a gray version that was started or changed after the proposal.
     pub(in crate::state) fn deletes_newer_gray_version(
         &self,
         proposal: &Proposal,
@@ -183,7 +183,7 @@ impl Reader {
                 .gray_versions(&one.key())
                 .as_slice()
                 .iter()
-                .any(|it| it.id.0 > first_id && !is_named(&it.name))
+                .any(|it| (it.id.0 > first_id || it.modified_ms > proposal.opened_ms) && !is_named(&it.name))
     }
 
     /// Whether a proposed change relies on a reference to a secret that the config no longer has.
