@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Display;
 use std::sync::Arc;
 
+use domain::follow::SyncKeyRange;
 use domain::model::PageRequest;
 use http::Method;
 use rand::RngExt as _;
@@ -221,8 +222,14 @@ impl World {
         let (now, server) = (self.now(), &mut self.servers[address.server()]);
         let before = server.get(key);
         let updates = before.is_some() && random.random();
-        server.put(now, key, key.edit(before, random), updates);
+        server.put(now, key, key.edit(before.clone(), random), updates);
         let value = server.get(key);
+        // The user changes what Nacos shows, which is not a registration that an override has hidden.
+        for (known, checker) in [Address::Nacos, self.other].into_iter().zip(&mut self.checkers) {
+            if known.server() == address.server() {
+                checker.user_wrote(REMOTE, key, &before);
+            }
+        }
         self.note(format!("user: {address:?} {key:?} = {value:?}"));
         self.record(address.server(), key, &value, None);
     }
@@ -342,8 +349,26 @@ impl World {
         (200, body.to_owned())
     }
 
+    /// With `TRACE_BASES`, adds the sync bases that the last log entry has written to the trace.
+    fn note_bases(&mut self) {
+        let (index, mut written) = (self.node.state.applied_index().0, Vec::new());
+        let read = self
+            .node
+            .state
+            .for_each_sync_base(&[SyncKeyRange::All], |name, bases| {
+                let key = all_keys().find(|it| name.to_string().contains(&it.label()));
+                let bases = bases.into_iter().filter(|(_, base)| base.revision == index);
+                written.extend(bases.map(|(_, base)| format!("base of {key:?}: {base:?}")));
+            });
+        read.expect("the bases");
+        written.into_iter().for_each(|line| self.note(line));
+    }
+
     /// Checks what the last log entry has changed.
     pub(super) fn check_local_writes(&mut self, address: Address) {
+        if std::env::var_os("TRACE_BASES").is_some() {
+            self.note_bases();
+        }
         for key in all_keys() {
             let value = key.read(&self.node);
             if self.values_since(None, key, u64::MAX) == [&value] {
@@ -390,6 +415,16 @@ impl World {
         self.last_written.insert(key, address.registry());
         match self.checkers[address.registry()].command_wrote(target, key, value, is_exempt) {
             Ok(None) => {}
+            // An export without a base cannot coordinate with a running sync, so its writes count as those of a user.
+            Err(violation)
+                if self
+                    .without_export
+                    .clone()
+                    .is_some_and(|(_, mut it)| it.command_wrote(target, key, value, |_| false).is_ok()) =>
+            {
+                self.unsaved
+                    .push(format!("{violation}; a command {event}: {key:?}"));
+            }
             Err(violation) => self.fail(format!("{violation}; a command {event}: {key:?}")),
             Ok(Some(conflict)) => {
                 self.verdict.count("conflicts");
