@@ -96,6 +96,10 @@ impl Client {
         for row in rows.as_array().into_iter().flatten() {
             ids.add(&first_field_as_string(row, &["namespace"]))?;
         }
+        // A namespace that was created since the caller listed them would be in neither list.
+        for created in self.namespaces().await? {
+            ids.add(&created.id)?;
+        }
         self.collect_namespaces_from_service_names(ids).await
     }
 

@@ -235,7 +235,7 @@ impl Importer {
             id,
             name,
             description,
-            ..
+            is_implicit,
         } = it;
         let known = NamespaceId::new(&id);
         if known.is_default() {
@@ -243,8 +243,14 @@ impl Importer {
         }
         let known = self.sync.namespaces.get(known.as_public_str()).ok();
         // Most export files contain only the namespace ID, without a name or description.
-        if known.is_some() && name == id && description.is_empty() {
-            return Ok(Outcome::Equal.into());
+        if let Some(known) = known.as_ref().filter(|_| name == id && description.is_empty()) {
+            return Ok(match is_implicit || known.name == id {
+                true => Outcome::Equal.into(),
+                false => ItemImportResult::new(
+                    Outcome::Equal,
+                    format!("the existing namespace is named {}", known.name),
+                ),
+            });
         }
         let differences = known.map(
             |known| match (known.name == name, known.description == description) {

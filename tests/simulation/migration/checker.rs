@@ -95,11 +95,13 @@ impl Checker {
                 ))
             };
             let has_changed = sides[source].len() > 1 || (old.is_none() && has_item_changed);
+            // An empty field has no value to lose. Against a deletion, this holds only if it has always been empty.
+            let is_unset = old.as_deref() == Some("")
+                && (new.is_some() || sides[target].ends_with(&[None, old.clone()]));
             match (
                 &new,
                 sides[source].contains(&new),
-                sides[source].contains(&old)
-                    || (old.as_deref() == Some("") && new.is_some() && sides[source].contains(&None)),
+                sides[source].contains(&old) || (is_unset && sides[source].contains(&None)),
             ) {
                 (None, false, _) => return fail("S3: deleted an item that exists in the source"),
                 (Some(_), false, _) => return fail("S1: wrote a value that the source does not have"),

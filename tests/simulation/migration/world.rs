@@ -339,6 +339,10 @@ impl World {
             self.check_write(address, REMOTE, key, &written, |name| {
                 is_raced && !(has_cas && name == "content")
             });
+            if is_raced {
+                // A concurrent override hides the write, exactly as if the user had set it afterwards.
+                self.checkers[address.registry()].user_wrote(REMOTE, key, &after);
+            }
             self.record(address.server(), key, &after, Some(address.registry()));
         }
         let body = match key {
