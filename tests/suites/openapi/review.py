@@ -47,7 +47,7 @@ def decide(client: AuthenticatedClient, number: int, action: str) -> object:
     return update_proposal.sync(client=client, body=body)
 
 
-def wait_for_loss(client: AuthenticatedClient) -> models.Loss:
+def wait_for_loss(client: AuthenticatedClient) -> models.ServiceOutage:
     deadline = time.monotonic() + 120
     while time.monotonic() < deadline:
         losses = list_lost_services.sync(client=client)
