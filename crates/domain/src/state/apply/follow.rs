@@ -21,7 +21,9 @@ impl State {
         index: Index,
     ) -> Result<Outcome, ApplyError> {
         match edit {
-            SyncEdit::PutBases(registry, updates) => return pending.put_bases(registry, updates, index),
+            SyncEdit::PutBases(registry, updates) => {
+                return self.put_bases(pending, registry, updates, index);
+            }
             SyncEdit::PutRegistry(registry) => pending.put_registry(registry, index)?,
             SyncEdit::RemoveRegistry(id) => pending.edit_registries(|all| all.retain(|it| it.id != id))?,
             edit => return self.apply_task_edit(pending, edit, index),

@@ -26,7 +26,7 @@ impl State {
             .iter()
             .find(|(id, _)| *id == guard.registry)
             .map_or(0, |(_, base)| base.revision);
-        let is_changed = self.fingerprint(pending, &guard)? != guard.expected
+        let is_changed = self.fingerprint(pending, &guard.key)? != guard.expected
             && !seeded::is_enabled(Bug::SyncUnconditional);
         // Only a replica deletes gray versions along with a config.
         let has_grays = |key| {
@@ -71,12 +71,36 @@ impl State {
         Ok(outcome)
     }
 
+    pub(super) fn put_bases(
+        &self,
+        pending: &mut PendingChanges,
+        registry: RegistryId,
+        updates: Vec<(SyncKey, Option<ItemBase>)>,
+        index: Index,
+    ) -> Result<Outcome, ApplyError> {
+        let mut skipped = 0;
+        for (key, base) in updates {
+            // Revision 0 also matches an item that a sync has copied and deleted since an export read it.
+            let is_first_copy = base.as_ref().is_some_and(|it| {
+                it.revision == 0 && it.pending.as_ref().is_some_and(|write| write.after.is_some())
+            });
+            let is_deleted = is_first_copy
+                && matches!(key, SyncKey::Config(_) | SyncKey::Persistent(..))
+                && self.fingerprint(pending, &key)?.is_none();
+            skipped += u32::from(is_deleted || !pending.put_base(registry, &key, base, index)?);
+        }
+        Ok(Outcome::BasesStored {
+            revision: index.0,
+            skipped,
+        })
+    }
+
     fn fingerprint(
         &self,
         pending: &mut PendingChanges,
-        guard: &SyncGuard,
+        key: &SyncKey,
     ) -> Result<Option<Fingerprint>, ApplyError> {
-        Ok(match &guard.key {
+        Ok(match key {
             SyncKey::Config(key) => self
                 .current_config_versions(pending, key)
                 .formal
@@ -138,22 +162,6 @@ impl PendingChanges {
                 }
                 None => all.push(new),
             }
-        })
-    }
-
-    pub(super) fn put_bases(
-        &mut self,
-        registry: RegistryId,
-        updates: Vec<(SyncKey, Option<ItemBase>)>,
-        index: Index,
-    ) -> Result<Outcome, ApplyError> {
-        let mut skipped = 0;
-        for (key, base) in updates {
-            skipped += u32::from(!self.put_base(registry, &key, base, index)?);
-        }
-        Ok(Outcome::BasesStored {
-            revision: index.0,
-            skipped,
         })
     }
 
