@@ -144,7 +144,7 @@ test('under an approval rule, a new value reaches applications only after approv
   await page.locator('.changed-attributes').getByText('pay=1 → pay=2').waitFor();
   await shoot(page, 'secret-proposal');
   assert.equal(await resolved('pay.yaml', 'prod'), 'password: hush-old');
-  await page.getByText('Releases version 2 of the secret pay to all configs that use it.').waitFor();
+  await page.getByText('Releases version 2 of the secret pay to all configs in prod that use it.').waitFor();
   assert.equal(await page.getByRole('button', { name: /^Edit/ }).count(), 0);
   const reviewer = await visit(at, new URL(page.url()).hash.slice(2), { user: 'reviewer' });
   await approveAndPublish(reviewer.page);
