@@ -41,7 +41,23 @@ pub(super) async fn run_scheduler() {
 }
 
 impl Run {
-    pub(super) fn add_proposal(&mut self, author: User, intent: Intent, response: &Value, mode: Mode) {
+    pub(super) fn add_proposal(&mut self, author: User, mut intent: Intent, response: &Value, mode: Mode) {
+        // A proposed deletion names the gray version that it deletes, even if the config is deleted first.
+        if let Intent::Write(_) = intent {
+            let after = self.model.versions_after(&intent);
+            let deleted = self
+                .model
+                .versions
+                .keys()
+                .filter(|slot| !after.contains_key(slot));
+            for slot in deleted {
+                if let Intent::Write(all) = &mut intent
+                    && all.iter().all(|(named, _)| named != slot)
+                {
+                    all.push((*slot, None));
+                }
+            }
+        }
         let mut new = Open {
             id: response["proposal"].as_u64().expect("an ID"),
             author,

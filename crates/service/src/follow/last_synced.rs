@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::bases::Bases;
 use super::{RegistryAddress, RegistrySync, SyncDependencies, SyncKey, SyncRecord};
-use domain::follow::{ANY_REVISION, ItemBase, LastSyncedEntry, RegistryId, SyncKeyRange};
-use domain::state::{Feature, NAMING_BATCH_MAX, decode_item_base, encode_item_base};
+use domain::follow::{ANY_REVISION, ItemBase, LastSyncedEntry, RegistryId, SyncKeyRange, SyncPhase};
+use domain::state::{Feature, NAMING_BATCH_MAX, Reader, decode_item_base, encode_item_base};
 use engine::error::{Error, Result};
 use migration::last_synced::{BaseUpdates, SelectedBase};
 
@@ -181,9 +181,28 @@ impl SyncDependencies {
             .items
             .iter()
             .map(|text| decode_item_base(text).map(|(key, base)| (key, Some(base))));
-        let items = items
+        let mut items: Vec<_> = items
             .collect::<std::result::Result<_, _>>()
             .map_err(|error| Error::Invalid(error.to_string()))?;
+        let task = self
+            .follow
+            .read_tables(Reader::sync_task_with_report)
+            .await?
+            .map(|(task, _)| task);
+        if let Some(task) =
+            task.filter(|it| it.phase == SyncPhase::Running && it.base_id() == selection.registry.id)
+        {
+            // The sync records equal items itself. It may have deleted one since the export compared it, and the base
+            // would then have revision 0 again.
+            items.retain(|(key, base)| {
+                let is_first = base
+                    .as_ref()
+                    .is_some_and(|it| it.revision == 0 && it.pending.is_none());
+                !(is_first
+                    && matches!(key, SyncKey::Config(_) | SyncKey::Persistent(..))
+                    && task.includes_namespace(&key.namespace_id()))
+            });
+        }
         self.follow.put_bases(selection.registry.id, items).await
     }
 }
