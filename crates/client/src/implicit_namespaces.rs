@@ -111,10 +111,14 @@ impl Client {
     ) -> Result<()> {
         let page = |number, size| [("search", "blur"), ("pageNo", number), ("pageSize", size)];
         let (_, total) = self.fetch_config_page(("*", "", ""), &page("1", "1")).await?;
-        let known: u64 = created.iter().map(|one| one.configs.parse().unwrap_or(0)).sum();
+        let count =
+            |all: &[Namespace]| -> u64 { all.iter().map(|one| one.configs.parse().unwrap_or(0)).sum() };
         // Nacos counts configs with SQL's LIKE, for which `_` is any character. Such counts may include other
-        // namespaces.
-        if total == known && !created.iter().any(|one| one.id.contains('_')) {
+        // namespaces. They are read again, because a deletion since the first list would hide as many other configs.
+        if total == count(created)
+            && !created.iter().any(|one| one.id.contains('_'))
+            && total == count(&self.namespaces().await?)
+        {
             return Ok(());
         }
         let mut seen = 0;
