@@ -255,7 +255,7 @@ async fn copy(verb: &str, address: Address, flags: &str) {
         if let Some((_, checker)) = w.without_export.take().filter(|_| is_unrecorded) {
             w.checkers[address.registry()] = checker;
             w.unsaved.clear();
-            // Such an export does not learn what a running sync copies in the meantime.
+            // An export without a sync base cannot detect conflicts with a concurrent sync.
             w.unreported.retain(|_| !was_following);
             w.last_written.clear();
         }

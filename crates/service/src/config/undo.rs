@@ -235,7 +235,7 @@ impl Configs {
         mut times: ReleasesByLogIndex,
     ) -> Result<BTreeSet<u64>> {
         let (mut of_others, mut newer) = (ReleasesByLogIndex::new(), Vec::<ConfigHistoryRow>::new());
-        // Of each config, the latest edit (`None`) and the latest rotation of each secret count.
+        // For each config, select only the latest edit (`None`) and the latest rotation of each secret.
         let mut matched = BTreeSet::new();
         let read = self.state.for_each_history_row(namespace, |row| {
             newer.retain(|next| next.key == row.key);
