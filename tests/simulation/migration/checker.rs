@@ -45,6 +45,16 @@ impl Checker {
         }
     }
 
+    /// An update has left fields that an older override hides. Their local changes have yet to be copied.
+    pub(super) fn reopen_hidden_writes(&mut self, key: Key, before: &Value, after: &Value) {
+        for (name, sides) in self.histories(key) {
+            let shown = field(after, name);
+            if field(before, name) == shown && sides[REMOTE].last() != Some(&shown) {
+                sides[LOCAL].insert(0, shown);
+            }
+        }
+    }
+
     /// Starts from the histories of a resembling registry, as a copied base does.
     pub(super) fn inherit(&mut self, other: &Checker) {
         for (own, other) in self.0.values_mut().flatten().zip(other.0.values().flatten()) {

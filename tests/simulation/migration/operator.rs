@@ -256,7 +256,11 @@ async fn copy(verb: &str, address: Address, flags: &str) {
             w.checkers[address.registry()] = checker;
             w.unsaved.clear();
             // An export without a sync base cannot detect conflicts with a concurrent sync.
-            w.unreported.retain(|_| !was_following);
+            for key in all_keys().filter(|_| was_following) {
+                if w.values_since(Some(address), key, since).len() > 1 {
+                    w.unreported.remove(&key);
+                }
+            }
             w.last_written.clear();
         }
         w.unreported.retain(|key| {

@@ -333,6 +333,9 @@ impl World {
         if all_keys().any(|known| known == key) {
             // An override can hide a registration. That is not a change by a user, so the checker does not see it.
             let written = if is_update { after.clone() } else { call.value(key) };
+            if is_update && matches!(key, Key::Instance(_)) {
+                self.checkers[address.registry()].reopen_hidden_writes(key, &before, &after);
+            }
             // The documented exception: a remote change after the last read, which Nacos cannot make a write depend on.
             let is_raced = self.values_since(Some(address), key, read_at).len() > 1;
             let has_cas = matches!(key, Key::Config(..)) && before.is_some() && after.is_some();
