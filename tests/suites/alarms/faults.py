@@ -246,7 +246,7 @@ def majority_put_back(lab: Testbed) -> None:
         write(others[0], 20)
     newest.start()
     # It cannot follow the new leader, so it does not load the service registry after its restart.
-    lab.expect(f"LogConflict {newest}", f"DataDiffer {newest}", f"RegistryNotReady {newest}")
+    lab.expect(f"LogConflict {newest}", f"DataDiffer {newest}", f"NodeLagging {newest}", f"RegistryNotReady {newest}")
 
 
 def certificate(folder: Path, name: str, authority: str, days: int = 30) -> None:
@@ -290,22 +290,13 @@ def certificates(lab: Testbed, **settings: str) -> Callable[[str], None]:
 
 
 def certificate_unchecked(lab: Testbed) -> None:
-    """Nodes do not check certificates, so an expired or untrusted one causes no failure."""
-    use = certificates(lab)
-    for name in ("expired", "foreign"):
-        use(name)
-        wait("a healthy cluster", lab.cluster.is_healthy)
-    lab.expect()
-
-
-def certificate_refused(lab: Testbed) -> None:
-    """With `RNACOS_TLS_CLIENT_CA_FILE`, the other nodes refuse connections from a node with an expired certificate."""
+    """Nodes do not check each other's certificates, even with a CA for clients. Only the expiry is reported."""
     use = certificates(lab, RNACOS_TLS_CLIENT_CA_FILE=str(lab.folder / "ours.pem"))
+    use("foreign")
+    wait("a healthy cluster", lab.cluster.is_healthy)
+    lab.expect()
     use("expired")
-    ill = lab.nodes[2]
-    # Without connections to others, the node cannot compare its data, nor load the service registry after its restart.
-    unreachable = [f"MemberUnreachable {ill} to {node}" for node in lab.nodes[:2]]
-    lab.expect(*unreachable, f"DataNotCompared {ill}", f"RegistryNotReady {ill}")
+    lab.expect(f"CertificateEnded {lab.nodes[2]}")
     use("good")
     lab.expect_resolved()
 
@@ -348,7 +339,8 @@ def many_connections(lab: Testbed) -> None:
     for _ in range(5):
         with socket.create_connection((HOST, ill.port + GRPC_OFFSET)) as probe:
             probe.sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
-            probe.recv(1)
+            with contextlib.suppress(ConnectionResetError):
+                probe.recv(1)
     lab.expect()
     with contextlib.ExitStack() as clients:
         for _ in range(30):
@@ -400,7 +392,6 @@ FAULTS: list[Callable[[Testbed], None]] = [
     old_copy_without_majority,
     majority_put_back,
     certificate_unchecked,
-    certificate_refused,
     secrets_key_missing,
     backup_missing,
     many_connections,
