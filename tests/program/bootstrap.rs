@@ -124,6 +124,34 @@ fn static_peer_list_bootstraps_one_cluster_and_wiped_node_rejoins() {
     }
 }
 
+#[test]
+fn empty_node_does_not_join_unlisted_cluster() {
+    let dir = TempDir::new().expect("a directory");
+    let [http, grpc, own_http, own_grpc] = [(); 4].map(|()| ports::next_free_port());
+    let start = |http: u16, grpc: u16, more: &str| {
+        let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        let flags = format!(
+            "--sdk-host 127.0.0.1 --http-console-port 0 --http-port {http} --grpc-port {grpc} --data-dir {http} {more}"
+        );
+        program.env_clear().current_dir(dir.path()).args(flags.split(' '));
+        Node::start_with_command(program, http, &dir.path().join(format!("{http}.log")))
+    };
+    let other = start(http, grpc, &format!("--raft-node-addr 127.0.0.2:{grpc}"));
+    other.wait_until_ready();
+    let own = format!("127.0.0.1:{own_grpc}");
+    let empty = start(
+        own_http,
+        own_grpc,
+        &format!("--raft-node-id 2 --raft-node-addr {own} --raft-members localhost:{grpc},{own}"),
+    );
+    wait_until_blocking("the node reports the other cluster", || {
+        fs::read_to_string(dir.path().join(format!("{own_http}.log")))
+            .expect("a log")
+            .contains("it leads to 127.0.0.2")
+    });
+    assert_eq!(empty.send_request("GET", "/health").status, 503);
+}
+
 /// The Helm chart of r-nacos gives every pod the first pod's address to join. In this test, the nodes listen on IPv6
 /// only, and the address is written in two notations.
 #[test]

@@ -45,6 +45,7 @@ mod peer_stream;
 mod queue;
 mod rejection;
 mod replica_state;
+mod resolver;
 mod server;
 mod service;
 mod stream;

@@ -42,15 +42,17 @@ const LOG_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) enum BootstrapDecision {
     /// Bootstrap the cluster.
     Founder,
-    /// Join the cluster of the member at this address.
-    Member(String),
+    /// Join this cluster through the member at this address.
+    Member(String, ExpectedPeer),
 }
 
 /// The probed state of a node in `RNACOS_RAFT_MEMBERS`.
 enum NodeState {
-    InCluster,
-    NoCluster,
+    InCluster(ExpectedPeer),
+    NoCluster(NodeId),
     Unreachable(String),
+    /// The address leads to a member of an unrelated cluster, which advertises this address.
+    Unlisted(String),
 }
 
 /// Listens on the peer port while this node is not part of a cluster. It responds that there is no cluster, and detects
@@ -120,17 +122,32 @@ pub(crate) async fn decide_bootstrap(
     startup.set_status("this node has an empty data directory and is querying the nodes in RNACOS_RAFT_MEMBERS for an existing \
          cluster");
     loop {
-        let mut waits_for = Vec::new();
+        let (mut waits_for, mut responded) = (Vec::new(), vec![NodeId(settings.node_id)]);
         for address in &others {
             match probe_node(address, settings, token).await? {
-                NodeState::InCluster => return Ok(BootstrapDecision::Member((*address).clone())),
-                NodeState::NoCluster => {}
+                NodeState::InCluster(cluster) => {
+                    return Ok(BootstrapDecision::Member((*address).clone(), cluster));
+                }
+                NodeState::NoCluster(id) if responded.contains(&id) => waits_for.push(format!(
+                    "{address} (node {id} responds at two addresses; check DNS and RNACOS_RAFT_NODE_ID)"
+                )),
+                NodeState::Unlisted(found) => waits_for.push(format!(
+                    "{address} (it leads to {found}, whose cluster has no node in RNACOS_RAFT_MEMBERS)"
+                )),
+                NodeState::NoCluster(id) => responded.push(id),
                 NodeState::Unreachable(reason) => waits_for.push(format!("{address} ({reason})")),
             }
         }
         let conflict = conflicts.borrow().clone();
         if let Some(conflict) = conflict {
-            return Ok(BootstrapDecision::Member(conflict.address));
+            // The caller may have meant a node of another cluster, which had this address before.
+            match probe_node(&conflict.address, settings, token).await? {
+                NodeState::InCluster(cluster) => {
+                    return Ok(BootstrapDecision::Member(conflict.address, cluster));
+                }
+                NodeState::Unreachable(reason) => waits_for.push(format!("{} ({reason})", conflict.address)),
+                NodeState::Unlisted(_) | NodeState::NoCluster(_) => {}
+            }
         }
         // With a cluster token, wait long enough to detect an existing cluster: its members try to connect to a missing
         // member at least once a second.
@@ -177,13 +194,42 @@ async fn probe_node(
 ) -> anyhow::Result<NodeState> {
     let credentials = Credentials::new(token.clone(), CallerKind::Joiner, joining_node_identity(settings));
     match PeerClient::connect(address, &credentials, ExpectedPeer::default(), DIAL_TIMEOUT).await {
-        Ok(_) => Ok(NodeState::InCluster),
+        Ok(client) => Ok(identify_cluster(client, settings).await),
         Err(DialError::Handshake {
-            source: HandshakeError::Refused(HandshakeRejection::NotFormed { .. }),
+            source: HandshakeError::Refused(HandshakeRejection::NotFormed { node, .. }),
             ..
-        }) => Ok(NodeState::NoCluster),
+        }) => Ok(NodeState::NoCluster(node)),
         Err(error) if is_permanent_error(&error) => Err(error.into()),
         Err(error) => Ok(NodeState::Unreachable(with_causes(&error))),
+    }
+}
+
+/// Checks that a node belongs to the listed cluster. Clusters can share a token, and DNS can be outdated.
+async fn identify_cluster(mut client: PeerClient, settings: &settings::Cluster) -> NodeState {
+    let server = client.server_identity().clone();
+    let cluster = NodeState::InCluster(ExpectedPeer::in_cluster(server.identity.cluster_id));
+    let is_listed = |address: &str| {
+        settings
+            .members
+            .iter()
+            .any(|listed| address::same_host_and_port(listed, address))
+    };
+    if is_listed(&server.identity.address) || is_listed(&server.remote.to_string()) {
+        return cluster;
+    }
+    match client.call(&Call::Identify, RESPONSE_TIMEOUT).await {
+        Ok(CallReply::Presence(found))
+            if found
+                .configuration
+                .members
+                .values()
+                .any(|it| is_listed(&it.address)) =>
+        {
+            cluster
+        }
+        Ok(CallReply::Presence(_)) => NodeState::Unlisted(server.identity.address),
+        Ok(other) => NodeState::Unreachable(format!("unexpected response: {other:?}")),
+        Err(error) => NodeState::Unreachable(with_causes(&error)),
     }
 }
 
@@ -204,6 +250,7 @@ fn joining_node_identity(settings: &settings::Cluster) -> Identity {
 pub(crate) async fn replace_previous_incarnation(
     member: &Member,
     through: &str,
+    cluster: ExpectedPeer,
     settings: &settings::Cluster,
     token: &ClusterToken,
 ) -> anyhow::Result<()> {
@@ -211,7 +258,7 @@ pub(crate) async fn replace_previous_incarnation(
     const LOG_INTERVAL: std::time::Duration = std::time::Duration::from_secs(30);
     let (mut address, mut logged) = (through.to_owned(), None);
     loop {
-        let obstacle = match remove_previous_incarnation(member, &address, settings, token).await {
+        let obstacle = match remove_previous_incarnation(member, &address, cluster, settings, token).await {
             Ok(IncarnationRemovalStep::Done) => return Ok(()),
             // The other members may briefly still consider the previous incarnation of this node the leader.
             Ok(IncarnationRemovalStep::Ask(leader)) if leader != address && leader != member.address => {
@@ -245,12 +292,13 @@ enum IncarnationRemovalStep {
 async fn remove_previous_incarnation(
     member: &Member,
     address: &str,
+    cluster: ExpectedPeer,
     settings: &settings::Cluster,
     token: &ClusterToken,
 ) -> Result<IncarnationRemovalStep, String> {
     let call = async |kind, identity, call: &Call| {
         let credentials = Credentials::new(token.clone(), kind, identity);
-        let client = PeerClient::connect(address, &credentials, ExpectedPeer::default(), DIAL_TIMEOUT).await;
+        let client = PeerClient::connect(address, &credentials, cluster, DIAL_TIMEOUT).await;
         let mut client = client.map_err(|error| with_causes(&error))?;
         let response = client.call(call, RESPONSE_TIMEOUT).await;
         response.map_err(|error| with_causes(&error))

@@ -218,9 +218,9 @@ pub(crate) struct JoiningNode {
     pub(crate) incarnation: Incarnation,
     /// Whether an earlier join attempt has already stored the incarnation ID in the data directory.
     pub(crate) is_resumed: bool,
-    /// Address of the member to join through, found by querying the other nodes; `None` to use the configured join
+    /// Address and cluster of the member to join through, found by querying the other nodes; `None` to use the configured join
     /// address.
-    pub(crate) member_address: Option<String>,
+    pub(crate) member_address: Option<(String, ExpectedPeer)>,
     /// Highest feature level supported by this server.
     pub(crate) feature_level: u32,
 }
@@ -249,7 +249,7 @@ pub(crate) async fn join(
         address: settings.node_address.clone(),
     };
     let join_address = match (&member_address, &settings.join_address) {
-        (Some(address), _) | (None, Some(address)) => address,
+        (Some((address, _)), _) | (None, Some(address)) => address,
         (None, None) => bail!(
             "the data directory belongs to a node that was about to join a cluster: set RNACOS_RAFT_JOIN_ADDR to the \
              gRPC address of a member, or RNACOS_DATA_DIR to an empty directory"
@@ -269,10 +269,14 @@ pub(crate) async fn join(
         // adds the same member and not another one with the same ID.
         dir.begin_init(id, incarnation, None)?;
     }
+    let cluster = member_address
+        .as_ref()
+        .map(|(_, cluster)| *cluster)
+        .unwrap_or_default();
     if member_address.is_some() {
-        bootstrap::replace_previous_incarnation(&member, join_address, settings, token).await?;
+        bootstrap::replace_previous_incarnation(&member, join_address, cluster, settings, token).await?;
     }
-    let cluster_id = request_join(join_address, token, member, feature_level, startup).await?;
+    let cluster_id = request_join(join_address, cluster, token, member, feature_level, startup).await?;
     dir.finish_init(cluster_id, None)?;
     tracing::info!(cluster = %cluster_id, node = id.0, "joined the cluster as a learner");
     Ok(())
@@ -307,6 +311,7 @@ pub(crate) async fn warn_if_ipv6_unreachable(settings: &settings::Settings) {
 /// Retries the join request until the leader has added `member`. Returns the cluster ID.
 async fn request_join(
     join_address: &str,
+    mut cluster: ExpectedPeer,
     token: &ClusterToken,
     member: Member,
     feature_level: u32,
@@ -327,7 +332,7 @@ async fn request_join(
     let mut next_log = clock::now();
     let mut hints = 0;
     loop {
-        let obstacle = match attempt_join(&address, &credentials, &member).await {
+        let obstacle = match attempt_join(&address, &mut cluster, &credentials, &member).await {
             JoinAttemptResult::Joined(cluster_id) => return Ok(cluster_id),
             JoinAttemptResult::Redirect(leader)
                 if leader != address && leader != member.address && hints < LEADER_REDIRECTS_MAX =>
@@ -379,19 +384,19 @@ enum JoinAttemptResult {
     RetryLater(String),
 }
 
-async fn attempt_join(address: &str, credentials: &Credentials, member: &Member) -> JoinAttemptResult {
-    let mut client = match PeerClient::connect(
-        address,
-        credentials,
-        ExpectedPeer::default(),
-        JOIN_ATTEMPT_TIMEOUT,
-    )
-    .await
-    {
+/// The first node that responds determines `cluster`, so that a redirect cannot lead to another one.
+async fn attempt_join(
+    address: &str,
+    cluster: &mut ExpectedPeer,
+    credentials: &Credentials,
+    member: &Member,
+) -> JoinAttemptResult {
+    let mut client = match PeerClient::connect(address, credentials, *cluster, JOIN_ATTEMPT_TIMEOUT).await {
         Ok(client) => client,
         Err(error) if is_permanent_error(&error) => return JoinAttemptResult::Rejected(error.to_string()),
         Err(error) => return JoinAttemptResult::RetryLater(with_causes(&error)),
     };
+    cluster.cluster_id = client.server_identity().identity.cluster_id;
     match client
         .call(&Call::Join(member.clone()), JOIN_ATTEMPT_TIMEOUT)
         .await
@@ -419,9 +424,10 @@ pub(crate) fn is_permanent_error(error: &DialError) -> bool {
     match error {
         DialError::TokenNeeded { .. } | DialError::Tls { .. } => true,
         DialError::Handshake { source, .. } => match source {
-            HandshakeError::Refused(HandshakeRejection::NotFormed { .. }) | HandshakeError::NoAcceptor => {
-                false
-            }
+            HandshakeError::Refused(
+                HandshakeRejection::NotFormed { .. } | HandshakeRejection::OtherCluster { .. },
+            )
+            | HandshakeError::NoAcceptor => false,
             HandshakeError::Refused(_) | HandshakeError::ServerUnauthenticated => true,
         },
         _ => false,

@@ -80,8 +80,8 @@ pub(crate) async fn bootstrap_or_join(
                     let cluster_id = formation::new_cluster_id();
                     formation::bootstrap_cluster(&mut directory, cluster, incarnation, cluster_id, false)?;
                 }
-                BootstrapDecision::Member(address) => {
-                    let joining = joining_node(incarnation, is_resumed, Some(address));
+                BootstrapDecision::Member(address, cluster_id) => {
+                    let joining = joining_node(incarnation, is_resumed, Some((address, cluster_id)));
                     formation::join(&mut directory, cluster, token, joining, startup).await?;
                 }
             }

@@ -1,5 +1,6 @@
 //! Sends RPCs to members, and follows their redirects to the leader.
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use raft::{Member, NodeId};
@@ -36,6 +37,8 @@ pub(super) struct ClusterAdminClient {
     credentials: Credentials,
     /// Addresses of members from the command line or the settings, in the order in which they are tried.
     seed_addresses: Vec<String>,
+    /// The cluster of the first node that responded. An outdated DNS record must not lead a change to another one.
+    cluster: OnceLock<ExpectedPeer>,
 }
 
 /// The leader's response to a membership change or leadership transfer.
@@ -57,7 +60,12 @@ impl ClusterAdminClient {
         ClusterAdminClient {
             credentials,
             seed_addresses,
+            cluster: OnceLock::new(),
         }
+    }
+
+    fn any_member(&self) -> ExpectedPeer {
+        self.cluster.get().copied().unwrap_or_default()
     }
 
     /// Sends an RPC to the node at `address`.
@@ -69,6 +77,8 @@ impl ClusterAdminClient {
         within: Duration,
     ) -> Result<CallReply, CallError> {
         let mut client = PeerClient::connect(address, &self.credentials, target, DIAL_TIMEOUT).await?;
+        self.cluster
+            .get_or_init(|| ExpectedPeer::in_cluster(client.server_identity().identity.cluster_id));
         client.call(call, within).await
     }
 
@@ -94,7 +104,7 @@ impl ClusterAdminClient {
     pub(super) async fn status_from_any_seed(&self) -> Result<StatusReport, Failure> {
         let mut obstacles = Vec::new();
         for address in &self.seed_addresses {
-            match self.status(address, ExpectedPeer::default()).await {
+            match self.status(address, self.any_member()).await {
                 Ok(report) => return Ok(report),
                 Err(obstacle) => obstacles.push((address, obstacle)),
             }
@@ -129,7 +139,7 @@ impl ClusterAdminClient {
         loop {
             let address = search.next_address().await;
             match self
-                .call(&address, ExpectedPeer::default(), call, CHANGE_ATTEMPT_TIMEOUT)
+                .call(&address, self.any_member(), call, CHANGE_ATTEMPT_TIMEOUT)
                 .await
             {
                 Ok(CallReply::Done(_)) => return Ok(LeaderResponse::Done),
@@ -175,7 +185,7 @@ impl ClusterAdminClient {
         let mut search = LeaderSearch::new(&self.seed_addresses);
         loop {
             let address = search.next_address().await;
-            match self.status(&address, ExpectedPeer::default()).await {
+            match self.status(&address, self.any_member()).await {
                 Ok(report) => {
                     search.add_members(&report);
                     match reported_leader(&report) {
@@ -202,7 +212,7 @@ impl ClusterAdminClient {
     /// Adds all members to the addresses to try, so that the leader can still be found if the first node fails.
     async fn discover_members(&self, search: &mut LeaderSearch) {
         for address in search.addresses.clone() {
-            if let Ok(report) = self.status(&address, ExpectedPeer::default()).await {
+            if let Ok(report) = self.status(&address, self.any_member()).await {
                 search.add_members(&report);
                 return;
             }

@@ -22,6 +22,12 @@ pub struct PeerClient {
     server: PeerIdentity,
 }
 
+impl std::fmt::Debug for PeerClient {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("PeerClient").field(&self.server).finish()
+    }
+}
+
 /// Reason why a call got no response. Except for [`CallError::NoResponse`], the call was not executed.
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {

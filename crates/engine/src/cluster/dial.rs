@@ -1,8 +1,9 @@
-//! Connects to the peer port of another node: resolves the name, connects, authenticates, and checks that the expected
-//! node responds.
+//! Connects to the peer port of another node: authenticates, and checks that the expected node responds.
+
+mod by_name;
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -11,9 +12,9 @@ use h2::client::{Connection, ResponseFuture, SendRequest};
 use http::{Method, Request, StatusCode};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
 use tokio_rustls::rustls;
 
+pub(super) use self::by_name::dial;
 use super::clone_detection::KnownBoots;
 use super::handshake::{ClientHandshake, Frame, HandshakeError};
 use super::identity::{CallerKind, ExpectedPeer, Identity, PeerIdentity};
@@ -163,32 +164,18 @@ pub(super) struct PeerConnection {
     pub(super) plaintext_reason: Option<String>,
 }
 
-/// Connects to `address` (`host:port`) with a timeout. A host name is resolved again on each attempt.
-pub(super) async fn dial(
+/// Connects to one of the socket addresses of `address`, and authenticates.
+async fn dial_socket(
     address: &str,
-    credentials: &Credentials,
-    target: ExpectedPeer,
-    within: Duration,
-) -> Result<PeerConnection, DialError> {
-    match timeout(within, try_dial(address, credentials, target)).await {
-        Ok(result) => result,
-        Err(_) => Err(DialError::Timeout {
-            address: address.to_owned(),
-            within,
-        }),
-    }
-}
-
-async fn try_dial(
-    address: &str,
+    socket: SocketAddr,
     credentials: &Credentials,
     target: ExpectedPeer,
 ) -> Result<PeerConnection, DialError> {
     let Some(tls) = credentials.token.tls_connector() else {
-        return dial_with_tokens(address, None, credentials, target).await;
+        return dial_with_tokens(address, socket, None, credentials, target).await;
     };
     let known = credentials.token.dial_hints();
-    let error = match dial_with_tokens(address, Some(tls), credentials, target).await {
+    let error = match dial_with_tokens(address, socket, Some(tls), credentials, target).await {
         Ok(dialled) => {
             known.record_tls(address);
             return Ok(dialled);
@@ -211,7 +198,7 @@ async fn try_dial(
     if tls.is_required() || !may_fall_back {
         return Err(error);
     }
-    let mut dialled = dial_with_tokens(address, None, credentials, target).await?;
+    let mut dialled = dial_with_tokens(address, socket, None, credentials, target).await?;
     if known.get(address).uses_tls {
         let cause = std::error::Error::source(&error).map_or_else(String::new, |cause| format!(" ({cause})"));
         dialled.plaintext_reason = Some(format!("{error}{cause}"));
@@ -222,6 +209,7 @@ async fn try_dial(
 /// Tries each cluster token in turn, on a separate connection, until one is accepted.
 async fn dial_with_tokens(
     address: &str,
+    socket: SocketAddr,
     tls: Option<&Connector>,
     credentials: &Credentials,
     target: ExpectedPeer,
@@ -229,7 +217,7 @@ async fn dial_with_tokens(
     let mut rejected = None;
     for place in credentials.token.secret_indices_to_try(address) {
         let token = credentials.token.with_secret_at_index(place);
-        match dial_and_authenticate(address, tls, credentials, token, target).await {
+        match dial_and_authenticate(address, socket, tls, credentials, token, target).await {
             Err(error) if is_token_rejected(&error) => {
                 // Keep the first rejection: it is for the token that the operator expects to be used.
                 rejected.get_or_insert(error);
@@ -268,12 +256,13 @@ fn is_tls_protocol_error(error: &io::Error) -> bool {
 
 async fn dial_and_authenticate(
     address: &str,
+    socket: SocketAddr,
     tls: Option<&Connector>,
     credentials: &Credentials,
     token: ClusterToken,
     target: ExpectedPeer,
 ) -> Result<PeerConnection, DialError> {
-    let stream = connect(address, credentials).await?;
+    let stream = connect(address, socket, credentials).await?;
     let no_door = |source| DialError::NoAcceptor {
         address: address.to_owned(),
         source,
@@ -346,39 +335,19 @@ fn classify_certificate_rejection(address: String, source: h2::Error) -> DialErr
     }
 }
 
-/// Connects to the first resolved address that accepts the connection.
-async fn connect(address: &str, credentials: &Credentials) -> Result<TcpStream, DialError> {
-    let resolve = |source| DialError::Resolve {
-        address: address.to_owned(),
-        source,
-    };
-    let candidates: Vec<SocketAddr> = tokio::net::lookup_host(address).await.map_err(resolve)?.collect();
-    let is_allowed = |ip: IpAddr| credentials.token.is_set() || (credentials.is_local)(ip);
-    let mut last_error = None;
-    for candidate in candidates {
-        if !is_allowed(candidate.ip()) {
-            return Err(DialError::TokenNeeded {
-                address: address.to_owned(),
-            });
-        }
-        match TcpStream::connect(candidate)
-            .await
-            .and_then(|stream| set_socket_options(&stream).map(|()| stream))
-        {
-            Ok(stream) => return Ok(stream),
-            Err(error) => last_error = Some(error),
-        }
+async fn connect(
+    address: &str,
+    socket: SocketAddr,
+    credentials: &Credentials,
+) -> Result<TcpStream, DialError> {
+    let address = address.to_owned();
+    if !credentials.token.is_set() && !(credentials.is_local)(socket.ip()) {
+        return Err(DialError::TokenNeeded { address });
     }
-    match last_error {
-        Some(source) => Err(DialError::Connect {
-            address: address.to_owned(),
-            source,
-        }),
-        None => Err(resolve(io::Error::new(
-            io::ErrorKind::NotFound,
-            "the host name resolved to no address",
-        ))),
-    }
+    let connected = TcpStream::connect(socket).await;
+    connected
+        .and_then(|stream| set_socket_options(&stream).map(|()| stream))
+        .map_err(|source| DialError::Connect { address, source })
 }
 
 /// Disables Nagle's algorithm, so that small messages are sent immediately, and enables dead peer detection in the OS.

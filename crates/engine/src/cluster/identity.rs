@@ -128,6 +128,14 @@ pub struct ExpectedPeer {
 }
 
 impl ExpectedPeer {
+    /// Any member of a cluster, or any node if the cluster is not known yet.
+    pub fn in_cluster(cluster_id: Option<ClusterId>) -> ExpectedPeer {
+        ExpectedPeer {
+            cluster_id,
+            ..ExpectedPeer::default()
+        }
+    }
+
     /// Detects that this process runs on an older copy of its data directory: the connecting peer has seen a higher
     /// restart counter for this node, or the same counter from another process. Returns the counter that the peer has
     /// seen.

@@ -392,6 +392,10 @@ impl InboundConnection {
         }
         self.server.counts.admitted.fetch_add(1, Ordering::Relaxed);
         debug!(node = peer.identity.node_id.0, kind = ?peer.kind, remote = %self.remote, "accepted peer connection");
+        self.server
+            .token
+            .resolver
+            .record_source(&peer.identity.address, self.remote.ip());
         if kind == CallerKind::Member {
             if let Some(seen) = target.conflicting_boot(&self.server.local.get()) {
                 self.server

@@ -22,6 +22,7 @@ use rand::Rng;
 use sha2::Sha256;
 
 use super::dial_hints::DialHints;
+use super::resolver::PeerResolver;
 use crate::settings;
 use crate::tls::peer::{ChannelBinding, Connector};
 use crate::tls::{CertificateKeyPair, Reloadable};
@@ -48,6 +49,7 @@ pub struct ClusterToken {
     alternative_count: usize,
     tls: Option<Connector>,
     dial_hints: DialHints,
+    pub(super) resolver: PeerResolver,
 }
 
 impl ClusterToken {
@@ -63,6 +65,7 @@ impl ClusterToken {
             alternative_count: usize::from(is_list),
             tls: None,
             dial_hints: DialHints::default(),
+            resolver: PeerResolver::default(),
         }
     }
 
