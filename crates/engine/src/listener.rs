@@ -101,7 +101,8 @@ impl Default for Limits {
             registration_timeout: Duration::from_secs(60),
             peer_auth_timeout: Duration::from_secs(5),
             streams_max: 1_000,
-            pending_resets_max: 100,
+            // While this process stalls, all calls of a client can time out, and so can their retries.
+            pending_resets_max: 3_000,
             header_bytes_max: 16 << 10,
             drain_timeout: Duration::from_secs(10),
         }

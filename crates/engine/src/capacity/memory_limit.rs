@@ -14,13 +14,15 @@ fn lowest_memory_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let machine = read(Path::new("/proc/meminfo")).and_then(|text| parse_total_memory(&text));
     let groups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
     let mut limits = Vec::from_iter(machine);
-    for (root, group, file) in groups.lines().filter_map(parse_memory_cgroup) {
+    for (root, group, files) in groups.lines().filter_map(parse_memory_cgroup) {
         // A limit also applies to all descendant cgroups. In a container, the process's cgroup may be mounted as the
         // root.
         for group in Path::new(group.trim_start_matches('/')).ancestors() {
-            let limit = read(&Path::new(root).join(group).join(file));
+            let found = files
+                .iter()
+                .filter_map(|file| read(&Path::new(root).join(group).join(file)));
             // A cgroup without a limit reports `max` or a huge number.
-            limits.extend(limit.and_then(|text| text.trim().parse::<u64>().ok()));
+            limits.extend(found.filter_map(|text| text.trim().parse::<u64>().ok()));
         }
     }
     limits.into_iter().min()
@@ -33,15 +35,15 @@ fn parse_total_memory(meminfo: &str) -> Option<u64> {
     kib.checked_mul(1_024)
 }
 
-/// Parses a line in the format of cgroups(7): `ID:CONTROLLERS:PATH`. Returns the mount point, the path and the name of
-/// the limit file.
-fn parse_memory_cgroup(line: &str) -> Option<(&'static str, &str, &'static str)> {
+/// Parses a line in the format of cgroups(7): `ID:CONTROLLERS:PATH`. Returns the mount point, the path and the names of
+/// the limit files.
+fn parse_memory_cgroup(line: &str) -> Option<(&'static str, &str, &'static [&'static str])> {
     let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
     if controllers.is_empty() {
-        return Some(("/sys/fs/cgroup", path, "memory.max"));
+        return Some(("/sys/fs/cgroup", path, &["memory.max", "memory.high"]));
     }
     let is_memory = controllers.split(',').any(|name| name == "memory");
-    is_memory.then_some(("/sys/fs/cgroup/memory", path, "memory.limit_in_bytes"))
+    is_memory.then_some(("/sys/fs/cgroup/memory", path, &["memory.limit_in_bytes"]))
 }
 
 #[cfg(test)]
@@ -67,6 +69,16 @@ mod tests {
             ("/sys/fs/cgroup/user.slice/memory.max", "1\n"),
         ]);
         assert_eq!(limit, Some(4_096));
+    }
+
+    #[test]
+    fn throttling_limit_applies() {
+        let limit = limit_from_files(&[
+            ("/proc/self/cgroup", "0::/\n"),
+            ("/sys/fs/cgroup/memory.max", "4096\n"),
+            ("/sys/fs/cgroup/memory.high", "2048\n"),
+        ]);
+        assert_eq!(limit, Some(2_048));
     }
 
     #[test]
