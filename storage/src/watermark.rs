@@ -59,6 +59,12 @@ impl WatermarkFile {
             .transpose()
     }
 
+    /// When the file was last written, as Unix time in milliseconds.
+    pub fn modified_ms(&self) -> Option<u64> {
+        let modified = self.0.metadata().ok()?.modified().ok()?;
+        u64::try_from(modified.duration_since(std::time::UNIX_EPOCH).ok()?.as_millis()).ok()
+    }
+
     /// Atomically replaces and syncs the file. Performs blocking I/O.
     ///
     /// # Errors

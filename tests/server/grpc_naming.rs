@@ -536,3 +536,41 @@ async fn slow_reader_gets_large_list_only_once() {
     assert!(again.is_err(), "the same list came again");
     node.stop().await;
 }
+
+#[tokio::test]
+async fn instance_id_of_application_reaches_consumers() {
+    let node = Node::start().await;
+    let (mut client, mut request) = (node.client().await, register_request("ephemeral", 80));
+    request.instance.instance_id = "worker-7".into();
+    let persistent = PersistentInstanceRequest {
+        group_name: "g".into(),
+        service_name: "persistent".into(),
+        kind: request.kind.clone(),
+        instance: request.instance.clone(),
+        ..Default::default()
+    };
+    client.send_request(&request).await;
+    for service in ["ephemeral", "persistent"] {
+        // A new cluster takes a moment to reach its feature level.
+        wait_until("the ID is listed", async || {
+            client.send_request(&persistent).await;
+            client.send_request(&query_request(service)).await.body["serviceInfo"]["hosts"][0]["instanceId"]
+                == "worker-7"
+        })
+        .await;
+    }
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn untested_sdk_versions_get_the_first_push() {
+    let node = Node::start().await;
+    let mut provider = node.client().await;
+    provider.send_request(&register_request("shop", 80)).await;
+    for version in ["Nacos-Python-Client:v2.0.0", "Nacos-Go-Client:v3.0.0"] {
+        let mut client = node.client_with_version(version, "10.1.2.3").await;
+        client.send_request(&subscribe_request("shop", "")).await;
+        client.wait_for_ports(&[80]).await;
+    }
+    node.stop().await;
+}

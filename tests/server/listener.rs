@@ -280,6 +280,11 @@ async fn malformed_poll_is_rejected_and_headers_set_timeout() {
         .poll_without_waiting(&listening_configs_entry("a", "1"))
         .await;
     assert_eq!((unchanged.status, unchanged.body.as_str()), (200, ""));
+    let with_invalid = listening_configs_entry("订单*", "0") + &listening_configs_entry("a", "0");
+    assert_eq!(
+        client.poll_without_waiting(&with_invalid).await.body,
+        "a%02g%01\n"
+    );
     let short = client
         .send(
             "POST",

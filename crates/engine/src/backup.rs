@@ -51,6 +51,26 @@ pub struct Manifest {
     /// only the hashes: the cluster was below feature level 3, or had both a key file and `RNACOS_TOKEN_SECRET_KEY`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_secrets: Option<bool>,
+    /// How far the timestamps of instance lists were ahead of the wall clock, in milliseconds. `None` before 0.6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub list_clock_lead_ms: Option<u64>,
+}
+
+impl Manifest {
+    /// A timestamp above those of the instance lists that the backed-up cluster has served until `now_ms`.
+    ///
+    /// Each crash moves these timestamps ahead by up to a minute. The margin allows for one crash per second since the
+    /// backup, up to a limit.
+    fn restored_list_timestamp(&self, now_ms: u64) -> u64 {
+        const MARGIN_MIN_MS: u64 = 5 * 60_000;
+        const MARGIN_MAX_MS: u64 = 24 * 3_600_000;
+        let made_ms = u64::try_from(self.made_ms).unwrap_or_default();
+        let margin_ms = now_ms
+            .saturating_sub(made_ms)
+            .saturating_mul(60)
+            .clamp(MARGIN_MIN_MS, MARGIN_MAX_MS);
+        (now_ms.max(made_ms) + margin_ms).saturating_add(self.list_clock_lead_ms.unwrap_or(MARGIN_MAX_MS))
+    }
 }
 
 /// Number of items in a backup, by kind.
@@ -241,15 +261,16 @@ impl Backup {
     /// The directory is not empty, the backup is corrupt, or the disk is full.
     pub fn restore(&self, dir: &Path, node: u64, address: &str) -> Result<ClusterId, BackupError> {
         use rand::RngExt as _;
+        let now_ms = u64::try_from(clock::wall_ms()).unwrap_or_default();
         let new = NewNode {
             id: NodeId(node),
             incarnation: Incarnation(rand::rng().random_range(1..=u64::MAX)),
             address: address.to_owned(),
             cluster_id: ClusterId(rand::rng().random_range(1..=u128::MAX)),
-            now_ms: u64::try_from(clock::wall_ms()).unwrap_or_default(),
+            list_timestamp: self.manifest.restored_list_timestamp(now_ms),
         };
         storage::backup::restore(dir, &self.file, &new, |row, start| {
-            backup_row_to_stored_row(row, start, new.now_ms)
+            backup_row_to_stored_row(row, start, now_ms)
         })?;
         Ok(new.cluster_id)
     }

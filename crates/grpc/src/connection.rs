@@ -3,7 +3,7 @@
 use std::any::{Any, TypeId};
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::message_queue::MessageQueue;
@@ -37,11 +37,8 @@ pub struct Client {
     pub(super) credentials: ConnectionCredentials,
     /// True if pushes are withheld from the client until it has permission for them.
     pub(super) has_withheld_pushes: AtomicBool,
-    /// True once this node has asked the client to reconnect elsewhere because the node is lagging.
-    pub(super) is_evacuated: AtomicBool,
-    /// Expiry of the request that the client reconnect elsewhere because this node is missing an encryption key for
-    /// secrets, as Unix time in seconds.
-    pub(super) missing_key_until_s: AtomicU32,
+    /// The end of the last request to move to another node, in milliseconds since the connection was opened.
+    pub(super) move_request_end_ms: AtomicU64,
     /// True if the client is queued for a permission recheck in [`Connections::to_review`].
     needs_review: AtomicBool,
     extensions: Mutex<Option<Extensions>>,
@@ -105,8 +102,7 @@ impl Client {
             pushes: PushTracker::new(queue, metrics),
             credentials: ConnectionCredentials::default(),
             has_withheld_pushes: AtomicBool::new(false),
-            is_evacuated: AtomicBool::new(false),
-            missing_key_until_s: AtomicU32::new(0),
+            move_request_end_ms: AtomicU64::new(0),
             needs_review: AtomicBool::new(false),
             extensions: Mutex::new(Some(Extensions::new())),
         }

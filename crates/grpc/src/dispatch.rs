@@ -30,6 +30,7 @@ use engine::shutdown::Shutdown;
 use rnacos_service::access::{ApiArea, Identity};
 use rnacos_service::api_code;
 use rnacos_service::base::caller::{Authorization, RequestInfo};
+use rnacos_service::base::readiness::use_another_node_error;
 use rnacos_service::clients::Clients;
 use rnacos_service::clients::admission::{ConnectionSlot, RESPONSE_BYTES_PER_COST_UNIT};
 use rnacos_service::clients::request_stats::CountedRequest;
@@ -94,18 +95,13 @@ impl Call {
         self.admitted.as_ref().map(drop).map_err(Clone::clone)
     }
 
-    /// Fails if the client is still connected although it was asked to leave this node, which is lagging or is missing
-    /// an encryption key for secrets. The Go SDK obeys a `ConnectResetRequest` only if its next health check fails, and
-    /// the Python SDK cannot parse one.
+    /// Fails if the client is still connected although it was asked to leave this node. The Go SDK obeys a
+    /// `ConnectResetRequest` only if its next health check fails, and the Python SDK cannot parse one.
     pub(super) fn reject_if_redirected(&self) -> Result<(), Failure> {
-        if self.client.is_evacuated.load(Relaxed) {
-            self.gateway.readiness.check_not_lagging()?;
+        match self.client.is_asked_to_move() {
+            true => Err(use_another_node_error().into()),
+            false => Ok(()),
         }
-        if self.client.is_redirected_for_missing_key() {
-            let reason = "this node cannot decrypt the secrets of a config; use another node";
-            return Err(engine::error::Error::Unavailable(reason.to_owned()).into());
-        }
-        Ok(())
     }
 
     /// Like `caller`, but the service layer records denied permission checks. Used when only the service layer knows

@@ -93,13 +93,8 @@ impl Gateway {
         gateway
             .stopping
             .spawn_until_shutdown(super::permissions::monitor_permissions(watched));
-        gateway
-            .stopping
-            .spawn_until_shutdown(super::lag_redirect::redirect_clients_while_lagging(
-                gateway.clone(),
-            ));
         if gateway.services.is_some() {
-            let redirect = super::lag_redirect::redirect_clients_without_secret_key(gateway.clone());
+            let redirect = super::evacuation::evacuate_clients(gateway.clone());
             gateway.stopping.spawn_until_shutdown(redirect);
             let waited_for = gateway.clone();
             gateway

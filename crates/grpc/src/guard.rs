@@ -29,7 +29,7 @@ use rnacos_service::config::RawConfigName;
 use rnacos_service::naming::ServiceName;
 
 /// `errorCode` of a request without the necessary permission (nacos-protocol.md, "Authentication").
-const FORBIDDEN: i32 = 403;
+pub(super) const FORBIDDEN: i32 = 403;
 
 /// Defines the permissions that a type of request needs.
 pub(super) trait RequiresPermissions {

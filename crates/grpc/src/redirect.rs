@@ -24,9 +24,25 @@ const REDIRECT_BATCH_SIZE: usize = 100;
 /// Delay between batches.
 const REDIRECT_BATCH_DELAY: Duration = Duration::from_millis(200);
 
+/// How long a request to move stays in effect. SDKs check their connection every 5 to 10 s.
+const MOVE_REQUEST_MS: u64 = 15_000;
+
 impl Client {
+    /// Whether a request to move is in effect; see [`Call::reject_if_redirected`](super::dispatch::Call::reject_if_redirected).
+    pub(super) fn is_asked_to_move(&self) -> bool {
+        let end_ms = self.move_request_end_ms.load(Relaxed);
+        end_ms != 0 && self.connection.age_ms() < end_ms
+    }
+
+    pub(super) fn cancel_move_request(&self) {
+        self.move_request_end_ms.store(0, Relaxed);
+    }
+
     /// Asks the client to connect to another node. Returns false if the request could not be sent.
     pub fn request_reconnect(&self, to: Option<&RedirectTarget>) -> bool {
+        self.move_request_end_ms
+            .store(self.connection.age_ms() + MOVE_REQUEST_MS, Relaxed);
+        super::handlers::on_reconnect_requested(self);
         let sent = self.push_unacknowledged(|id| ConnectResetRequest {
             request_id: Some(id),
             server_ip: to.map(|to| to.ip.as_str().into()),
@@ -34,9 +50,6 @@ impl Client {
             connection_id: Some((&*self.id).into()),
             ..ConnectResetRequest::default()
         });
-        if sent.is_ok() {
-            super::handlers::on_reconnect_requested(self);
-        }
         sent.is_ok()
     }
 

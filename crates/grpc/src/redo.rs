@@ -23,8 +23,12 @@ use super::dispatch::{EncodedResponse, HandlerEntry};
 use super::handlers;
 use domain::model::ServiceKey;
 
-/// SDKs that retry rejected requests themselves.
-const RETRYING_SDKS: [&str; 2] = ["Nacos-Java-Client", "Nacos-Python-Client"];
+/// SDK versions that were tested to retry rejected requests themselves.
+const RETRYING_SDKS: [&str; 3] = [
+    "Nacos-Java-Client:v2.5.",
+    "Nacos-Java-Client:v3.",
+    "Nacos-Python-Client:v3.2.",
+];
 
 /// Delay before the first round of retries. It doubles with each round and includes jitter.
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);

@@ -1,5 +1,9 @@
 //! Decides how up to date this node's state must be for a request.
 
+use std::pin::Pin;
+
+use http::HeaderName;
+
 use super::routes::{Call, RequiredData, RouteAccess, Verb};
 use engine::error::Result;
 use engine::settings::Consistency;
@@ -8,8 +12,31 @@ use engine::settings::Consistency;
 /// state.
 const BULK_PARAMETERS: [&str; 4] = ["import", "clone", "delType", "beta"];
 
+/// A proxy sets this header to `true` if it tries another node after a 503.
+const FAILOVER_HEADER: HeaderName = HeaderName::from_static("x-rnacos-failover");
+
+/// The wait that a request needs before its handler runs, if any.
+pub(super) fn precondition<'a>(
+    call: &Call<'a>,
+) -> Option<Pin<Box<dyn Future<Output = Result<()>> + Send + 'a>>> {
+    let (services, route) = (call.services, call.route);
+    if let Err(lagging) = check_not_lagging(call) {
+        return Some(Box::pin(std::future::ready(Err(lagging))));
+    }
+    if needs_linearizable_read(call) {
+        return Some(Box::pin(services.configs.catch_up()));
+    }
+    call.request
+        .headers
+        .get(FAILOVER_HEADER)
+        .filter(|value| *value == "true")?;
+    // The client's last read may have reached another node, so only a linearizable one cannot go back in time.
+    let reads_log = (route.method, route.required_data) == (Verb::Get, RequiredData::Log);
+    Some(Box::pin(services.cluster.check_current(reads_log)))
+}
+
 /// Rejects reads of the replicated state on a lagging node, unless the client accepts stale data.
-pub(super) fn check_not_lagging(call: &Call<'_>) -> Result<()> {
+fn check_not_lagging(call: &Call<'_>) -> Result<()> {
     let readiness = &call.services.cluster.readiness;
     if call.route.required_data != RequiredData::Log
         || !readiness.is_lagging()
@@ -23,7 +50,7 @@ pub(super) fn check_not_lagging(call: &Call<'_>) -> Result<()> {
 /// True if this node must catch up with the leader before the handler runs: for a linearizable read, and for
 /// a write that first compares its input with the stored data. On stale state, such a write could succeed as
 /// a no-op.
-pub(super) fn needs_linearizable_read(call: &Call<'_>) -> bool {
+fn needs_linearizable_read(call: &Call<'_>) -> bool {
     let route = call.route;
     match (route.method, route.required_data) {
         (Verb::Get, needs) => {

@@ -400,6 +400,7 @@ impl Instance {
             weight: self.weight,
             enabled: self.enabled,
             metadata: self.metadata.clone().into_iter().collect(),
+            id: None,
         }
     }
 }

@@ -36,6 +36,7 @@ use crate::base::caller::{Authorization, LoginRequirement};
 use crate::base::dependencies::SharedDependencies;
 use crate::base::log::ReplicatedLog;
 use crate::base::read_index::ReadIndexBatcher;
+use crate::base::wall_clock::WallClock;
 use accounts::Accounts;
 pub use domain::access::AccessDenied;
 use domain::access::{
@@ -68,6 +69,8 @@ pub struct Access {
     read_index: ReadIndexBatcher,
     settings: settings::Access,
     tokens: TokenCache,
+    /// Tokens expire by the time of the cluster, so that a wrong clock on one node locks no client out.
+    clock: Arc<WallClock>,
     passwords: PasswordVerifier,
     failures: LoginFailureLimiter,
     /// Log of requests that were rejected, or would be if authentication were required.
@@ -119,6 +122,7 @@ impl Access {
             state: Arc::clone(&shared.state),
             read_index: ReadIndexBatcher::default(),
             tokens: TokenCache::default(),
+            clock: Arc::clone(&shared.clock),
             passwords: PasswordVerifier::new(),
             failures: LoginFailureLimiter::new(settings.failures_per_minute),
             unauthorized_requests: UnauthorizedRequestLog::default(),

@@ -15,6 +15,7 @@ use domain::state::Reader;
 pub use engine::backup::BackupScope;
 use engine::backup::Manifest;
 use engine::clock;
+use engine::discovery::Discovery;
 use engine::metrics::{MetricsWriter, names};
 use engine::settings;
 
@@ -27,6 +28,7 @@ pub struct Backups {
     log: ReplicatedLog,
     state: Arc<Reader>,
     node: Arc<ThisNode>,
+    discovery: Arc<Discovery>,
     /// Directory, interval and number of backups to keep; `None` disables automatic backups.
     schedule: Option<settings::Backups>,
     /// Token with which a backup can be downloaded.
@@ -61,6 +63,7 @@ impl Backups {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             node: Arc::clone(&shared.node),
+            discovery: Arc::clone(&shared.peers.discovery),
             schedule: settings.backups.clone(),
             token: settings.backup_token.clone(),
             resolver,
@@ -161,6 +164,10 @@ impl Backups {
         // values of secrets. A restored cluster does not need the stored signing keys if its settings provide one.
         let omits_token_keys =
             self.resolver.is_enabled() && !self.state.access_directory().secrets().configured.is_empty();
+        let lists = self
+            .discovery
+            .with_registry(|registry, now_ms| registry.logical_times(now_ms).lists);
+        let list_clock_lead_ms = Some(lists.0.saturating_add_signed(-clock::wall_ms()));
         self.state.write_backup(
             out,
             scope,
@@ -175,6 +182,7 @@ impl Backups {
                     index: point.id.index.0,
                     term: point.id.term.0,
                     is_current,
+                    list_clock_lead_ms,
                     with_users: scope.users,
                     with_secrets: match scope.has_secrets() {
                         true if is_omitted => None,

@@ -8,10 +8,13 @@ pub mod members;
 pub mod nodes;
 pub mod notices;
 pub mod outages;
+mod read_relay;
 mod replica;
 pub mod server_list;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use raft::Index;
 
@@ -19,15 +22,19 @@ use self::consistency::ConsistencyCheck;
 use self::load_history::Trends;
 use self::notices::Notices;
 use self::outages::MemberOutages;
+use self::read_relay::ReadRelay;
 use self::server_list::ServerList;
 use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::readiness::Readiness;
+use super::base::readiness::{Readiness, use_another_node_error};
 use super::clients::Clients;
 use super::metrics::Metrics;
 use super::peer_queries::PeerQuerier;
 use domain::state::Reader;
+use engine::clock;
+use engine::cluster::ReplicaState;
+use engine::error::Result;
 
 /// The cluster as this node sees it.
 #[derive(Debug)]
@@ -51,6 +58,9 @@ pub struct Cluster {
     outages: MemberOutages,
     /// Addresses of the members for clients.
     server_list: ServerList,
+    /// Whether a recent write of the log took seconds.
+    has_slow_disk: AtomicBool,
+    pub(super) read_relay: ReadRelay,
 }
 
 impl Cluster {
@@ -74,7 +84,31 @@ impl Cluster {
             trends: Trends::default(),
             outages: MemberOutages::default(),
             server_list,
+            has_slow_disk: AtomicBool::new(false),
+            read_relay: ReadRelay::new(shared.peers.credentials.clone()),
         }
+    }
+
+    /// Checks that this node follows a leader. With `is_linearizable`, it must also catch up without a long wait.
+    ///
+    /// # Errors
+    /// Another node may serve the request better.
+    pub async fn check_current(&self, is_linearizable: bool) -> Result<()> {
+        const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(500);
+        let consensus = self.log.consensus();
+        let is_current = self.readiness.state() == ReplicaState::Current
+            && consensus.status().raft.leader.is_some()
+            && (!is_linearizable
+                || consensus
+                    .read_index(clock::now() + CATCH_UP_TIMEOUT)
+                    .await
+                    .is_ok());
+        is_current.then_some(()).ok_or_else(use_another_node_error)
+    }
+
+    /// True if the instances that register on this node may not reach the consumers on most other nodes.
+    pub fn is_registry_isolated(&self) -> bool {
+        self.readiness.impairment().is_some() && !self.peers.discovery.is_connected_to_majority()
     }
 
     /// Catches up with the leader after startup; see [`Readiness::run`].

@@ -30,6 +30,7 @@ pub mod naming;
 mod peer_handlers;
 pub mod peer_queries;
 pub mod proposals;
+pub mod relayed_reads;
 pub mod release;
 pub mod search;
 pub mod secret_resolver;

@@ -115,6 +115,7 @@ impl NewInstance<'_> {
             weight: validate_weight(self.weight.unwrap_or(1.0))?,
             enabled: self.enabled.unwrap_or(true),
             metadata: self.metadata,
+            id: None,
         };
         bugs::inject_instance_bug(&mut instance);
         check_metadata(&instance.metadata, metadata_max)?;

@@ -126,6 +126,12 @@ impl Services {
             PeerQuery::SecretListeners(check) => {
                 encode_json(&self.configs.releases.resolver.denied_listeners(&check).await)
             }
+            PeerQuery::Config(read) => encode_json(&self.serve_relayed_config(read).await?),
+            PeerQuery::InstanceList {
+                service,
+                clusters,
+                healthy_only,
+            } => encode_json(&self.serve_relayed_list(&service, &clusters, healthy_only)?),
             PeerQuery::Points { at } => encode_json(&self.cluster.digests_at_indexes(&at)),
         };
         response.filter(|response| response.len() < CALL_REPLY_BYTES_MAX)

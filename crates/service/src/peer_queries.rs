@@ -39,6 +39,31 @@ pub(super) struct SecretListenerPermissionQuery {
     pub(super) rule: Option<[String; 3]>,
 }
 
+/// A client's config read, as a lagging node sends it to a peer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RelayedConfigRead {
+    /// ID of the namespace.
+    pub namespace: String,
+    /// Group of the config.
+    pub group: String,
+    /// Data ID of the config.
+    pub data_id: String,
+    /// The requested tag version.
+    pub tag: Option<String>,
+    /// The client's token.
+    pub token: Option<String>,
+    /// The user that the lagging node has authenticated. It counts only for a client that sends a password.
+    pub user: Option<String>,
+    /// Remote address of the client's connection.
+    pub address: std::net::IpAddr,
+    /// The address that gray rules match against.
+    pub client_ip: String,
+    /// The tag that gray rules match against.
+    pub client_tag: Option<String>,
+    /// The labels that gray rules match against.
+    pub labels: domain::config::ClientLabels,
+}
+
 /// A query to a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -121,6 +146,14 @@ pub(super) enum PeerQuery {
     Points {
         /// Indices of the Raft log entries.
         at: Vec<u64>,
+    },
+    /// Reads a config for a client of a lagging node. Returns a `RelayedConfig`.
+    Config(RelayedConfigRead),
+    /// Lists instances for an HTTP client of a lagging node. Returns the response body.
+    InstanceList {
+        service: QueriedService,
+        clusters: String,
+        healthy_only: bool,
     },
     /// The requests that would be rejected if authentication were enabled. Returns a list.
     Observed {},
@@ -297,7 +330,7 @@ pub struct ClientMetricsRequest {
 pub struct PeerQuerier {
     consensus: Handle,
     /// Tracks which members this node is connected to.
-    discovery: Arc<Discovery>,
+    pub(super) discovery: Arc<Discovery>,
     /// Identity and token for calls to other nodes.
     pub(super) credentials: Credentials,
     /// Cancels queries at shutdown.
@@ -437,14 +470,28 @@ pub(super) async fn call_member(
     call: &Call,
     within: Duration,
 ) -> Option<CallReply> {
+    connect_to_member(credentials, member, within)
+        .await?
+        .call(call, within)
+        .await
+        .ok()
+}
+
+/// `None` if the member is unreachable, which the transport reports.
+pub(super) async fn connect_to_member(
+    credentials: &Credentials,
+    member: &Member,
+    within: Duration,
+) -> Option<PeerClient> {
     let target = ExpectedPeer {
         cluster_id: credentials.identity.cluster_id,
         node_id: Some(member.id),
         incarnation: Some(member.incarnation),
         ..ExpectedPeer::default()
     };
-    let connected = PeerClient::connect(&member.address, credentials, target, within).await;
-    connected.ok()?.call(call, within).await.ok()
+    PeerClient::connect(&member.address, credentials, target, within)
+        .await
+        .ok()
 }
 
 #[cfg(test)]

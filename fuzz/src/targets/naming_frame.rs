@@ -161,6 +161,7 @@ fn sample_instance() -> Arc<Instance> {
         metadata: [("version", "1.2"), ("preserved.heart.beat.interval", "2000")]
             .into_iter()
             .collect(),
+        id: None,
     })
 }
 

@@ -1203,6 +1203,9 @@ pub struct Instance {
     /// Whether the instance is healthy.
     #[prost(bool, tag = "4")]
     pub healthy: bool,
+    /// The ID that the application has set, if any. Feature level 6.
+    #[prost(string, tag = "5")]
+    pub id: ::prost::alloc::string::String,
 }
 /// Service-level settings.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -34,6 +34,9 @@ pub struct Instance {
     pub disabled: bool,
     #[prost(message, repeated, tag = "3")]
     pub metadata: ::prost::alloc::vec::Vec<Pair>,
+    /// The ID that the application has set, if any.
+    #[prost(string, tag = "4")]
+    pub id: ::prost::alloc::string::String,
 }
 /// One change of one record.
 #[derive(Clone, PartialEq, ::prost::Message)]

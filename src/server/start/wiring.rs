@@ -393,7 +393,7 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
         || Arc::clone(services.cluster.clock()),
         || Arc::clone(&services.proposals),
     );
-    stopping.spawn_until_shutdown(clock_watch::monitor_clock_skew(handle.clone(), clock()));
+    stopping.spawn_until_shutdown(clock_watch::monitor_clock_skew(clock()));
     stopping.spawn_until_shutdown(
         RetentionTask::new(handle.clone(), Arc::clone(reader), clock(), settings).run(),
     );

@@ -17,11 +17,6 @@ use crate::hard_state::CompactionRecord;
 use crate::space::{DiskBudget, statvfs};
 use crate::{ClusterId, Table, Watermark, WatermarkFile};
 
-/// Margin that a restored node adds to the timestamps of the service instance lists that it sends to clients. Clients
-/// of the old cluster ignore lists with a lower timestamp than they have seen, and those timestamps were ahead of the
-/// wall clock by up to one minute per node crash.
-const TIMESTAMP_MARGIN_MS: u64 = 5 * 60_000;
-
 /// The node that will own the new data directory.
 #[derive(Clone, Debug)]
 pub struct NewNode {
@@ -33,8 +28,8 @@ pub struct NewNode {
     pub address: String,
     /// ID of the new cluster. It must be random, so that members of the old cluster cannot be mixed with the new one.
     pub cluster_id: ClusterId,
-    /// The current Unix time in milliseconds.
-    pub now_ms: u64,
+    /// The first timestamp for instance lists. Clients ignore a list with a lower timestamp than they have seen.
+    pub list_timestamp: u64,
 }
 
 /// Checks whether [`restore`] would accept the directory, without modifying anything.
@@ -125,7 +120,7 @@ pub fn restore(
         return Err(damage);
     }
     filled?;
-    WatermarkFile::in_directory(&paths.root).store(initial_watermark(node.now_ms))?;
+    WatermarkFile::in_directory(&paths.root).store(initial_watermark(node.list_timestamp))?;
     fs::remove_file(paths.restore_marker_file())
         .map_err(|source| OpenError::io("cannot remove", paths.restore_marker_file(), source))?;
     dir::sync_directory(&paths.root)?;
@@ -134,9 +129,9 @@ pub fn restore(
 
 /// The initial timestamp high-water mark of a restored node. It makes the node wait for the old cluster's clients to
 /// re-register before it reports their instances as missing.
-fn initial_watermark(now_ms: u64) -> Watermark {
+fn initial_watermark(reserved: u64) -> Watermark {
     Watermark {
-        reserved: now_ms.saturating_add(TIMESTAMP_MARGIN_MS),
+        reserved,
         in_use: true,
         ahead_ms: 0,
     }

@@ -243,6 +243,7 @@ fn instance_command(port: u16, value: &Value, overrides: bool) -> NamingCommand 
             weight,
             enabled,
             metadata,
+            id: None,
         }),
         healthy: true,
     };

@@ -242,6 +242,7 @@ export const server: Record<string, string> = {
   'this node is catching up with the leader': '此节点正在与领导者同步',
   'this node is lagging behind the cluster and did not process the request; retry on another node': '此节点已落后于集群：未执行任何操作，请使用其他节点',
   'this node is lagging behind the cluster: {}': '此节点已落后于集群：{1}',
+  'this node is redirecting its clients; retry on another node': '此节点正在迁出客户端，请使用其他节点',
   "the local Raft log conflicts with the leader's log": '它的日志与 Leader 冲突',
   'the data volume is low on space': '它的数据盘空间不足',
   'the node cannot reach the leader': '它无法连接 Leader',

@@ -147,6 +147,7 @@ pub struct Distro {
     /// The members among which services were distributed at the last check.
     last_live_members: BTreeSet<u64>,
     verified_ms: u64,
+    polled_ms: u64,
     stamps: ServiceTimestampOutbox,
     /// True if a peer has disconnected since the last [`Distro::poll`].
     peer_lost: bool,
@@ -180,6 +181,7 @@ impl Distro {
             dropped_runs: BTreeMap::new(),
             last_live_members: BTreeSet::from([local_origin.node]),
             verified_ms: now_ms,
+            polled_ms: now_ms,
             stamps: ServiceTimestampOutbox::new(now_ms),
             peer_lost: false,
             loading_since: Some(now_ms),
@@ -336,6 +338,11 @@ impl Distro {
                 peer.incomplete = incomplete;
                 peer.reset_progress(self.local_origin, known_revision);
                 self.absent.remove(&origin);
+                registry.discard_isolated_timeouts(now_ms);
+                // The peer has dropped the records of this node, so it had a majority, which moved clients could reach.
+                if known_revision.is_none() && incomplete.is_none() {
+                    registry.release_overdue_moved_instances(now_ms);
+                }
                 self.send_digests(now_ms, registry, from, false);
             }
             Message::Changes(batch) if Some(batch.origin) == peer.origin => {
@@ -428,7 +435,8 @@ impl Distro {
                 self.enqueue(now_ms, peer, Message::Heartbeat { times });
             }
         }
-        self.renew_deadlines_if_members_changed(now_ms, registry);
+        self.extend_deadlines_if_members_changed(now_ms, registry);
+        self.suspend_grace_periods_if_isolated(now_ms, registry);
         self.expire_unreachable_nodes(now_ms, registry);
         self.send_timestamps(now_ms, registry);
         self.finish_loading_if_ready(now_ms, registry);
@@ -570,12 +578,24 @@ impl Distro {
 
     /// Extends the deadlines of all instances when members connect or disconnect: heartbeats may now go to another
     /// node, and clients need time to reach it.
-    fn renew_deadlines_if_members_changed(&mut self, now_ms: u64, registry: &mut Registry) {
+    fn extend_deadlines_if_members_changed(&mut self, now_ms: u64, registry: &mut Registry) {
         let living: BTreeSet<u64> = self.live_members().collect();
         if living != self.last_live_members {
             self.last_live_members = living;
             if !is_bug_enabled(Bug::NoFreshDeadline) {
-                registry.renew_heartbeat_deadlines(now_ms);
+                registry.extend_heartbeat_deadlines(now_ms);
+            }
+        }
+    }
+
+    /// Time without a majority does not count towards a grace period. Otherwise, the first two nodes to meet after a
+    /// network outage would immediately drop the instances of the third.
+    fn suspend_grace_periods_if_isolated(&mut self, now_ms: u64, registry: &mut Registry) {
+        let elapsed_ms = now_ms - std::mem::replace(&mut self.polled_ms, now_ms);
+        registry.is_isolated = !self.is_connected_to_majority();
+        if registry.is_isolated && !is_bug_enabled(Bug::TimersRunWhileIsolated) {
+            for since_ms in self.absent.values_mut().chain(self.last_contact_ms.values_mut()) {
+                *since_ms = now_ms.min(*since_ms + elapsed_ms);
             }
         }
     }

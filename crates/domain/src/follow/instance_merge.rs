@@ -59,6 +59,7 @@ fn merge_selected_fields(
         weight: from(Field::Weight).weight,
         enabled: from(Field::Enabled).enabled,
         metadata: stay.chain(come).collect(),
+        id: None,
     })
 }
 

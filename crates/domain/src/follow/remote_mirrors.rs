@@ -74,9 +74,11 @@ pub const HEARTBEAT_METADATA_KEYS: [&str; 3] = [
 /// Strips the heartbeat settings from an instance. The registry sync worker sends a heartbeat every 5 s, so
 /// the mirrored instance would expire with a shorter timeout.
 pub fn without_heartbeat_settings(instance: &Arc<Instance>) -> Arc<Instance> {
-    if HEARTBEAT_METADATA_KEYS
-        .iter()
-        .all(|name| instance.metadata.get(name).is_none())
+    // The ID is dropped too, because it is not synced.
+    if instance.id.is_none()
+        && HEARTBEAT_METADATA_KEYS
+            .iter()
+            .all(|name| instance.metadata.get(name).is_none())
     {
         return Arc::clone(instance);
     }
@@ -86,6 +88,7 @@ pub fn without_heartbeat_settings(instance: &Arc<Instance>) -> Arc<Instance> {
         .filter(|(name, _)| !HEARTBEAT_METADATA_KEYS.contains(name));
     Arc::new(Instance {
         metadata: metadata.collect(),
+        id: None,
         ..**instance
     })
 }

@@ -77,8 +77,31 @@ impl Registry {
         }
     }
 
-    /// Resets the heartbeat deadlines of all instances after services were reassigned between nodes, so that clients
-    /// have time to reach the responsible node. Instances hidden by a tombstone are excluded: no client sends
+    /// Gives clients time to reach another node. However often this is called, an instance gains at most one heartbeat
+    /// timeout after its last heartbeat.
+    pub fn extend_heartbeat_deadlines(&mut self, now_ms: u64) {
+        self.extended_ms = now_ms;
+        if is_bug_enabled(Bug::EndlessExtension) {
+            self.renewed_ms = now_ms;
+        }
+    }
+
+    /// Removes the records that became unhealthy while this node was isolated. Their heartbeats may have gone to other
+    /// nodes, whose healthy records they would override.
+    pub fn discard_isolated_timeouts(&mut self, now_ms: u64) {
+        for id in std::mem::take(&mut self.isolated_timeouts) {
+            let Some(key) = self.own.get(id).cloned() else {
+                continue;
+            };
+            let record = self.local_record(&key.service, &key.endpoint, &Owner::Heartbeats);
+            if record.is_some_and(|it| matches!(it.body, RecordBody::Live { healthy: false, .. })) {
+                self.remove_local_record(now_ms, &key.service, &key.endpoint, &Owner::Heartbeats);
+            }
+        }
+    }
+
+    /// Resets the heartbeat deadlines of all instances, after a time in which this node did not check them.
+    /// Instances hidden by a tombstone are excluded: no client sends
     /// heartbeats for them, and they must expire before the tombstone does.
     pub fn renew_heartbeat_deadlines(&mut self, now_ms: u64) {
         // Store the time of the deadline reset once instead of updating up to a million instances. Each timer reads it
@@ -86,13 +109,15 @@ impl Registry {
         self.renewed_ms = now_ms;
     }
 
-    /// Returns the start time for the deadlines of an instance record: its last activity, or the last
-    /// [`Registry::renew_heartbeat_deadlines`].
+    /// Returns the start time for the deadlines of an instance record: its last activity, reset or extension.
     fn deadline_start_ms(&self, entry: &InstanceEntry, record: &Record) -> u64 {
-        let renewed = record.is_live() && entry.winning_record().is_some_and(Record::is_live);
-        match renewed {
-            true => record.last_activity_ms.max(self.renewed_ms),
-            false => record.last_activity_ms,
+        match &record.body {
+            RecordBody::Live { instance, .. } if entry.winning_record().is_some_and(Record::is_live) => {
+                let start_ms = record.last_activity_ms.max(self.renewed_ms);
+                self.extended_ms
+                    .clamp(start_ms, start_ms + instance.heartbeat_timeout_ms())
+            }
+            _ => record.last_activity_ms,
         }
     }
 
@@ -133,6 +158,7 @@ impl Registry {
                     healthy: false,
                 };
                 self.write_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats, stamp, body);
+                self.isolated_timeouts.extend(self.is_isolated.then_some(id));
                 at_ms
             }
         };

@@ -39,12 +39,16 @@ pub(crate) enum Bug {
     NoCommonWait,
     /// Instance records of a failed node are dropped after the grace period even if their clients are reconnecting.
     NothingTakenOver,
+    /// Every change of the connected members restarts the heartbeat deadlines.
+    EndlessExtension,
+    /// Grace periods continue while a node has no majority.
+    TimersRunWhileIsolated,
 }
 
 impl Bug {
     /// All bugs.
     #[cfg(test)]
-    pub(crate) const ALL: [Bug; 17] = [
+    pub(crate) const ALL: [Bug; 19] = [
         Bug::StampsDoNotRise,
         Bug::BeatStaysBelow,
         Bug::TimerDrawsStamp,
@@ -62,6 +66,8 @@ impl Bug {
         Bug::StampsAreKept,
         Bug::NoCommonWait,
         Bug::NothingTakenOver,
+        Bug::EndlessExtension,
+        Bug::TimersRunWhileIsolated,
     ];
 }
 

@@ -89,6 +89,9 @@ pub struct Instance {
     pub enabled: bool,
     /// Metadata set by the client.
     pub metadata: Metadata,
+    /// The ID, if the application has set one. Few do, so this is a thin pointer. It is not part of the digest of a
+    /// record, which must equal that of older versions.
+    pub id: Option<Arc<String>>,
 }
 
 impl Default for Instance {
@@ -97,11 +100,22 @@ impl Default for Instance {
             weight: 1.0,
             enabled: true,
             metadata: Metadata::default(),
+            id: None,
         }
     }
 }
 
 impl Instance {
+    /// Converts an ID from a message, where an empty one means none.
+    pub fn parse_id(id: String) -> Option<Arc<String>> {
+        (!id.is_empty()).then(|| Arc::new(id))
+    }
+
+    /// The ID that the application has set; empty if there is none.
+    pub fn id(&self) -> &str {
+        self.id.as_deref().map_or("", String::as_str)
+    }
+
     /// Whether the instance receives no traffic, regardless of its health.
     pub fn is_offline(&self) -> bool {
         !self.enabled || self.weight <= 0.0

@@ -58,5 +58,5 @@ fn instance_memory_bytes(instance: &Instance) -> usize {
     let metadata: usize = pairs
         .map(|(name, value)| METADATA_ENTRY_BYTES + name.len() + value.len())
         .sum();
-    RECORD_BYTES + metadata
+    RECORD_BYTES + metadata + instance.id().len()
 }

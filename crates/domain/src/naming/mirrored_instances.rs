@@ -48,6 +48,7 @@ pub(crate) fn merge_with_mirrored_instance(
             weight: if copy.weight > 0.0 { registered.weight } else { 0.0 },
             enabled: registered.enabled && copy.enabled,
             metadata: registered.metadata.clone(),
+            id: registered.id.clone(),
         }),
     }
 }

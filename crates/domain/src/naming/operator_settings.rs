@@ -67,6 +67,7 @@ impl InstanceOverride {
             weight: self.weight.unwrap_or(instance.weight),
             enabled: self.enabled.unwrap_or(instance.enabled),
             metadata: self.merged_metadata(&instance.metadata),
+            id: instance.id.clone(),
         })
     }
 

@@ -19,7 +19,8 @@
 //!    reconnecting, and at the latest after [`RECONNECT_RETENTION_MAX_MS`].
 //!
 //! The node can also [hold](Registry::retain_connection_instances) the instance records of one of its own closed
-//! connections. Newer records replace them in the same way, but the caller decides when to release them.
+//! connections. Newer records replace them in the same way, but the caller decides when to release them. Those of a
+//! client that was [asked to move](Registry::retain_moved_instances) are released by a timer.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -73,12 +74,22 @@ pub(super) struct ReconnectTracker {
     adopted: HashMap<Arc<str>, AdoptedConnection>,
     /// Closed connections of this node whose instance records are retained.
     retained: HashSet<Arc<str>>,
+    /// The retained connections whose clients were asked to move.
+    moved: HashMap<Arc<str>, MovedConnection>,
     /// Progress of the scan through the instance records of each failed node.
     scans: HashMap<Origin, FailedNodeScanProgress>,
     /// Instances for which another node has reported a newer record, with the time at which their adopted records are
     /// dropped.
     superseded: HashMap<(ServiceKey, Endpoint), u64>,
     swept_ms: u64,
+}
+
+/// The timer for the instances of a client that was asked to move.
+#[derive(Debug)]
+struct MovedConnection {
+    due_ms: u64,
+    /// For how long this node has been isolated since, and so could not see the client register elsewhere.
+    suspended_ms: u64,
 }
 
 /// The period during which the clients at one IP address count as reconnecting.
@@ -157,6 +168,49 @@ impl Registry {
         // The client may have re-registered before its old connection was detected as closed.
         for key in keys {
             self.supersede_retained_record(now_ms, &key.service, &key.endpoint);
+        }
+    }
+
+    /// Retains the instances of a client that left on request, until each is registered again or this node has been
+    /// connected to a majority for `RECONNECT_WINDOW_MS`.
+    pub fn retain_moved_instances(&mut self, now_ms: u64, connection: &Arc<str>) {
+        if self.connections.contains_key(connection) {
+            self.retain_connection_instances(now_ms, connection);
+            let moved = MovedConnection {
+                due_ms: now_ms + RECONNECT_WINDOW_MS,
+                suspended_ms: 0,
+            };
+            self.reconnecting.moved.insert(Arc::clone(connection), moved);
+        }
+    }
+
+    /// Releases the instances of moved clients that were kept only because this node was isolated.
+    pub fn release_overdue_moved_instances(&mut self, now_ms: u64) {
+        let overdue = self
+            .reconnecting
+            .moved
+            .extract_if(|_, moved| moved.due_ms <= now_ms);
+        for (id, _) in Vec::from_iter(overdue) {
+            while self.remove_retained_instance_batch(now_ms, &id) {}
+        }
+    }
+
+    fn expire_moved_instances(&mut self, now_ms: u64, elapsed_ms: u64) {
+        let mut expired = Vec::new();
+        for (id, moved) in &mut self.reconnecting.moved {
+            if self.is_isolated && !is_bug_enabled(Bug::TimersRunWhileIsolated) {
+                moved.suspended_ms += elapsed_ms;
+            }
+            let is_empty = self.connections.get(id).is_none_or(|records| records.is_empty());
+            if is_empty || moved.due_ms + moved.suspended_ms <= now_ms {
+                expired.push(Arc::clone(id));
+            }
+        }
+        for id in expired.into_iter().take(ADOPTION_BATCH_SIZE) {
+            if self.remove_retained_instance_batch(now_ms, &id) {
+                return;
+            }
+            self.reconnecting.moved.remove(&id);
         }
     }
 
@@ -269,7 +323,8 @@ impl Registry {
         if now_ms < self.reconnecting.swept_ms + SWEEP_INTERVAL_MS {
             return;
         }
-        self.reconnecting.swept_ms = now_ms;
+        let elapsed_ms = now_ms - std::mem::replace(&mut self.reconnecting.swept_ms, now_ms);
+        self.expire_moved_instances(now_ms, elapsed_ms);
         self.drop_superseded_records(now_ms);
         let ReconnectTracker {
             addresses,

@@ -168,6 +168,7 @@ mod tests {
             weight: 2.5,
             enabled: true,
             metadata: [("a", "x".repeat(400))].into_iter().collect(),
+            id: None,
         });
         let live = RecordBody::Live {
             instance,

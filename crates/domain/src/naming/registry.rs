@@ -140,6 +140,12 @@ pub struct Registry {
     pub(super) tombstones: usize,
     /// Monotonic time at which all heartbeat deadlines were last reset; see [`Registry::renew_heartbeat_deadlines`].
     pub(super) renewed_ms: u64,
+    /// Monotonic time of the last [`Registry::extend_heartbeat_deadlines`].
+    pub(super) extended_ms: u64,
+    /// True while this node is not connected to a majority of the members.
+    pub(crate) is_isolated: bool,
+    /// The records that became unhealthy during that time.
+    pub(super) isolated_timeouts: BTreeSet<RecordId>,
     /// Clients of failed nodes that are reconnecting.
     pub(super) reconnecting: ReconnectTracker,
     /// Memory limit in bytes; see [`Registry::set_memory_limit`].
@@ -189,6 +195,9 @@ impl Registry {
             confirmed_by_all: Revision::default(),
             tombstones: 0,
             renewed_ms: 0,
+            extended_ms: 0,
+            is_isolated: false,
+            isolated_timeouts: BTreeSet::new(),
             reconnecting: ReconnectTracker::default(),
             bytes_max: 0,
         }

@@ -280,6 +280,11 @@ impl Command {
                 Feature::RotationIntents.level()
             }
             (_, Command::Proposal(edit)) if edit.rotation.is_some() => Feature::RotationIntents.level(),
+            (_, Command::Naming(NamingCommand::InstancePut { persistent, .. }))
+                if persistent.instance.id.is_some() =>
+            {
+                Feature::InstanceIds.level()
+            }
             _ if self.uses_secrets() => Feature::Secrets.level(),
             (
                 _,

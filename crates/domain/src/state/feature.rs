@@ -68,6 +68,7 @@ features! {
     RegistryBases = 6, "A sync base for each registry, with attributes, pending writes and undecided items";
     RotationIntents = 6, "A rotation finds its configs when it takes effect";
     SecretEscapes = 6, "The escapes `json`, `properties` and `xml` in references to secrets";
+    InstanceIds = 6, "Persistent instances keep the ID that their application sets";
     GrayRemoval = 6, "Deleting a config deletes its gray versions";
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use storage::WatermarkFile;
 use tokio::sync::Notify;
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::forward::{InstanceOperation, OperationKind, OperationResult, Reply, Request};
@@ -26,8 +27,9 @@ use domain::distro::{
 };
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, HeartbeatResult, Instance, InstanceKind, InstanceKindMismatch, Origin, Owner, RecordDelta,
-    Registration, Registry, RegistryClocks, RegistryEvent, ReplicatedNamingValue, Timestamp, TimestampClock,
+    BUCKET_COUNT, HEARTBEAT_TIMEOUT_MS, HeartbeatResult, Instance, InstanceKind, InstanceKindMismatch,
+    Origin, Owner, RecordDelta, Registration, Registry, RegistryClocks, RegistryEvent, ReplicatedNamingValue,
+    Timestamp, TimestampClock,
 };
 use domain::seeded::{self, Bug};
 
@@ -124,6 +126,8 @@ pub(super) struct DiscoveryState {
     /// Replication streams by node.
     pub(super) links: BTreeMap<u64, Link>,
     members: BTreeSet<u64>,
+    /// The members that have given up their share of heartbeats and health checks.
+    off_duty: BTreeSet<u64>,
     pub(super) response_cache: ResponseCache,
     pub(super) row_load_state: NamingLoadState,
     swept_ms: u64,
@@ -173,7 +177,13 @@ impl DiscoveryState {
 
     /// The member that handles the HTTP writes of a service.
     fn responsible_node(&self, service: &ServiceKey) -> u64 {
-        responsible_member(service, self.distro.live_members()).unwrap_or(self.registry.local_origin().node)
+        let on_duty = self
+            .distro
+            .live_members()
+            .filter(|id| !self.off_duty.contains(id));
+        responsible_member(service, on_duty)
+            .or_else(|| responsible_member(service, self.distro.live_members()))
+            .unwrap_or(self.registry.local_origin().node)
     }
 
     /// Removes empty services and unused cached responses, a few buckets at a time.
@@ -269,6 +279,7 @@ impl Discovery {
                 distro,
                 links: BTreeMap::new(),
                 members,
+                off_duty: BTreeSet::new(),
                 response_cache: ResponseCache::new(Arc::clone(&parts.capacity)),
                 row_load_state: NamingLoadState::Loaded,
                 swept_ms: CLOCK_START_MS,
@@ -515,6 +526,16 @@ impl Discovery {
         self.wake();
     }
 
+    /// Sets the members that are responsible for no service, unless only such members are connected.
+    pub fn set_off_duty_members(&self, members: BTreeSet<u64>) {
+        self.lock().off_duty = members;
+    }
+
+    /// True if the instances that register on this node reach a majority of the members.
+    pub fn is_connected_to_majority(&self) -> bool {
+        self.lock().distro.is_connected_to_majority()
+    }
+
     /// Wakes the task that runs the timers and the replication protocol.
     pub(super) fn wake(&self) {
         self.changed.notify_one();
@@ -551,6 +572,7 @@ impl Discovery {
     /// Nothing is lost if the future is dropped.
     pub async fn run(self: Arc<Self>) {
         let (mut turned, mut reads) = (clock::now(), NamingDataLoader::default());
+        let mut writing: Option<JoinHandle<()>> = None;
         loop {
             tokio::select! {
                 () = self.changed.notified() => sleep_until(turned + SEND_BATCH_DELAY).await,
@@ -559,15 +581,12 @@ impl Discovery {
             self.run_tick();
             turned = clock::now();
             self.start_load_if_needed(&mut reads);
-            if let Some(known) = self.pending_watermark_update() {
+            // The disk may stall. The write holds the lock of the watermark, so it is not even checked meanwhile.
+            if writing.as_ref().is_none_or(JoinHandle::is_finished)
+                && let Some(known) = self.pending_watermark_update()
+            {
                 let this = Arc::clone(&self);
-                let renewed = tokio::task::spawn_blocking(move || this.renew_watermark(known));
-                if renewed.await.is_err() {
-                    tracing::error!(
-                        "failed to write the service registry's timestamp high-water mark because the thread panicked: \
-                         please report this bug"
-                    );
-                }
+                writing = Some(tokio::task::spawn_blocking(move || this.renew_watermark(known)));
             }
         }
     }
@@ -634,8 +653,11 @@ impl Discovery {
         }
         // Without other members, no node can have dropped this node's instances during the process pause.
         if late_ms <= PROCESS_PAUSE_MAX_MS || shared.is_single_node() {
-            // Heartbeats could not be received while this process was paused.
-            shared.registry.renew_heartbeat_deadlines(now_ms);
+            // Heartbeats could not be received while this process was paused. Short pauses can repeat indefinitely.
+            match late_ms < HEARTBEAT_TIMEOUT_MS {
+                true => shared.registry.extend_heartbeat_deadlines(now_ms),
+                false => shared.registry.renew_heartbeat_deadlines(now_ms),
+            }
             return false;
         }
         tracing::warn!(

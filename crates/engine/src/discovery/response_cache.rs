@@ -13,7 +13,7 @@ use crate::capacity::Capacity;
 use crate::shared_json::SharedJson;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, Filter, HEARTBEAT_INTERVAL_MS, InstanceView, Metadata, Registry, ServiceSnapshot,
+    BUCKET_COUNT, Filter, HEARTBEAT_INTERVAL_MS, Instance, InstanceView, Registry, ServiceSnapshot,
     Timestamp, View, bucket_index, preserved,
 };
 
@@ -523,7 +523,7 @@ pub(super) fn to_response_host<'a>(
     let millis = |millis: u64| i64::try_from(millis).unwrap_or(i64::MAX);
     let generator = instance.metadata.get(preserved::ID_GENERATOR_KEY);
     wire::Instance {
-        instance_id: instance_id(service, endpoint, &instance.metadata).into(),
+        instance_id: instance_id(service, endpoint, instance).into(),
         ip: (&*endpoint.ip).into(),
         port: i32::from(endpoint.port),
         weight: instance.weight,
@@ -544,15 +544,19 @@ pub(super) fn to_response_host<'a>(
     }
 }
 
-/// The ID of an instance: `ip#port#cluster#group@@service`, or `number#cluster#group@@service` if its metadata selects
+/// The ID of an instance, unless its application has set one:
+/// `ip#port#cluster#group@@service`, or `number#cluster#group@@service` if its metadata selects
 /// the `snowflake` generator (nacos-protocol.md, "Reserved metadata").
 ///
 /// The number is a hash of the instance's address and service, not a real snowflake ID built from a timestamp and a
 /// counter. It is therefore the same on every node and after every restart without being stored. Users of such IDs rely
 /// on that, although the Java server does not guarantee it.
-pub fn instance_id(service: &ServiceKey, endpoint: &Endpoint, metadata: &Metadata) -> String {
+pub fn instance_id(service: &ServiceKey, endpoint: &Endpoint, instance: &Instance) -> String {
+    if instance.id.is_some() {
+        return instance.id().to_owned();
+    }
     let Endpoint { ip, port, cluster } = endpoint;
-    if metadata.get(preserved::ID_GENERATOR_KEY) != Some("snowflake") {
+    if instance.metadata.get(preserved::ID_GENERATOR_KEY) != Some("snowflake") {
         return [&**ip, &port.to_string(), cluster, service.grouped_name()].join("#");
     }
     let mut hash = xxhash_rust::xxh3::Xxh3::new();

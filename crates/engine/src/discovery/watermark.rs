@@ -70,6 +70,11 @@ impl TimestampWatermark {
                 }
             }
         };
+        // The mark is ahead of the wall clock after crashes and restores, so the time of the file can be earlier.
+        let stopped_ms = last
+            .reserved
+            .saturating_sub(WATERMARK_LEAD_MS)
+            .min(file.modified_ms().unwrap_or(u64::MAX));
         let floor = last.reserved.max(wall_ms);
         let stored = Watermark {
             reserved: floor + WATERMARK_LEAD_MS,
@@ -91,7 +96,7 @@ impl TimestampWatermark {
             floor,
             records_floor: wall_ms.saturating_add(last.ahead_ms),
             expects_clients: last.in_use,
-            downtime_ms: wall_ms.saturating_sub(last.reserved.saturating_sub(WATERMARK_LEAD_MS)),
+            downtime_ms: wall_ms.saturating_sub(stopped_ms),
         })
     }
 

@@ -441,6 +441,7 @@ fn instance_to_wire(instance: &Instance) -> pb::Instance {
     pb::Instance {
         weight: instance.weight,
         disabled: !instance.enabled,
+        id: instance.id().to_owned(),
         metadata: instance.metadata.iter().map(pair).collect(),
     }
 }
@@ -453,6 +454,7 @@ fn instance_from_wire(instance: pb::Instance) -> Result<Instance, WireError> {
     Ok(Instance {
         weight: instance.weight,
         enabled: !instance.disabled,
+        id: Instance::parse_id(instance.id),
         metadata: pairs.map(|pair| (pair.name, pair.value)).collect(),
     })
 }

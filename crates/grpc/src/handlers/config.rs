@@ -1,6 +1,7 @@
 //! Config requests over gRPC: reading, publishing, removing (nacos-protocol.md, "Configs over gRPC").
 
 mod listen;
+mod relay;
 
 pub(crate) use listen::{
     listens_to_forbidden_config, notify_all_until_first_listen, notify_to_trigger_reconnect,
@@ -48,19 +49,26 @@ fn query_config(call: Call) -> BoxFuture<'static, EncodedResponse> {
             Err(error) => return malformed_body_response(&call, &error),
         };
         let id = request.request_id.clone();
-        let without_config = match read_config(&call, &request).await {
+        let local = read_config(&call, &request).await;
+        if call.gateway.readiness.is_lagging()
+            && let Some(relayed) = Box::pin(relay::read_through_peer(&call, &request)).await
+        {
+            return EncodedResponse::from_result(relayed, id);
+        }
+        let without_config = match local {
             Ok(Some(reading)) => return response_with_content(&call, &reading, &request).await,
             // A client that gets "not found" deletes its cached config, so only a node that has caught up may send that
             // response.
             Ok(None) if !call.is_node_caught_up() => Err(Failure::starting()),
-            Ok(None) => Ok(ConfigQueryResponse::failure(
-                code::CONFIG_NOT_FOUND,
-                "config data not exist",
-            )),
+            Ok(None) => Ok(not_found_response()),
             Err(failure) => Err(failure),
         };
         EncodedResponse::from_result(without_config, id)
     })
+}
+
+fn not_found_response() -> ConfigQueryResponse<'static> {
+    ConfigQueryResponse::failure(code::CONFIG_NOT_FOUND, "config data not exist")
 }
 
 /// The response with a config's content. Large content is encoded once for all clients.
@@ -139,10 +147,9 @@ async fn resolve_secrets(
     );
     let resolved = configs.resolve_secrets(who, stored).await;
     if matches!(resolved, Err(Error::Unavailable(_)))
-        && !call.client.is_redirected_for_missing_key()
+        && !call.client.is_asked_to_move()
         && configs.releases.resolver.is_resolvable_only_elsewhere(key).await
     {
-        call.client.mark_redirected_for_missing_key();
         call.client.request_reconnect(None);
     }
     resolved

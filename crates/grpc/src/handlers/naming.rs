@@ -26,6 +26,7 @@ use rnacos_service::naming::{NewInstance, ServiceName};
 
 /// Name of the field that contains the service in responses and pushes.
 const SERVICE_INFO_FIELD: &str = "serviceInfo";
+const INSTANCE_ID_BYTES_MAX: usize = 1_024;
 /// Maximum number of services on a page.
 const PAGE_SIZE_MAX: i32 = 500;
 
@@ -253,10 +254,12 @@ pub(crate) fn parse_service_key(namespace: &str, group: &str, name: &str) -> Res
 }
 
 fn validate_instance(call: &Call, sent: Sent<'_>) -> Result<(Endpoint, Instance, bool), Failure> {
+    // A registration with a longer ID succeeds with a generated one.
+    let id = Instance::parse_id(sent.instance_id.to_string()).filter(|id| id.len() <= INSTANCE_ID_BYTES_MAX);
     let healthy = sent.healthy;
     let (endpoint, instance) =
         new_instance(sent)?.validate(call.services().naming.registry.metadata_length_max())?;
-    Ok((endpoint, instance, healthy))
+    Ok((endpoint, Instance { id, ..instance }, healthy))
 }
 
 fn new_instance(sent: Sent<'_>) -> Result<NewInstance<'_>, Failure> {

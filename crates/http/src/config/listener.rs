@@ -90,6 +90,10 @@ fn long_poll(mut call: Call<'_>) -> Result<HandlerOutput> {
         ip: request.client_ip(),
         tag: request.header("vipserver-tag").map(str::to_owned),
     };
+    let application = (
+        listen.ip.clone(),
+        listen.entries.first().map(|entry| entry.key.clone()),
+    );
     let services = Arc::clone(call.services);
     Ok(HandlerOutput::deferred(async move {
         // Rechecked for each change: the client may have gained or lost permissions in the meantime.
@@ -106,7 +110,7 @@ fn long_poll(mut call: Call<'_>) -> Result<HandlerOutput> {
         let changed = tokio::select! {
             biased;
             changed = services.configs.long_poll(&mut poll.listen, hold, &may_read) => changed,
-            lagging = services.cluster.readiness.wait_until_lagging() => Err(lagging),
+            error = services.cluster.readiness.wait_until_poll_should_move(&application) => Err(error),
         };
         poll.is_answered = true;
         Ok(poll_reply(&changed?, is_short))
@@ -159,8 +163,9 @@ fn parse_listen_entries(text: &str) -> Result<Option<Vec<ListenedConfig>>> {
             group: Some(group),
             data_id: Some(data_id),
         };
-        entries.push(ListenedConfig::new(&name, ClientConfigVersion::parse(md5))?);
+        entries.push(ListenedConfig::new(&name, ClientConfigVersion::parse(md5)));
     }
+    let mut entries = ListenedConfig::collect_valid(entries)?;
     // Release unused capacity: the parsed entries stay in memory for as long as the long poll waits.
     entries.shrink_to_fit();
     Ok(if entries.is_empty() { None } else { Some(entries) })

@@ -18,6 +18,7 @@ use domain::model::Endpoint;
 use domain::naming::{Instance, Metadata};
 use engine::error::{Error, Result};
 use rnacos_service::Services;
+use rnacos_service::base::readiness::use_another_node_error;
 use rnacos_service::naming::NewInstance;
 
 #[rustfmt::skip]
@@ -45,6 +46,13 @@ fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
             .persistent_heartbeat(&service, &endpoint)?;
         return Ok(HandlerOutput::Ready(heartbeat_reply(services, Some(interval_ms))));
     }
+    // This SDK sends each heartbeat to a random node, and to the next one after an error. If some heartbeats ended on an
+    // isolated node, the instance would time out on the others. The heartbeat still counts on this node.
+    let should_pass_on = services.cluster.is_registry_isolated()
+        && call
+            .request
+            .header("user-agent")
+            .is_some_and(|agent| agent.starts_with("Nacos-Java-Client:v1."));
     let services = Arc::clone(services);
     Ok(HandlerOutput::deferred(async move {
         let interval_ms = services
@@ -52,6 +60,9 @@ fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
             .registry
             .heartbeat(service, endpoint, full)
             .await?;
+        if should_pass_on && interval_ms.is_some() {
+            return Err(use_another_node_error());
+        }
         Ok(heartbeat_reply(&services, interval_ms))
     }))
 }

@@ -57,6 +57,21 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, request, params) = (call.services, call.request, &call.params);
     let healthy_only = flag_with_aliases(params, &["healthyOnly"]).unwrap_or(false);
     let filter = naming::parse_cluster_filter(params.get(clusters).unwrap_or_default(), healthy_only)?;
+    if services.cluster.readiness.is_lagging() {
+        // The client is not subscribed to UDP pushes, which would have the stale state of this node.
+        let services = Arc::clone(services);
+        return Ok(HandlerOutput::deferred(async move {
+            Ok(
+                dialect.reply_json(match services.relay_instance_list(&service, &filter).await {
+                    Some(list) => list,
+                    None => services
+                        .naming
+                        .registry
+                        .query(&service, &filter, ResponseFormat::Http)?,
+                }),
+            )
+        }));
+    }
     let agent = request.header("user-agent").or(request.header("client-version"));
     let claimed_ip = params.get("clientIP").unwrap_or_default();
     services.naming.subscribers.subscribe_udp(&UdpSubscribeRequest {
@@ -214,7 +229,7 @@ fn weight_param(params: &Params<'_>) -> Result<Option<f64>> {
 /// GET: returns the details of one instance.
 fn get_instance(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, endpoint, seen) = requested_instance(&call)?;
-    let id = instance_id(&service, &endpoint, &seen.instance.metadata);
+    let id = instance_id(&service, &endpoint, &seen.instance);
     call.reply(InstanceDetailJson {
         service: service.grouped_name(),
         shown: InstanceFieldsJson::new(Some(id), &endpoint, &seen),

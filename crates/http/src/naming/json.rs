@@ -52,7 +52,7 @@ impl<'a> InstanceJson<'a> {
         let metadata = &instance.metadata;
         let generator = metadata.get(preserved::ID_GENERATOR_KEY);
         InstanceJson {
-            instance_id: Some(instance_id(service, place, metadata)),
+            instance_id: Some(instance_id(service, place, instance)),
             ip: &place.ip,
             port: place.port,
             weight: instance.weight,

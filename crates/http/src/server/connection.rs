@@ -310,11 +310,8 @@ async fn admit_and_handle(
     if let Some(rejection) = rejection {
         return *rejection;
     }
-    if let Err(lagging) = consistency::check_not_lagging(&call) {
-        return error_reply(route.dialect, &lagging);
-    }
-    if consistency::needs_linearizable_read(&call)
-        && let Err(error) = Box::pin(services.configs.catch_up()).await
+    if let Some(precondition) = consistency::precondition(&call)
+        && let Err(error) = precondition.await
     {
         return error_reply(route.dialect, &error);
     }

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::accounts::{Accounts, check_name};
 use super::{Access, AccessDenied, Identity};
 use crate::base::caller::Caller;
-use domain::access::{ApiToken, DirectoryEdit, TokenError, TokenHash, new_token};
+use domain::access::{ApiToken, DirectoryEdit, TokenHash, new_token};
 use domain::model::format_date_time;
 use engine::clock::{self, Validity};
 use engine::error::{Error, Result};
@@ -52,9 +52,7 @@ impl Access {
     pub(super) fn api_token_identity(&self, hash: &TokenHash) -> std::result::Result<Identity, AccessDenied> {
         let directory = self.user_directory();
         let (name, token) = directory.token_by_hash(hash).ok_or(AccessDenied::NoUser)?;
-        if token.expires_ms <= clock::wall_ms() {
-            return Err(TokenError::Expired.into());
-        }
+        self.check_not_expired(token.expires_ms)?;
         Ok(Identity::Token(Arc::clone(name)))
     }
 }

@@ -65,7 +65,6 @@ impl Access {
                 AccessDenied::NoAdministrator
             });
         }
-        let now_s = now_s();
         // This call also clears the token cache if the signing keys have changed.
         let keys = self.current_token_keys();
         let known = self
@@ -77,17 +76,33 @@ impl Access {
             .cloned();
         let checked = match known {
             Some(checked) => checked,
-            None => self.check_token(token, &keys.ok_or(AccessDenied::Starting)?, now_s)?,
+            None => match self.check_token(token, &keys.ok_or(AccessDenied::Starting)?, self.now_s()) {
+                Err(AccessDenied::Token(TokenError::Expired)) if self.clock.has_passed(0).is_none() => {
+                    return Err(AccessDenied::Starting);
+                }
+                checked => checked?,
+            },
         };
-        if checked.expires_s <= now_s {
-            return Err(TokenError::Expired.into());
-        }
+        self.check_not_expired(i64::try_from(checked.expires_s.saturating_mul(1_000)).unwrap_or(i64::MAX))?;
         let directory = self.user_directory();
         let user = directory.user(&checked.user).ok_or(AccessDenied::NoUser)?;
         if user.created != checked.created || user.tokens_since > checked.issued || user.locked {
             return Err(TokenError::Expired.into());
         }
         Ok(checked.user)
+    }
+
+    /// Fails temporarily if this node cannot tell whether its clock is right.
+    pub(super) fn check_not_expired(&self, expires_ms: i64) -> Result<(), AccessDenied> {
+        match self.clock.has_passed(expires_ms) {
+            Some(false) => Ok(()),
+            Some(true) => Err(TokenError::Expired.into()),
+            None => Err(AccessDenied::Starting),
+        }
+    }
+
+    fn now_s(&self) -> u64 {
+        u64::try_from(self.clock.cluster_now_ms() / 1_000).unwrap_or(0)
     }
 
     fn check_token(
@@ -148,7 +163,7 @@ impl Access {
         let lifetime_s = lifetime_s.min(most_s);
         let claims = Claims {
             user: user.to_owned(),
-            expires_s: now_s() + u64::from(lifetime_s),
+            expires_s: self.now_s() + u64::from(lifetime_s),
             created: known.created,
             issued: self.state.applied_index().0,
             cluster: Some(&*directory.secrets().cluster)
@@ -156,7 +171,7 @@ impl Access {
                 .map(Into::into),
             console: is_console.then(|| ConsoleSessionClaims {
                 id: rand::random(),
-                since_s: now_s(),
+                since_s: self.now_s(),
                 password: known.password.fingerprint(),
             }),
         };
@@ -168,7 +183,7 @@ impl Access {
     pub fn renew_token(&self, token: &str) -> Option<(String, u32)> {
         // Validate the token fully, not just its signature: a restore from backup may have revoked it.
         self.token_user(token).ok()?;
-        let (keys, now_s) = (self.current_token_keys()?, now_s());
+        let (keys, now_s) = (self.current_token_keys()?, self.now_s());
         let claims = keys.verify_token(token, now_s).ok()?;
         if claims
             .console
@@ -184,7 +199,7 @@ impl Access {
 
     /// The console session that a token belongs to, and the expiry of its last token as Unix time in seconds.
     pub(super) fn console_session(&self, token: &str) -> Option<(u64, u64)> {
-        let now_s = now_s();
+        let now_s = self.now_s();
         let claims = self.current_token_keys()?.verify_token(token, now_s).ok()?;
         // Assume the latest possible expiry, because another request may have just renewed the token.
         let until_s = claims
@@ -195,7 +210,7 @@ impl Access {
 
     /// Records console logouts: this node no longer renews the tokens of those sessions.
     pub(crate) fn record_logouts(&self, logins: &[(u64, u64)]) {
-        let (mut ended, now_s) = (self.lock_logouts(), now_s());
+        let (mut ended, now_s) = (self.lock_logouts(), self.now_s());
         for (login, until_s) in logins {
             ended.record_logout(*login, *until_s, now_s);
         }

@@ -13,17 +13,23 @@
 //! Meanwhile, requests for replicated data wait briefly, since a leader is usually found soon, and then fail with
 //! "starting".
 //!
-//! A running node can also become stale, and recover. `staleness` detects both.
+//! A running node can also become stale, and recover. `staleness` detects both, and `duties` decides what it gives up.
 
+pub mod duties;
+pub mod move_requests;
 pub mod staleness;
 
+use std::hash::Hash;
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use raft::Index;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
+use self::duties::Impairment;
+use self::move_requests::MoveRequests;
 use self::staleness::Staleness;
 use engine::clock;
 use engine::cluster::ReplicaState;
@@ -55,8 +61,10 @@ pub struct Readiness {
     stage: AtomicU8,
     /// The current [`Staleness`], stored as an integer.
     staleness: AtomicU8,
-    /// Wakes long polls when this node begins to lag.
-    lagging: Notify,
+    /// Wakes long polls when the staleness changes.
+    staleness_changed: Notify,
+    /// The long polls that this node has rejected since it became isolated.
+    rejected_polls: Mutex<MoveRequests>,
     /// Wakes waiting requests when the startup stage changes.
     stage_changed: Notify,
 }
@@ -117,18 +125,39 @@ impl Readiness {
         }
     }
 
-    /// Completes when this node is lagging, with the error for its clients.
+    /// Why this node gives up its duties, if it does.
+    pub fn impairment(&self) -> Option<Impairment> {
+        if self.is_lagging() {
+            return Some(Impairment::Lagging);
+        }
+        let is_isolated =
+            self.has_staleness(Staleness::Isolated) || self.has_staleness(Staleness::IsolatedBehind);
+        is_isolated.then_some(Impairment::Isolated)
+    }
+
+    /// Completes when a long poll of this application should fail, so that its SDK tries another node.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn wait_until_lagging(&self) -> Error {
+    pub async fn wait_until_poll_should_move(&self, application: impl Hash + Copy) -> Error {
+        let mut was_waiting = false;
         loop {
-            let notified = self.lagging.notified();
-            if self.is_lagging() {
-                return lagging_error();
+            let notified = self.staleness_changed.notified();
+            match self.impairment() {
+                Some(Impairment::Lagging) => return lagging_error(),
+                Some(reason)
+                    if self.lock_rejected_polls().take(application, reason, clock::now()) || was_waiting =>
+                {
+                    return use_another_node_error();
+                }
+                _ => notified.await,
             }
-            notified.await;
+            was_waiting = true;
         }
+    }
+
+    fn lock_rejected_polls(&self) -> MutexGuard<'_, MoveRequests> {
+        self.rejected_polls.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn has_staleness(&self, staleness: Staleness) -> bool {
@@ -137,9 +166,9 @@ impl Readiness {
 
     /// Stores the latest result of the staleness detector.
     pub fn set_staleness(&self, staleness: Staleness) {
-        self.staleness.store(staleness as u8, Ordering::Release);
-        if self.is_lagging() {
-            self.lagging.notify_waiters();
+        if self.staleness.swap(staleness as u8, Ordering::AcqRel) != staleness as u8 {
+            *self.lock_rejected_polls() = MoveRequests::default();
+            self.staleness_changed.notify_waiters();
         }
     }
 
@@ -243,4 +272,9 @@ fn lagging_error() -> Error {
         "this node is lagging behind the cluster and did not process the request; retry on another node"
             .to_owned(),
     )
+}
+
+/// The error that makes a client or a proxy try another node.
+pub fn use_another_node_error() -> Error {
+    Error::Unavailable("this node is redirecting its clients; retry on another node".to_owned())
 }

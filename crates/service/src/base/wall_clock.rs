@@ -5,6 +5,7 @@
 //! the same reading that would act on it.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -76,6 +77,8 @@ impl ClockStatus {
 pub struct WallClock {
     consensus: Handle,
     history: Mutex<ClockHistory>,
+    /// Whether a member disagreed with the local clock at the last check.
+    is_doubtful: AtomicBool,
 }
 
 impl WallClock {
@@ -84,6 +87,7 @@ impl WallClock {
         let here = consensus.status().identity.id;
         WallClock {
             consensus,
+            is_doubtful: AtomicBool::new(false),
             history: Mutex::new(ClockHistory::new(here, ClockReading::local())),
         }
     }
@@ -121,6 +125,24 @@ impl WallClock {
             .filter(|_| check.since_jump.unwrap_or(check.since_start) >= time)
     }
 
+    /// Unix time in milliseconds according to the last majority that agreed, or else the local clock.
+    pub(crate) fn cluster_now_ms(&self) -> i64 {
+        self.check().cluster_ms.unwrap_or_else(clock::wall_ms)
+    }
+
+    /// Whether a time has passed according to the cluster; `None` if only a doubtful local clock says so. In the usual
+    /// case, a future time and a correct clock, this takes no lock.
+    pub(crate) fn has_passed(&self, time_ms: i64) -> Option<bool> {
+        let has_passed_locally = time_ms <= clock::wall_ms();
+        if !has_passed_locally && !self.is_doubtful.load(Relaxed) {
+            return Some(false);
+        }
+        match self.check().cluster_ms {
+            Some(now_ms) => Some(time_ms <= now_ms),
+            None => (!has_passed_locally).then_some(false),
+        }
+    }
+
     fn check(&self) -> ClockCheck {
         let status = self.consensus.status();
         let mut history = self.history();
@@ -130,11 +152,14 @@ impl WallClock {
             return ClockCheck {
                 status: verdict,
                 trusted_ms,
+                cluster_ms: trusted_ms,
                 since_jump: None,
                 since_start: Duration::MAX,
             };
         }
-        history.check(now, &status.raft.configuration)
+        let check = history.check(now, &status.raft.configuration);
+        self.is_doubtful.store(check.status.severity() > 0, Relaxed);
+        check
     }
 
     fn history(&self) -> MutexGuard<'_, ClockHistory> {
@@ -147,6 +172,8 @@ impl WallClock {
 struct ClockCheck {
     status: ClockStatus,
     trusted_ms: Option<i64>,
+    /// The time of the cluster; `None` while it is unknown.
+    cluster_ms: Option<i64>,
     since_jump: Option<Duration>,
     since_start: Duration,
 }
@@ -158,6 +185,8 @@ struct ClockHistory {
     started: Instant,
     last: ClockReading,
     jumped: Option<Instant>,
+    /// The last reading that a majority agreed with.
+    agreed: Option<ClockReading>,
     /// Start of the period in which no majority has confirmed or refuted the local clock.
     undecided: Option<Instant>,
     /// The newest clock reading of each member.
@@ -171,6 +200,7 @@ impl ClockHistory {
             started: first.at,
             last: first,
             jumped: None,
+            agreed: None,
             undecided: None,
             members: BTreeMap::new(),
         }
@@ -191,7 +221,14 @@ impl ClockHistory {
         let has_waited = self
             .undecided
             .is_some_and(|since| now.at - since >= MAJORITY_TIMEOUT);
+        self.agreed = match &status {
+            ClockStatus::Confirmed => Some(now),
+            ClockStatus::Wrong(majority) => majority.first().and_then(|id| self.members.get(id)).copied(),
+            ClockStatus::Unconfirmed | ClockStatus::Disputed => self.agreed,
+        };
+        let undisputed = (status == ClockStatus::Unconfirmed && has_waited).then_some(now);
         ClockCheck {
+            cluster_ms: self.agreed.or(undisputed).map(|it| it.extrapolate_ms(now.at)),
             trusted_ms: (status == ClockStatus::Confirmed || has_waited).then_some(now.wall_ms),
             status,
             since_jump: self.jumped.map(|jumped| now.at - jumped),

@@ -15,6 +15,7 @@ mod comparison;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -27,11 +28,12 @@ use self::clocks::{ClockOffset, ClockSkewTracker};
 use self::comparison::{MemberDigests, StateComparison, add_log_conflict};
 use super::Cluster;
 use super::replica::ReplicaMonitor;
+use crate::base::readiness::duties::CurrentPeer;
 use crate::base::wall_clock::{ClockReading, WallClock};
-use crate::peer_queries::PeerQuery;
+use crate::peer_queries::{PeerQuery, connect_to_member};
 use domain::state::{CHECKPOINT_INTERVAL, DIGEST_DEFINITION, Digest, DigestAtIndex};
 use engine::clock;
-use engine::cluster::{Call, CallReply, Credentials, Divergence, ExpectedPeer, PeerClient, ReplicaState};
+use engine::cluster::{Call, CallReply, Credentials, Divergence, PeerClient, ReplicaState};
 use engine::metrics::{MetricsWriter, names};
 
 /// Interval between two state comparison rounds.
@@ -89,6 +91,11 @@ pub(crate) struct StateDigests {
     /// Name of the node's [`ReplicaState`]. `None` from versions before 0.5.
     #[serde(default)]
     state: Option<String>,
+    /// Whether the node has given up its share of heartbeats and health checks.
+    #[serde(default)]
+    is_off_duty: bool,
+    #[serde(default)]
+    has_slow_disk: bool,
 }
 
 /// A member's response to a state digest query.
@@ -99,6 +106,8 @@ struct MemberResponse {
     /// The member's clock, and the local monotonic time at which it was read. `None` from versions before 0.4.
     reading: Option<ClockReading>,
     external_auth_fingerprint: Option<u64>,
+    is_off_duty: bool,
+    has_slow_disk: bool,
     state: Option<String>,
 }
 
@@ -111,7 +120,7 @@ impl Cluster {
         let mut comparison = StateComparison::default();
         let mut lines = MemberConnections::new();
         let mut stood = BTreeSet::new();
-        let (mut clocks, mut replica) = (ClockSkewTracker::default(), ReplicaMonitor::default());
+        let (mut clocks, mut replica) = (ClockSkewTracker::default(), ReplicaMonitor::new(clock::now()));
         loop {
             tokio::time::sleep(COMPARISON_INTERVAL).await;
             let status = self.log.consensus().status();
@@ -124,12 +133,13 @@ impl Cluster {
                     .iter()
                     .filter_map(|(node, response)| Some((*node, response.clock?))),
             );
-            self.update_replica_state(&mut replica, most_up_to_date_peer(&responses, status.raft.leader));
             self.clock().record(
                 responses
                     .iter()
                     .filter_map(|(node, response)| Some((*node, response.reading?))),
             );
+            let (current, off_duty) = classify_peers(&responses, status.raft.leader);
+            self.update_duties(&mut replica, current, off_duty).await;
             let settings = self.role_mapping_warnings(&responses);
             let digests = responses
                 .into_iter()
@@ -251,6 +261,8 @@ impl Cluster {
                 .collect(),
             wall_ms: clock::wall_ms(),
             company: Some(self.node.external_auth_fingerprint()),
+            is_off_duty: self.readiness.impairment().is_some(),
+            has_slow_disk: self.has_slow_disk.load(Relaxed),
             state: Some(self.readiness.state().as_str().to_owned()),
         }
     }
@@ -279,19 +291,25 @@ impl Cluster {
     }
 }
 
-/// The up-to-date peer with the highest applied index. A peer that runs an older version counts as up to date if it is
-/// the leader.
-fn most_up_to_date_peer(
+/// The current peers, and the IDs of those that have given up their duties. A peer that runs a version before 0.5 counts
+/// as current if it is the leader.
+fn classify_peers(
     responses: &BTreeMap<NodeId, MemberResponse>,
     leader: Option<NodeId>,
-) -> Option<(NodeId, Index)> {
+) -> (Vec<CurrentPeer>, BTreeSet<u64>) {
     let current = responses.iter().filter(|(id, response)| match &response.state {
         Some(state) => state == ReplicaState::Current.as_str(),
         None => leader == Some(**id),
     });
-    let applied =
-        current.filter_map(|(id, response)| Some((*id, *response.digests.points.keys().next_back()?)));
-    applied.max_by_key(|(_, index)| *index)
+    let current = current.filter_map(|(id, response)| {
+        Some(CurrentPeer {
+            id: *id,
+            applied: *response.digests.points.keys().next_back()?,
+            has_slow_disk: response.has_slow_disk,
+        })
+    });
+    let off_duty = responses.iter().filter(|(_, response)| response.is_off_duty);
+    (current.collect(), off_duty.map(|(id, _)| id.0).collect())
 }
 
 async fn query_all_members(
@@ -312,7 +330,7 @@ async fn query_all_members(
         asking.spawn(async move {
             let line = match line {
                 Some((_, line)) => Some(line),
-                None => connect(&credentials, &member).await,
+                None => connect_to_member(&credentials, &member, QUERY_TIMEOUT).await,
             };
             (member, query_member(line, question).await)
         });
@@ -328,19 +346,6 @@ async fn query_all_members(
         }
     }
     responses
-}
-
-async fn connect(credentials: &Credentials, member: &Member) -> Option<PeerClient> {
-    let target = ExpectedPeer {
-        cluster_id: credentials.identity.cluster_id,
-        node_id: Some(member.id),
-        incarnation: Some(member.incarnation),
-        ..ExpectedPeer::default()
-    };
-    // Connection problems between members are reported elsewhere.
-    PeerClient::connect(&member.address, credentials, target, QUERY_TIMEOUT)
-        .await
-        .ok()
 }
 
 /// Returns the connection, if it can be reused, and the response. A member that runs an older version gives no
@@ -373,6 +378,8 @@ async fn query_member(
             }),
             external_auth_fingerprint: response.company,
             state: response.state,
+            is_off_duty: response.is_off_duty,
+            has_slow_disk: response.has_slow_disk,
         }
     });
     Some((line, response))
@@ -418,7 +425,7 @@ mod tests {
             points: vec![sent],
             wall_ms: 1,
             company: Some(2),
-            state: None,
+            ..StateDigests::default()
         };
         let bytes = serde_json::to_vec(&response).expect("JSON");
         let back: StateDigests = serde_json::from_slice(&bytes).expect("reads");

@@ -1,29 +1,111 @@
-//! Updates the [`ReplicaState`] of this node after each round of peer queries, and logs each change.
+//! Updates the [`ReplicaState`] of this node after each round of peer queries, logs each change, and hands over
+//! the duties that this node cannot perform.
 
-use raft::{DiskSpaceLevel, Index, NodeId};
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use raft::{DiskSpaceLevel, Index};
+use tokio::time::Instant;
 
 use super::Cluster;
+use crate::base::failure_log::FailureLog;
+use crate::base::readiness::duties::{CurrentPeer, LeaderCondition};
 use crate::base::readiness::staleness::{PeerObservation, StalenessDetector};
+use crate::base::wall_clock::ClockStatus;
 use domain::seeded::{self, Bug};
 use engine::clock;
 use engine::cluster::ReplicaState;
 use engine::metrics::{MetricsWriter, names};
 
-/// Tracks the replica state: holds the staleness detector and the last logged state.
-#[derive(Debug, Default)]
+/// A disk counts as slow for [`SLOW_DISK_MEMORY`] after a log entry was not durable within this time.
+const SLOW_WRITE: Duration = Duration::from_secs(2);
+const SLOW_DISK_MEMORY: Duration = Duration::from_secs(30);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// What this node has observed about itself in earlier rounds.
+#[derive(Debug)]
 pub(super) struct ReplicaMonitor {
     detector: StalenessDetector,
     logged: Option<ReplicaState>,
+    /// A log entry that was not durable yet, and when it was first seen.
+    write: (Index, Instant),
+    slow_write_at: Option<Instant>,
+    /// The applied index, and the last time at which it changed or this node was not lagging.
+    progress: (Index, Instant),
+    right_clock_at: Instant,
+    transfer_failures: FailureLog,
+}
+
+impl ReplicaMonitor {
+    pub(super) fn new(now: Instant) -> ReplicaMonitor {
+        ReplicaMonitor {
+            detector: StalenessDetector::default(),
+            logged: None,
+            write: (Index(0), now),
+            slow_write_at: None,
+            progress: (Index(0), now),
+            right_clock_at: now,
+            transfer_failures: FailureLog::new("transferring leadership to a healthy node"),
+        }
+    }
+
+    fn observe_disk(&mut self, raft: &raft::Status, now: Instant) -> bool {
+        if raft.durable >= self.write.0.min(raft.last) {
+            self.write = (raft.last, now);
+        } else if now - self.write.1 >= SLOW_WRITE {
+            self.slow_write_at = Some(now);
+        }
+        self.slow_write_at.is_some_and(|at| now - at < SLOW_DISK_MEMORY)
+    }
 }
 
 impl Cluster {
-    /// Updates the replica state after a round of peer queries. `best_peer` is the up-to-date peer with the highest
-    /// applied index.
-    pub(super) fn update_replica_state(
+    /// Updates the state and the duties of this node after a round of peer queries. `off_duty` has the impaired peers.
+    pub(super) async fn update_duties(
         &self,
         monitor: &mut ReplicaMonitor,
-        best_peer: Option<(NodeId, Index)>,
+        mut peers: Vec<CurrentPeer>,
+        mut off_duty: BTreeSet<u64>,
     ) {
+        let best_peer = peers.iter().max_by_key(|peer| peer.applied).copied();
+        self.update_replica_state(monitor, best_peer);
+        let (consensus, now, is_lagging) = (self.log.consensus(), clock::now(), self.readiness.is_lagging());
+        let (status, applied) = (consensus.status(), consensus.applied());
+        self.has_slow_disk
+            .store(monitor.observe_disk(&status.raft, now), Relaxed);
+        off_duty.extend(self.readiness.impairment().map(|_| self.node.id()));
+        self.peers.discovery.set_off_duty_members(off_duty);
+        let source = best_peer.filter(|_| is_lagging);
+        self.read_relay
+            .set_source(source.and_then(|peer| status.raft.configuration.members.get(&peer.id)));
+
+        if !is_lagging || monitor.progress.0 != applied {
+            monitor.progress = (applied, now);
+        }
+        let (clock_status, mut condition) = (self.clock().status(), LeaderCondition::default());
+        condition.stalled_for = is_lagging.then(|| now - monitor.progress.1);
+        match &clock_status {
+            ClockStatus::Wrong(right) => condition.wrong_clock = Some((now - monitor.right_clock_at, right)),
+            _ => monitor.right_clock_at = now,
+        }
+        peers.retain(|peer| {
+            let mut followers = status.raft.peers.iter();
+            status.raft.configuration.is_voter(peer.id)
+                && followers.any(|it| {
+                    it.id == peer.id && it.active && !it.suspect && it.space == DiskSpaceLevel::Ample
+                })
+        });
+        if let Some((to, reason)) = condition.successor(&peers).filter(|_| status.leads()) {
+            let transferred = consensus.transfer(Some(to), now + TRANSFER_TIMEOUT).await;
+            if monitor.transfer_failures.record_result(transferred).is_some() {
+                tracing::warn!(to = to.0, "transferred leadership because {reason}");
+            }
+        }
+    }
+
+    fn update_replica_state(&self, monitor: &mut ReplicaMonitor, best_peer: Option<CurrentPeer>) {
+        let best_peer = best_peer.map(|peer| (peer.id, peer.applied));
         if seeded::is_enabled(Bug::NeverLagging) {
             return;
         }
@@ -51,7 +133,8 @@ impl Cluster {
             ReplicaState::Isolated => tracing::warn!(
                 applied = applied.0,
                 "this node is isolated: it has no leader and knows of no peer that is more up to date. It rejects \
-                 writes and serves data that may be stale. Start the other nodes, or check the network"
+                 writes, asks clients to try another node, and serves data that may be stale. \
+                 Start the other nodes, or check the network"
             ),
             // Do not log the transition from `Starting`: `Readiness::run` has already logged it.
             ReplicaState::Current if before != ReplicaState::Starting => {

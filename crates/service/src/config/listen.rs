@@ -106,6 +106,23 @@ impl ListenedConfig {
         Ok(ListenedConfig { key, seen, spelling })
     }
 
+    /// Omits the entries with invalid names. No such config can exist, and an SDK sends all its listeners in one request.
+    ///
+    /// # Errors
+    /// All names are invalid.
+    pub fn collect_valid(
+        entries: impl IntoIterator<Item = Result<ListenedConfig>>,
+    ) -> Result<Vec<ListenedConfig>> {
+        let (mut valid, mut first_error) = (Vec::new(), None);
+        for entry in entries {
+            match entry {
+                Ok(entry) => valid.push(entry),
+                Err(error) => first_error = first_error.or(Some(error)),
+            }
+        }
+        first_error.filter(|_| valid.is_empty()).map_or(Ok(valid), Err)
+    }
+
     /// The namespace ID as the client sent it; `None` if it sent none.
     pub fn namespace(&self) -> Option<&str> {
         match &self.spelling {

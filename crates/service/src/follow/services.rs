@@ -135,6 +135,7 @@ impl SyncWorker {
             },
             enabled: instance.enabled,
             metadata: metadata.into_iter().collect(),
+            id: None,
         };
         let registered = Registered {
             instance: Arc::new(content),

@@ -222,10 +222,13 @@ impl ServiceRegistry {
         let (service, healthy) = (parse_service_key(&it.name)?, it.healthy);
         let (endpoint, instance) = self.validate_instance(it)?;
         let here = self.instance(&service, &endpoint).ok();
-        let differences = here.map(|here| match *here.instance == instance {
-            true => String::new(),
-            false => "the existing instance has a different weight, state or metadata".to_owned(),
-        });
+        let differences =
+            here.map(
+                |here| match domain::follow::diff_as_patches(&here.instance, &instance).is_empty() {
+                    true => String::new(),
+                    false => "the existing instance has a different weight, state or metadata".to_owned(),
+                },
+            );
         match options.decide_step(differences) {
             ImportStep::Skip(done) => Ok(done),
             ImportStep::Write(outcome) => {

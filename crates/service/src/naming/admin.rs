@@ -78,10 +78,16 @@ impl ServiceRegistry {
         &self,
         service: ServiceKey,
         endpoint: Endpoint,
-        instance: Instance,
+        mut instance: Instance,
         healthy: bool,
         caller: &Caller,
     ) -> Result<()> {
+        // Until all nodes can store the ID, the instance gets a generated one.
+        instance.id.take_if(|_| {
+            self.log
+                .require_feature(domain::state::Feature::InstanceIds, "instance IDs")
+                .is_err()
+        });
         let named = service.grouped_name().to_owned();
         if self.service_kind(&service) == Some(InstanceKind::Ephemeral) {
             return Err(instance_kind_mismatch_error(&named, InstanceKind::Ephemeral));

@@ -6,8 +6,8 @@ mod denied_subscriptions;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::net::IpAddr;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -41,15 +41,14 @@ pub const BATCH_INSTANCES_MAX: usize = 10_000;
 const REMOVAL_BATCH_SIZE: usize = 1_000;
 /// Pause between two removal batches, so that other tasks can take the lock.
 const REMOVAL_BATCH_PAUSE: Duration = Duration::from_millis(1);
-/// Time for which the instances of a client that was redirected to another node stay listed. SDKs register
-/// them again within 3 s.
-const REDIRECT_GRACE_PERIOD: Duration = Duration::from_secs(10);
+/// A connection that closes within this time after its client was asked to move counts as moved, in seconds.
+const MOVE_TIMEOUT_S: u32 = 30;
 /// Maximum number of services that a connection subscribes to. Gateways subscribe to all services.
 pub const SUBSCRIPTIONS_PER_CONNECTION_MAX: usize = 100_000;
 
 /// SDKs that read the instance list from the subscribe response. Nacos also pushes the list after each subscription,
-/// and many clients rely on that; these SDKs were tested to work without the push.
-const SDKS_USING_SUBSCRIBE_RESPONSE: [&str; 2] = ["Nacos-Go-Client", "Nacos-Python-Client"];
+/// and many clients rely on that; these versions were tested to work without the push.
+const SDKS_USING_SUBSCRIBE_RESPONSE: [&str; 2] = ["Nacos-Go-Client:v2.3.", "Nacos-Python-Client:v3.2."];
 
 /// Delay between the response to a subscriber and the first push of the same service. The response must arrive first:
 /// an SDK that receives an older list last would treat it as current.
@@ -68,8 +67,8 @@ pub struct NamingClient {
     watch: ClientSubscriptions,
     /// Whether the client has ever deregistered an instance, as it does on graceful shutdown.
     has_deregistered: AtomicBool,
-    /// Whether the client was asked to move to another node.
-    is_moving: AtomicBool,
+    /// The end of the last request to move to another node, in seconds since [`NamingClient::opened`].
+    moving_until_s: AtomicU32,
     subscriptions: Mutex<HashMap<ServiceKey, Subscription, RandomSeedHashBuilder>>,
     /// Subscriptions for which the client has no permission. This lock is never held together with the `subscriptions`
     /// lock.
@@ -138,7 +137,7 @@ impl NamingClient {
             opened: clock::now(),
             watch: push.register_client(who),
             has_deregistered: AtomicBool::new(false),
-            is_moving: AtomicBool::new(false),
+            moving_until_s: AtomicU32::new(0),
             subscriptions: Mutex::default(),
             withheld: Mutex::default(),
         }
@@ -333,8 +332,10 @@ impl NamingClient {
         if self.stopping.has_begun() || bugs::keeps_dead_instances() {
             return;
         }
-        match self.is_moving.load(Relaxed) {
-            true => self.retain_instances_during_redirect(),
+        match self.is_moving() {
+            true => self
+                .discovery
+                .update_registry(|registry, now_ms| registry.retain_moved_instances(now_ms, &self.id)),
             false => self.remove_instances(),
         }
     }
@@ -342,20 +343,16 @@ impl NamingClient {
     /// Records that the client was redirected to another node, so closing its connection does not mean that
     /// its instances are gone.
     pub fn mark_redirected(&self) {
-        self.is_moving.store(true, Relaxed);
+        self.moving_until_s.store(self.age_s() + MOVE_TIMEOUT_S, Relaxed);
     }
 
-    fn retain_instances_during_redirect(&self) {
-        let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
-        discovery.update_registry(|registry, now_ms| registry.retain_connection_instances(now_ms, &id));
-        self.stopping.spawn_until_shutdown(async move {
-            tokio::time::sleep(REDIRECT_GRACE_PERIOD).await;
-            while discovery
-                .update_registry(|registry, now_ms| registry.remove_retained_instance_batch(now_ms, &id))
-            {
-                tokio::time::sleep(REMOVAL_BATCH_PAUSE).await;
-            }
-        });
+    fn is_moving(&self) -> bool {
+        self.age_s() < self.moving_until_s.load(Relaxed)
+    }
+
+    fn age_s(&self) -> u32 {
+        // This overflows after 136 years.
+        self.opened.elapsed().as_secs() as u32
     }
 
     /// Like [`NamingClient::on_disconnect`], for a connection from a configured proxy. Its instances are kept for a
@@ -364,8 +361,7 @@ impl NamingClient {
         let keeps_some = self
             .discovery
             .with_registry(|registry, _| registry.instance_count_of_connection(&self.id) > 0);
-        let is_expected =
-            self.is_moving.load(Relaxed) || (!keeps_some && self.has_deregistered.load(Relaxed));
+        let is_expected = self.is_moving() || (!keeps_some && self.has_deregistered.load(Relaxed));
         if self.stopping.has_begun() || is_expected {
             proxied.on_connection_closed(proxy, None);
             return self.on_disconnect();

@@ -160,13 +160,14 @@ impl SecretResolver {
     }
 
     /// The gRPC connections that listen to a config whose secrets this node cannot resolve, but another member can.
-    pub async fn connections_to_redirect(&self) -> BTreeSet<String> {
+    /// `None` if there is no such config.
+    pub async fn connections_to_redirect(&self) -> Option<BTreeSet<String>> {
         let versions = self.resolvable_only_elsewhere(self.unresolvable_versions()).await;
         let listeners = versions
             .iter()
             .flat_map(|version| self.push.listening_clients(version.key()));
         let applications = listeners.filter(|(watcher, _)| watcher.secret_reader().is_some());
-        applications.map(|(watcher, _)| watcher.id().to_owned()).collect()
+        (!versions.is_empty()).then(|| applications.map(|(watcher, _)| watcher.id().to_owned()).collect())
     }
 
     async fn resolvable_only_elsewhere(&self, mut versions: Vec<SelectedVersion>) -> Vec<SelectedVersion> {

@@ -102,6 +102,7 @@ pub(super) fn arbitrary_command(kind: usize, input: &mut FuzzInput<'_>) -> Comma
                     weight: arbitrary_weight(input),
                     enabled: input.read_bool(),
                     metadata: arbitrary_metadata(input),
+                    id: None,
                 }),
                 healthy: input.read_bool(),
             },

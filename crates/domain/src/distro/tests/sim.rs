@@ -8,6 +8,7 @@
 //!
 //! `DISTRO_SEEDS=2000 cargo test -p domain --lib distro::tests::sim` runs longer; `DISTRO_SEED=7` runs one.
 
+mod lasting_faults;
 mod slow_clients;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -853,6 +854,11 @@ impl DistroSimulation {
     }
 }
 
+fn run_scenarios(seed: u64) {
+    DistroSimulation::new(seed).run();
+    DistroSimulation::new(seed).run_lasting_fault();
+}
+
 /// Seeds that have found a bug.
 const REGRESSION_SEEDS: [u64; 1] = [610_783_659_039];
 
@@ -860,13 +866,13 @@ const REGRESSION_SEEDS: [u64; 1] = [610_783_659_039];
 fn nodes_converge_under_random_faults() {
     let number = |name: &str| -> Option<u64> { std::env::var(name).ok()?.parse().ok() };
     if let Some(seed) = number("DISTRO_SEED") {
-        return DistroSimulation::new(seed).run();
+        return run_scenarios(seed);
     }
     let fresh: u64 = rand::rng().random_range(0..1 << 40);
     let seeds = number("DISTRO_SEEDS").unwrap_or(20);
     eprintln!("fixed seeds 0 to {seeds}, fresh ones from {fresh}");
     for seed in (0..seeds).chain(REGRESSION_SEEDS).chain(fresh..fresh + seeds) {
-        DistroSimulation::new(seed).run();
+        run_scenarios(seed);
     }
 }
 
@@ -885,7 +891,7 @@ fn injected_bugs_are_detected() {
                 let (bug, seed) = (*bug, *seed);
                 let run = std::thread::spawn(move || {
                     set_enabled_bug(Some(bug));
-                    DistroSimulation::new(seed).run();
+                    run_scenarios(seed);
                 });
                 run.join().is_err()
             });

@@ -192,6 +192,7 @@ impl MigrationSimulation {
                     weight,
                     enabled,
                     metadata,
+                    id: None,
                 };
                 self.nacos.edit_instance(&one.endpoint, Arc::new(row));
             }

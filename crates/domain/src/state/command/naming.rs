@@ -399,6 +399,7 @@ pub(in crate::state) fn instance_to_wire(persistent: &StoredInstance) -> wire::I
         enabled: instance.enabled,
         metadata: metadata_to_wire(&instance.metadata),
         healthy: persistent.healthy,
+        id: instance.id().to_owned(),
     }
 }
 
@@ -411,6 +412,7 @@ pub(in crate::state) fn instance_from_wire(
             weight: weight_from_wire(instance.weight)?,
             enabled: instance.enabled,
             metadata: metadata_from_wire(instance.metadata),
+            id: Instance::parse_id(instance.id),
         }),
         healthy: instance.healthy,
     })

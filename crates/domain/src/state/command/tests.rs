@@ -251,6 +251,7 @@ fn naming_commands() -> Vec<(&'static str, Command)> {
                         weight: 3.0,
                         enabled: true,
                         metadata: metadata.clone(),
+                        id: None,
                     }),
                     healthy: true,
                 },

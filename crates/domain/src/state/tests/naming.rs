@@ -60,6 +60,7 @@ fn random_persistent_instance(random: &mut Random) -> StoredInstance {
             weight: *random.pick(&[0.0, 1.0, 2.5]),
             enabled: !random.one_in_n_chance(5),
             metadata: random_metadata(random),
+            id: None,
         }),
         healthy: !random.one_in_n_chance(4),
     }

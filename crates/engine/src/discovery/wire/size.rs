@@ -139,6 +139,7 @@ mod tests {
             weight: 1.0,
             disabled: false,
             metadata: vec![pair; 10],
+            id: String::new(),
         };
         let real = pb::Delta {
             ip: "1.1.1.1".to_owned(),

@@ -56,6 +56,7 @@ impl MessageGenerator {
             metadata: (0..pairs)
                 .map(|_| (self.random_string(), self.random_string()))
                 .collect(),
+            id: None,
         }
     }
 

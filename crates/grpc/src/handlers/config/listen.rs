@@ -64,7 +64,7 @@ async fn find_changed_configs(
     call.check_admitted()?;
     let admitted = guard::authorize_request(call, request).await;
     let entries = request.config_listen_contexts.iter().map(parse_listened_config);
-    let entries = entries.collect::<Result<Vec<_>, Failure>>();
+    let entries = ListenedConfig::collect_valid(entries);
     if !request.listen {
         admitted?;
         if let Some(listening) = call.client.find_extension::<ConfigListenerState>() {
@@ -106,12 +106,9 @@ fn config_read_permission(key: &ConfigKey) -> AccessRequirement<'_> {
     AccessRequirement::Resource(Resource::config(key), Action::Read)
 }
 
-fn parse_listened_config(context: &ListenContext<'_>) -> Result<ListenedConfig, Failure> {
+fn parse_listened_config(context: &ListenContext<'_>) -> Result<ListenedConfig, Error> {
     let name = config_name(&context.tenant, &context.group, &context.data_id);
-    Ok(ListenedConfig::new(
-        &name,
-        ClientConfigVersion::parse(&context.md5),
-    )?)
+    ListenedConfig::new(&name, ClientConfigVersion::parse(&context.md5))
 }
 
 /// Builds the list of changed configs. The tenant must be present and spelled as in the request: SDKs use it

@@ -64,6 +64,9 @@ impl NamingClientState {
                     .subscribers
                     .open_client(naming_client_info(client)),
             );
+            if client.is_asked_to_move() {
+                naming.mark_redirected();
+            }
             let (alive, gone) = oneshot::channel::<Infallible>();
             let (services, pusher) = (
                 Arc::clone(call.services()),

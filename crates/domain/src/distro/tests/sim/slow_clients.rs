@@ -75,7 +75,7 @@ impl DistroSimulation {
         self.assert_nodes_agree();
     }
 
-    fn advance_time(&mut self, ms: u64) {
+    pub(super) fn advance_time(&mut self, ms: u64) {
         let end = self.now_ms + ms;
         while self.now_ms < end {
             self.step();

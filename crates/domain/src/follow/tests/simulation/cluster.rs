@@ -31,6 +31,7 @@ fn with_sync_marker(registered: &Registered) -> Arc<Instance> {
             .iter()
             .chain([(SIMULATED_SYNC_MARKER_KEY, "ours")])
             .collect(),
+        id: None,
         ..**instance
     })
 }

@@ -197,6 +197,7 @@ impl Nacos {
                     .iter()
                     .filter(|(name, _)| *name != SIMULATED_SYNC_MARKER_KEY)
                     .collect(),
+                id: None,
                 ..*instance
             });
             let healthy = true;

@@ -1,0 +1,67 @@
+//! Asks clients to move to another node while this one is impaired, or cannot decrypt the secrets of their configs.
+//!
+//! A 503 does not make an SDK switch nodes, and closing the connection would remove the instances of a client that
+//! knows only this node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::connection::Client;
+use super::gateway::Gateway;
+use super::redirect::redirect_in_batches;
+use engine::clock;
+use rnacos_service::base::readiness::duties::Impairment;
+use rnacos_service::base::readiness::move_requests::MoveRequests;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Never returns.
+pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
+    let (mut requests, mut before) = (MoveRequests::default(), None);
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let (impairment, resolver) = (
+            gateway.readiness.impairment(),
+            &gateway.services().configs.releases.resolver,
+        );
+        let without_key = match impairment {
+            Some(_) => None,
+            None => resolver.connections_to_redirect().await,
+        };
+        // With a missing key, as with lag, a better node is known to exist.
+        let reason = impairment.or(without_key.is_some().then_some(Impairment::Lagging));
+        if std::mem::replace(&mut before, reason) != reason {
+            requests = MoveRequests::default();
+            if reason.is_none() {
+                gateway
+                    .connections
+                    .clients()
+                    .iter()
+                    .for_each(|client| client.cancel_move_request());
+            }
+        }
+        let Some(reason) = reason else { continue };
+        let (mut clients, now) = (gateway.connections.clients(), clock::now());
+        clients.retain(|client| {
+            without_key.as_ref().is_none_or(|ids| ids.contains(&*client.id))
+                && !client.is_asked_to_move()
+                && requests.take(application_key(client), reason, now)
+        });
+        redirect_in_batches(&clients, None, &gateway.metrics, || {
+            gateway.readiness.impairment() == impairment
+        })
+        .await;
+    }
+}
+
+/// What stays the same when a client reconnects.
+fn application_key(client: &Client) -> impl std::hash::Hash {
+    let setup = &client.setup;
+    (
+        client.remote.ip(),
+        &setup.client_ip,
+        &setup.app_name,
+        &setup.version,
+        setup.label("module"),
+    )
+}

@@ -1,0 +1,78 @@
+//! The connections over which a lagging node sends the reads of its clients to a current peer.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use raft::Member;
+use serde::de::DeserializeOwned;
+use tokio::sync::Semaphore;
+
+use crate::peer_queries::{PeerQuery, connect_to_member, encode_json};
+use engine::cluster::{Call, CallReply, Credentials, PeerClient};
+
+const CONNECTIONS_MAX: usize = 8;
+/// SDKs wait 3 s, which leaves time to serve the local state instead.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+pub(crate) struct ReadRelay {
+    credentials: Credentials,
+    /// The peer, and the idle connections to it. `None` unless this node is lagging.
+    source: Mutex<Option<(Member, Vec<PeerClient>)>>,
+    slots: Semaphore,
+}
+
+impl ReadRelay {
+    pub(super) fn new(credentials: Credentials) -> ReadRelay {
+        ReadRelay {
+            credentials,
+            source: Mutex::default(),
+            slots: Semaphore::new(CONNECTIONS_MAX),
+        }
+    }
+
+    pub(super) fn set_source(&self, member: Option<&Member>) {
+        let mut source = self.lock();
+        if source.as_ref().map(|(known, _)| known) != member {
+            *source = member.map(|member| (member.clone(), Vec::new()));
+        }
+    }
+
+    /// The response of the peer; `None` if there is none in time.
+    pub(crate) async fn query<T: DeserializeOwned>(&self, query: &PeerQuery) -> Option<T> {
+        let call = Call::Query(encode_json(query)?);
+        match tokio::time::timeout(TIMEOUT, self.call(&call)).await.ok()?? {
+            CallReply::Answer(response) => serde_json::from_slice(&response).ok(),
+            _ => None,
+        }
+    }
+
+    async fn call(&self, call: &Call) -> Option<CallReply> {
+        let _slot = self.slots.acquire().await.ok()?;
+        loop {
+            let (member, idle) = self
+                .lock()
+                .as_mut()
+                .map(|(member, idle)| (member.clone(), idle.pop()))?;
+            let (is_reused, mut connection) = match idle {
+                Some(connection) => (true, connection),
+                None => (
+                    false,
+                    connect_to_member(&self.credentials, &member, TIMEOUT).await?,
+                ),
+            };
+            let reply = match connection.call(call, TIMEOUT).await {
+                Err(_) if is_reused => continue,
+                reply => reply.ok()?,
+            };
+            if let Some((_, idle)) = self.lock().as_mut().filter(|(known, _)| *known == member) {
+                idle.push(connection);
+            }
+            return Some(reply);
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<(Member, Vec<PeerClient>)>> {
+        self.source.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

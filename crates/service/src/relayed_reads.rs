@@ -1,0 +1,148 @@
+//! Reads that a lagging node answers through a current peer. If that fails, the caller serves the local state.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::access::{AccessRequirement, ApiArea, Credentials, Identity};
+use crate::api_code;
+use crate::config::ServedVersion;
+use crate::naming::ResponseFormat;
+pub use crate::peer_queries::RelayedConfigRead;
+use crate::peer_queries::{PeerQuery, QueriedService};
+use crate::services::Services;
+use domain::access::{Action, Resource};
+use domain::config::{Client, RuleKind};
+use domain::model::{ConfigKey, NamespaceId, ServiceKey};
+use domain::naming::Filter;
+use engine::error::{Error, Result};
+
+/// A peer's response to a [`RelayedConfigRead`].
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RelayedConfig {
+    /// The version that the client sees, with the values of its secrets.
+    Found {
+        /// Content of the version.
+        content: String,
+        /// MD5 of the content.
+        md5: String,
+        /// Format of the content.
+        kind: String,
+        /// The data key of an encrypted config.
+        encrypted_data_key: String,
+        /// Time of the last change, as Unix time in milliseconds.
+        modified_ms: i64,
+        /// Whether this is a beta version.
+        is_beta: bool,
+        /// The tag of a tag version.
+        tag: Option<String>,
+    },
+    /// The config does not exist.
+    Missing,
+    /// The client may not read the config, for this reason.
+    Denied(String),
+}
+
+impl Services {
+    /// Reads a config on a current peer, which checks the client's permissions.
+    pub async fn relay_config_read(&self, read: RelayedConfigRead) -> Option<RelayedConfig> {
+        self.cluster.read_relay.query(&PeerQuery::Config(read)).await
+    }
+
+    /// The HTTP instance list of a current peer, which includes the latest changes by operators.
+    pub async fn relay_instance_list(&self, service: &ServiceKey, filter: &Filter) -> Option<Bytes> {
+        let query = PeerQuery::InstanceList {
+            service: QueriedService::from_key(service),
+            clusters: filter.clusters.to_string(),
+            healthy_only: filter.healthy_only,
+        };
+        self.cluster
+            .read_relay
+            .query::<String>(&query)
+            .await
+            .map(Bytes::from)
+    }
+
+    pub(crate) fn serve_relayed_list(
+        &self,
+        service: &QueriedService,
+        clusters: &str,
+        healthy_only: bool,
+    ) -> Option<String> {
+        let filter = Filter {
+            clusters: clusters.into(),
+            healthy_only,
+            ..Filter::default()
+        };
+        let list = self
+            .naming
+            .registry
+            .query(&service.key(), &filter, ResponseFormat::Http)
+            .ok()?;
+        String::from_utf8(list.into()).ok()
+    }
+
+    pub(crate) async fn serve_relayed_config(&self, read: RelayedConfigRead) -> Option<RelayedConfig> {
+        const FORBIDDEN: i32 = 403;
+        // The next read may go to another peer, and must not return an older version.
+        self.cluster.check_current(true).await.ok()?;
+        let version = match self.read_as_client(&read).await {
+            Ok(Some(version)) => version,
+            Ok(None) => return Some(RelayedConfig::Missing),
+            Err(error) => {
+                let reply = api_code::to_grpc_error(&error);
+                return (reply.code == FORBIDDEN).then_some(RelayedConfig::Denied(reply.message));
+            }
+        };
+        let (attributes, modified_ms, rule) = match &version {
+            ServedVersion::Formal(entry) => (&entry.attributes, entry.modified_ms, None),
+            ServedVersion::Matched(gray) | ServedVersion::Tag(gray, _) => {
+                (&gray.attributes, gray.modified_ms, Some(&gray.rule))
+            }
+        };
+        Some(RelayedConfig::Found {
+            content: String::from_utf8(version.content().to_vec()).ok()?,
+            md5: version.md5().hex().as_str().to_owned(),
+            kind: attributes.kind.as_str().to_owned(),
+            encrypted_data_key: attributes.encrypted_data_key.to_string(),
+            modified_ms,
+            is_beta: rule.is_some_and(|rule| rule.kind == RuleKind::Beta),
+            tag: rule
+                .filter(|rule| rule.kind == RuleKind::Tag)
+                .map(|rule| rule.expression.to_string()),
+        })
+    }
+
+    async fn read_as_client(&self, read: &RelayedConfigRead) -> Result<Option<ServedVersion>> {
+        let key = ConfigKey::new(&NamespaceId::new(&read.namespace), &read.group, &read.data_id);
+        let credentials = Credentials {
+            token: read.token.as_deref(),
+            ..Credentials::default()
+        };
+        let who = match &read.user {
+            Some(user) if read.token.is_none() => Ok(Identity::User(Arc::from(user.as_str()))),
+            _ => self.access.authenticate(&credentials, read.address).await,
+        };
+        if self.access.requires_auth(ApiArea::Applications) {
+            let needed = AccessRequirement::Resource(Resource::config(&key), Action::Read);
+            who.clone()
+                .and_then(|who| self.access.check_permission(&who, &needed))
+                .map_err(Error::from)?;
+        }
+        let client = Client {
+            ip: &read.client_ip,
+            tag: read.client_tag.as_deref(),
+            labels: Some(&read.labels),
+        };
+        match self.configs.read(&key, read.tag.as_deref(), &client) {
+            Some(stored) if stored.uses_secrets() => self
+                .configs
+                .resolve_secrets(&who.unwrap_or_default(), stored)
+                .await
+                .map(Some),
+            version => Ok(version),
+        }
+    }
+}
