@@ -4,11 +4,14 @@
 //! response that the state of its node allows. No acknowledged write, history row or backup is lost. Within 90 s after
 //! the condition ends, every node and client recovers, without operator action unless two members are corrupt or the
 //! encryption key for secrets is missing.
+//!
+//! `lasting` judges longer faults by what running applications see throughout.
 
 mod commands;
 mod condition;
 mod dns;
 mod http;
+mod lasting;
 mod probes;
 mod repair;
 mod revocation;
@@ -29,10 +32,11 @@ use loadtest::process::ScratchDir;
 use tokio::time::Instant;
 
 pub use self::condition::DegradedCondition;
+pub use self::lasting::Scenario;
 use self::testbed::InitialData;
 use crate::chaos::network::PartitionMethod;
 use crate::chaos::seed_from_clock;
-use crate::sdk::SDKS;
+use crate::sdk::SDKS_WITH_HTTP;
 use crate::verdict::{Report, log_progress};
 
 /// Parameters of the degraded cluster scenario.
@@ -44,11 +48,14 @@ pub struct DegradedPlan {
     /// Test only these degraded conditions.
     #[arg(long, value_enum, value_delimiter = ',')]
     pub only: Vec<DegradedCondition>,
+    /// Test only these lasting faults. Each is a name, or several joined by `+`, such as `cut-off+nginx`.
+    #[arg(long, value_delimiter = ',')]
+    pub lasting: Vec<Scenario>,
     /// Run only this many conditions, chosen by the seed.
     #[arg(long)]
     pub count: Option<usize>,
     /// The SDKs to use.
-    #[arg(long, value_delimiter = ',', num_args = 0.., default_values = SDKS, value_parser = SDKS)]
+    #[arg(long, value_delimiter = ',', num_args = 0.., default_values = SDKS_WITH_HTTP, value_parser = SDKS_WITH_HTTP)]
     pub with: Vec<String>,
     /// Directory of the SDKs built by `tests/suites/sdk/run --prepare`.
     #[arg(long, default_value = "target/sdk")]
@@ -107,11 +114,24 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DegradedPlan) -> an
             report.add_violation(format!("{condition}: {violation}"));
         }
     }
+    for scenario in lasting::select_scenarios(plan, seed) {
+        let directory = scratch.path().join(format!("lasting-{scenario}"));
+        Box::pin(lasting::run(
+            &template,
+            &directory,
+            plan,
+            &scenario,
+            seed,
+            &mut report,
+        ))
+        .await
+        .with_context(|| format!("{scenario} with seed {seed}"))?;
+    }
     Ok(report)
 }
 
 fn select_conditions(plan: &DegradedPlan, seed: u64) -> Vec<DegradedCondition> {
-    let mut conditions = match plan.only.is_empty() {
+    let mut conditions = match plan.only.is_empty() && plan.lasting.is_empty() {
         true => DegradedCondition::value_variants().to_vec(),
         false => plan.only.clone(),
     };

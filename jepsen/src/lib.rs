@@ -12,6 +12,7 @@
 pub mod api;
 pub mod auth_rollout;
 pub mod chaos;
+pub mod churn;
 pub mod cluster;
 pub mod data_dir;
 pub mod data_dir_image;

@@ -13,9 +13,10 @@ use jepsen::chaos::faults::FaultGroup;
 use jepsen::chaos::network::{self, PartitionMethod};
 use jepsen::verdict::{Report, Verdict, log_progress};
 use jepsen::{
-    auth_rollout, chaos, data_dir, degraded, errors, first_starts, fsync_trace, hostile, injected_bugs,
-    kill_all, leader_kill, naming, old_version_crash, pause_leader, power_cut, restored_data_dir, scale,
-    scheduled_release, small_volume, stale_data_dirs, three_node_example, upgrade, year_simulation,
+    auth_rollout, chaos, churn, data_dir, degraded, errors, first_starts, fsync_trace, hostile,
+    injected_bugs, kill_all, leader_kill, naming, old_version_crash, pause_leader, power_cut,
+    restored_data_dir, scale, scheduled_release, small_volume, stale_data_dirs, three_node_example, upgrade,
+    year_simulation,
 };
 
 /// Black-box fault-injection tests against real server processes.
@@ -140,6 +141,12 @@ enum Scenario {
     /// Simulate a year with few writes; check that disk and memory usage stay proportional to the data (requires
     /// faketime).
     QuietYear(year_simulation::YearSimulationPlan),
+    /// Use ever-new names and client addresses; check that memory levels off.
+    Churn {
+        /// Duration of the run.
+        #[arg(long, default_value_t = 90)]
+        minutes: u64,
+    },
     /// Use strace to check that a majority syncs before each response, and count the writes per sync.
     Syncs,
     /// Inject random faults while clients read, write and compare-and-set registers; check linearizability.
@@ -453,6 +460,7 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
         }
         Scenario::Folder(plan) => data_dir::run(server, scratch, &plan).await,
         Scenario::QuietYear(plan) => year_simulation::run(server, scratch, &plan).await,
+        Scenario::Churn { minutes } => churn::run(server, scratch, minutes).await,
         Scenario::Syncs => fsync_trace::run(server, scratch).await,
         Scenario::Chaos(chaos) => run_chaos_series(server, scratch, chaos).await,
         Scenario::Seeded(seeded) => run_injected_bugs(server, scratch, seeded).await,

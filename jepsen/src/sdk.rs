@@ -15,6 +15,9 @@ use tokio::time::{Instant, timeout};
 /// Directories of the SDKs that `tests/suites/sdk/run --prepare` builds.
 pub const SDKS: [&str; 3] = ["java2", "go", "python3"];
 
+/// [`SDKS`], and the Java SDK that uses HTTP.
+pub const SDKS_WITH_HTTP: [&str; 4] = ["java1", "java2", "go", "python3"];
+
 /// Command timeout. It includes the startup time of the SDK process for the first command.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -29,6 +32,8 @@ pub struct SdkNotification {
     pub content: Option<String>,
     /// The number of instances of a service.
     pub instances: Option<usize>,
+    /// The ports of the instances that the application would call.
+    pub ports: Vec<u64>,
 }
 
 /// A running SDK process. It is killed on drop.
@@ -145,7 +150,7 @@ fn launch_command(name: &str, directory: &Path) -> anyhow::Result<Command> {
                 "-cp",
             ]);
             java.arg(format!("{0}/classes:{0}/lib/*", directory.display()));
-            java.args(["Client", "2.5.1"]);
+            java.args(["Client", if name == "java1" { "1.4.8" } else { "2.5.1" }]);
             java
         }
     })
@@ -162,6 +167,7 @@ fn read_sdk_output(output: ChildStdout, inbox: &Mutex<ReceivedSdkOutput>) {
                 listener: listener.to_owned(),
                 content: line["content"].as_str().map(str::to_owned),
                 instances: line["hosts"].as_array().map(Vec::len),
+                ports: callable_ports(&line),
             });
         } else if let Some(caller) = line["id"].as_u64().and_then(|id| inbox.pending.remove(&id)) {
             // The send fails if the caller has already timed out.
@@ -169,6 +175,15 @@ fn read_sdk_output(output: ChildStdout, inbox: &Mutex<ReceivedSdkOutput>) {
         }
     }
     lock(inbox).pending.clear();
+}
+
+/// The ports of the healthy, enabled instances in a list.
+pub(crate) fn callable_ports(list: &Value) -> Vec<u64> {
+    let hosts = list["hosts"].as_array().into_iter().flatten();
+    hosts
+        .filter(|it| it["healthy"] == true && it["enabled"] == true)
+        .filter_map(|it| it["port"].as_u64())
+        .collect()
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -4,9 +4,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use loadtest::grpc::SdkClient;
 use loadtest::http::encode_form;
 use loadtest::process::Program;
 use loadtest::run::CONFIGS_PATH;
+use proto::nacos::lock::LockOperationRequest;
+use proto::nacos::{Message, request_frame};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
@@ -161,6 +164,29 @@ impl Session {
             .iter()
             .filter_map(|host| Some(host["ip"].as_str()?.to_owned()))
             .collect())
+    }
+
+    /// Sends a gRPC request with the token of this session. Fails unless it succeeds.
+    pub(crate) async fn grpc(&self, client: &mut SdkClient, request: &impl Message) -> anyhow::Result<Value> {
+        let frame = request_frame(request, &[("accessToken", &self.token)], "");
+        let response: Value = tokio::time::timeout(REQUEST_TIMEOUT, client.call(frame))
+            .await??
+            .read()?;
+        anyhow::ensure!(response["resultCode"] == 200, "node {}: {response}", self.spec.id);
+        Ok(response)
+    }
+
+    /// Acquires a lock with a lease of 3 s. Fails if it is held.
+    pub(crate) async fn acquire_lock(&self, client: &mut SdkClient, key: &str) -> anyhow::Result<()> {
+        let request = format!(
+            r#"{{"lockOperationEnum":"ACQUIRE","lockInstance":{{"key":"{key}","expiredTime":3000,"lockType":"NACOS_LOCK"}}}}"#
+        );
+        let request: LockOperationRequest<'_> = serde_json::from_str(&request)?;
+        anyhow::ensure!(
+            self.grpc(client, &request).await?["result"] == true,
+            "the lock {key} is held"
+        );
+        Ok(())
     }
 
     /// Runs an `rnacos` command against this node.

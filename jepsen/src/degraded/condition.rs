@@ -8,7 +8,7 @@ use clap::ValueEnum as _;
 use tokio::time::sleep;
 
 use super::secrets::SecretProbe;
-use super::testbed::Testbed;
+use super::testbed::{Layout, Testbed};
 use super::{repair, secret_faults};
 use crate::data_dir_image::copy_directory;
 use crate::secrets::{CLUSTER_KEY, replace_key_file};
@@ -82,6 +82,16 @@ impl fmt::Display for DegradedCondition {
 }
 
 impl DegradedCondition {
+    pub(super) fn layout(self) -> Layout {
+        Layout {
+            node_count: self.node_count(),
+            affects_leader: self.affects_leader(),
+            has_freezable_disks: self == Self::FollowerStalled,
+            has_fake_clock: self.clock_offset_seconds() != 0,
+            ..Layout::default()
+        }
+    }
+
     pub(super) fn node_count(self) -> usize {
         match self {
             Self::SingleAhead | Self::SingleBehind => 1,
@@ -183,7 +193,7 @@ impl DegradedCondition {
         match self {
             Self::FollowerLow | Self::LeaderLow => bed.fill_volumes(&[affected]).await?,
             Self::AllLow => bed.fill_volumes(&[0, 1, 2]).await?,
-            Self::FollowerStalled => bed.freeze_disk(true)?,
+            Self::FollowerStalled => bed.freeze_disk(affected, true)?,
             Self::OneWayLink | Self::SecretLagging => bed.cut_link(bed.leader, affected)?,
             Self::CutOff => bed.isolate(affected)?,
             Self::NoMajority => (0..3).try_for_each(|node| bed.isolate(node))?,

@@ -84,7 +84,7 @@ pub(super) async fn run(
     condition: DegradedCondition,
     mut rng: SeededRng,
 ) -> anyhow::Result<ConditionTestResult> {
-    let mut bed = Testbed::start(template, directory, plan, condition, &mut rng).await?;
+    let mut bed = Testbed::start(template, directory, plan, condition.layout(), &mut rng).await?;
     let trial = ConditionTest {
         condition,
         ledger: WriteTracker::default(),

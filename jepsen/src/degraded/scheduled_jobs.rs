@@ -47,29 +47,7 @@ impl ScheduledJobs {
             );
         }
         for (key, after) in [FUTURE_RELEASE_DATA_ID, DUE_RELEASE_DATA_ID] {
-            anyhow::ensure!(
-                admin.write(key, Some(OLD_CONTENT)).await.is_success(),
-                "publish failed"
-            );
-            let at_ms = u64::try_from(
-                (SystemTime::now() + after)
-                    .duration_since(UNIX_EPOCH)?
-                    .as_millis(),
-            )?;
-            let change = json!({"groupName": GROUP, "dataId": key, "content": NEW_CONTENT, "md5": md5_hex(OLD_CONTENT)});
-            let body = json!({"changes": [change], "atMs": at_ms}).to_string();
-            let response = admin
-                .send(
-                    "POST",
-                    "/nacos/v3/console/rnacos/proposals",
-                    "Content-Type: application/json\r\n",
-                    &body,
-                )
-                .await;
-            anyhow::ensure!(
-                matches!(response, Outcome::Done(Reply { status: 200, .. })),
-                "failed to schedule a release: {response:?}"
-            );
+            schedule_release(admin, key, after).await?;
         }
         Ok(schedules)
     }
@@ -155,4 +133,33 @@ pub(super) fn list_backups(directory: &Path) -> anyhow::Result<Vec<OsString>> {
     }
     names.sort();
     Ok(names)
+}
+
+/// Creates a config, and schedules its change to [`NEW_CONTENT`].
+pub(super) async fn schedule_release(admin: &Session, key: &str, after: Duration) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        admin.write(key, Some(OLD_CONTENT)).await.is_success(),
+        "publish failed"
+    );
+    let at_ms = u64::try_from(
+        (SystemTime::now() + after)
+            .duration_since(UNIX_EPOCH)?
+            .as_millis(),
+    )?;
+    let change =
+        json!({"groupName": GROUP, "dataId": key, "content": NEW_CONTENT, "md5": md5_hex(OLD_CONTENT)});
+    let body = json!({"changes": [change], "atMs": at_ms}).to_string();
+    let response = admin
+        .send(
+            "POST",
+            "/nacos/v3/console/rnacos/proposals",
+            "Content-Type: application/json\r\n",
+            &body,
+        )
+        .await;
+    anyhow::ensure!(
+        matches!(response, Outcome::Done(Reply { status: 200, .. })),
+        "failed to schedule a release: {response:?}"
+    );
+    Ok(())
 }

@@ -170,8 +170,8 @@ impl Applications {
 
 async fn check_sdk_operations(trial: &ConditionTest, target: &NodeUnderTest, sdk: &SdkProcess) {
     let (node, client) = (target.node, &config_client(target.node));
-    // A node with a wrong clock may reject the token of a client.
-    let is_served = trial.condition.clock_offset_seconds() == 0;
+    // A single node with a wrong clock may reject the token of a client.
+    let is_served = trial.condition.node_count() > 1;
     let read = async |key: &str| {
         let get = async || {
             let found = sdk

@@ -10,7 +10,7 @@ use anyhow::Context as _;
 use loadtest::content::SeededRng;
 use tokio::time::sleep;
 
-use super::{DegradedCondition, DegradedPlan, repair};
+use super::{DegradedPlan, repair};
 use crate::chaos::network::{Network, PartitionMethod};
 use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::data_dir_image::copy_directory;
@@ -69,6 +69,19 @@ impl InitialData {
     }
 }
 
+/// What a fault needs from its cluster.
+#[derive(Debug, Default)]
+pub(super) struct Layout {
+    pub(super) node_count: usize,
+    /// Whether the affected node is the leader at the start. `None` if it may have either role.
+    pub(super) affects_leader: Option<bool>,
+    pub(super) has_freezable_disks: bool,
+    pub(super) has_fake_clock: bool,
+    /// Whether the nodes advertise `nodeID.cluster.test` instead of their addresses.
+    pub(super) has_host_names: bool,
+    pub(super) settings: &'static [(&'static str, &'static str)],
+}
+
 /// The cluster on which one degraded condition is tested. Nodes are identified by index.
 #[derive(Debug)]
 pub(super) struct Testbed {
@@ -81,9 +94,8 @@ pub(super) struct Testbed {
     network: Network,
     cuts: Vec<(usize, usize)>,
     volumes: Vec<SmallVolume>,
-    /// The disk of the affected node, if the fault is a stalled disk.
-    disk: Option<Disk>,
-    is_frozen: bool,
+    /// The freezable disk of each node, and whether it is frozen.
+    disks: Vec<(Disk, bool)>,
 }
 
 impl Testbed {
@@ -91,12 +103,12 @@ impl Testbed {
         template: &InitialData,
         directory: &Path,
         plan: &DegradedPlan,
-        condition: DegradedCondition,
+        layout: Layout,
         rng: &mut SeededRng,
     ) -> anyhow::Result<Testbed> {
-        let count = condition.node_count();
+        let count = layout.node_count;
         let affected = rng.next_below(count);
-        let leads = condition.affects_leader().unwrap_or_else(|| rng.chance(50));
+        let leads = layout.affects_leader.unwrap_or_else(|| rng.chance(50));
         let leader = if leads {
             affected
         } else {
@@ -105,11 +117,20 @@ impl Testbed {
         let mut specs = Cluster::node_specs(&template.server, count, directory)?;
         let network = Network::create(PartitionMethod::Namespaces, &mut specs, directory).await?;
         copy_directory(&template.foreign_backups, &directory.join("backups"))?;
-        let mut volumes = Vec::new();
+        let (mut volumes, mut disks) = (Vec::new(), Vec::new());
         for spec in &mut specs {
             let volume = SmallVolume::mount(spec.directory.join("volume"), VOLUME_BYTES)?;
             spec.data = volume.path().join("db");
             volumes.push(volume);
+            if layout.has_freezable_disks {
+                let disk = Disk::new(directory, &format!("disk{}", spec.id))?;
+                spec.data = disk.path().join("db");
+                disks.push((disk, false));
+            }
+            if layout.has_host_names {
+                spec.advertised = format!("node{}.cluster.test:{}", spec.id, spec.grpc);
+            }
+            add_settings(spec, layout.settings);
             configure_node(spec, &directory.join("backups"));
             secrets::configure_key_file(spec)?;
             spec.extra
@@ -119,13 +140,7 @@ impl Testbed {
                 add_settings(spec, &[("RNACOS_RETENTION_INTERVAL_MS", "2000")]);
             }
         }
-        let disk = (condition == DegradedCondition::FollowerStalled)
-            .then(|| Disk::new(directory, "disk"))
-            .transpose()?;
-        if let Some(disk) = &disk {
-            specs[affected].data = disk.path().join("db");
-        }
-        if condition.clock_offset_seconds() != 0 {
+        if layout.has_fake_clock {
             use_fake_clock(&mut specs[affected], &plan.library, &directory.join("clock"))?;
         }
         let cluster = Cluster {
@@ -140,20 +155,25 @@ impl Testbed {
             network,
             cuts: Vec::new(),
             volumes,
-            disk,
-            is_frozen: false,
+            disks,
         };
         bed.restore_first_node(&template.backup).await?;
         bed.start_stopped_nodes()?;
         bed.wait_until_healthy().await?;
         if count > 1 {
-            let transfer = ["cluster", "transfer", &(leader + 1).to_string()];
-            retry(START_TIMEOUT, async || {
-                bed.run_admin_command(leader, &transfer).await?.require_success()
-            })
-            .await?;
+            bed.transfer_leadership().await?;
         }
         Ok(bed)
+    }
+
+    async fn transfer_leadership(&self) -> anyhow::Result<String> {
+        let transfer = ["cluster", "transfer", &(self.leader + 1).to_string()];
+        retry(START_TIMEOUT, async || {
+            self.run_admin_command(self.leader, &transfer)
+                .await?
+                .require_success()
+        })
+        .await
     }
 
     pub(super) fn node_spec(&self, node: usize) -> &NodeSpec {
@@ -252,14 +272,14 @@ impl Testbed {
         Ok(())
     }
 
-    pub(super) fn freeze_disk(&mut self, is_frozen: bool) -> anyhow::Result<()> {
-        if let Some(disk) = self.disk.as_ref().filter(|_| self.is_frozen != is_frozen) {
+    pub(super) fn freeze_disk(&mut self, node: usize, is_frozen: bool) -> anyhow::Result<()> {
+        if let Some((disk, state)) = self.disks.get_mut(node).filter(|(_, state)| *state != is_frozen) {
             run_to_completion(
                 Command::new("fsfreeze")
                     .arg(if is_frozen { "-f" } else { "-u" })
                     .arg(disk.path()),
             )?;
-            self.is_frozen = is_frozen;
+            *state = is_frozen;
         }
         Ok(())
     }
@@ -269,10 +289,19 @@ impl Testbed {
         self.network.cut(from, to)
     }
 
+    /// Cuts a link in both directions, or undoes one such cut.
+    pub(super) fn set_link_cut(&mut self, one: usize, other: usize, is_cut: bool) -> anyhow::Result<()> {
+        [(one, other), (other, one)]
+            .into_iter()
+            .try_for_each(|(from, to)| match is_cut {
+                true => self.cut_link(from, to),
+                false => self.network.heal(from, to),
+            })
+    }
+
     pub(super) fn isolate(&mut self, node: usize) -> anyhow::Result<()> {
         for other in self.nodes().filter(|other| *other != node) {
-            self.cut_link(node, other)?;
-            self.cut_link(other, node)?;
+            self.set_link_cut(node, other, true)?;
         }
         Ok(())
     }
@@ -287,7 +316,7 @@ impl Testbed {
 
     /// Repairs all disks, links and clocks.
     pub(super) fn heal(&mut self) -> anyhow::Result<()> {
-        self.freeze_disk(false)?;
+        self.nodes().try_for_each(|node| self.freeze_disk(node, false))?;
         for (from, to) in std::mem::take(&mut self.cuts) {
             self.network.heal(from, to)?;
         }
@@ -301,7 +330,7 @@ impl Testbed {
 impl Drop for Testbed {
     fn drop(&mut self) {
         // A process cannot be killed while it waits for a frozen file system.
-        if let Err(error) = self.freeze_disk(false) {
+        if let Err(error) = self.nodes().try_for_each(|node| self.freeze_disk(node, false)) {
             crate::verdict::log_progress(format!("the disk is still frozen: {error:#}"));
         }
     }

@@ -1,0 +1,146 @@
+//! Faults that last longer than every grace period, judged by what applications see during the fault and its healing.
+//!
+//! - A1: a running provider stays listed.
+//! - A2: a dead or offline provider leaves every consumer's list in time.
+//! - A3: a listener never gets an older config after a newer one, and gets the newest in time.
+//! - A4: lock expiry, scheduled releases and health checks happen in time.
+
+mod applications;
+mod checker;
+mod faults;
+mod jobs;
+mod name_server;
+mod proxy;
+
+use std::path::Path;
+use std::time::Duration;
+
+use loadtest::content::SeededRng;
+use tokio::time::{Instant, sleep_until};
+
+use self::applications::Applications;
+use self::checker::{Findings, Invariant};
+pub use self::faults::Scenario;
+use self::faults::{Environment, Fault};
+use self::jobs::Jobs;
+use super::DegradedPlan;
+use super::runner::AVAILABILITY_TIMEOUT;
+use super::testbed::InitialData;
+use crate::api::Client;
+use crate::session::{ADMIN, Session, retry};
+use crate::verdict::{Report, log_progress};
+
+/// How long applications are observed after the fault has ended.
+const HEALING: Duration = Duration::from_secs(50);
+
+pub(super) fn select_scenarios(plan: &DegradedPlan, seed: u64) -> Vec<Scenario> {
+    let is_unrestricted = plan.only.is_empty() && plan.lasting.is_empty() && plan.count.is_none();
+    let selected = if is_unrestricted {
+        Scenario::all()
+    } else {
+        plan.lasting.clone()
+    };
+    selected.into_iter().map(|it| it.with_seed(seed)).collect()
+}
+
+pub(super) async fn run(
+    template: &InitialData,
+    directory: &Path,
+    plan: &DegradedPlan,
+    scenario: &Scenario,
+    seed: u64,
+    report: &mut Report,
+) -> anyhow::Result<()> {
+    let mut environment =
+        Environment::start(template, directory, plan, scenario, &mut SeededRng::new(seed)).await?;
+    let mut admins = Vec::new();
+    for node in environment.healthy_nodes(scenario) {
+        admins.push(
+            retry(AVAILABILITY_TIMEOUT, || {
+                Session::login(environment.bed.node_spec(node), ADMIN)
+            })
+            .await?,
+        );
+    }
+    let admin = &admins[0];
+    let applications = Applications::start(plan, directory, &environment.client_addresses(), admin).await?;
+    if scenario.has(Fault::RestoreAfterCrashes) {
+        environment.crash_and_restore(admin).await?;
+    }
+    applications.wait_until_listed(&admins).await?;
+    let (jobs, term) = (Jobs::prepare(admin).await?, raft_term(admin).await?);
+    let (start, mut findings) = (Instant::now(), Findings::default());
+    let healed = start + scenario.duration();
+    log_progress(format!(
+        "{scenario}: begins on node {}",
+        environment.bed.affected + 1
+    ));
+    // Without a healthy majority, only A1 and the order of versions apply.
+    let is_writable = !scenario.has(Fault::NoMajority) && !scenario.has(Fault::SlowDisks);
+    let (faulted, polled, published, departed, job_delays, redirects) = tokio::join!(
+        environment.run_fault(scenario, start),
+        applications::poll_nodes(&admins, healed + HEALING),
+        applications::publish_versions(admin, healed + HEALING / 5),
+        applications.remove_providers(admin, is_writable.then_some(start)),
+        jobs.measure_delays(admin, is_writable.then_some(start)),
+        count_late_redirects(&admins, healed),
+    );
+    faulted?;
+    let (mut lists, failed_reads) = polled;
+    // Known client issue: this SDK polls a random node, and accepts the list of an isolated one.
+    let polls_isolated_node = scenario.has(Fault::CutOff) && !scenario.has_proxy();
+    lists.extend(
+        applications
+            .consumers()
+            .into_iter()
+            .filter(|(name, _)| !(polls_isolated_node && name.starts_with("java1"))),
+    );
+    findings.check_consumers(&lists, &applications.ports(), &departed?, start);
+    findings.check_listeners(
+        &applications.listeners(),
+        &published,
+        if is_writable { start } else { healed },
+    );
+    for (job, delay) in job_delays {
+        findings.record_delay(Invariant::Job, job, delay);
+    }
+    if scenario.has(Fault::NoMajority) {
+        findings.require(failed_reads == 0, || {
+            format!("{failed_reads} reads failed without a quorum")
+        });
+    }
+    let (redirects, elections) = (redirects?, raft_term(admin).await? - term);
+    if scenario.has(Fault::SlowDisks) {
+        findings.require(elections == 0, || {
+            format!("{elections} elections, although no disk was faster")
+        });
+    } else {
+        findings.require(redirects == 0.0, || {
+            format!("{redirects} needless reconnects in the last minute")
+        });
+    }
+    findings.report(&format!("lasting {scenario}"), report);
+    environment.bed.wait_until_healthy().await
+}
+
+async fn raft_term(admin: &Session) -> anyhow::Result<u64> {
+    let status = admin.request_json("GET", "/nacos/v1/raft/metrics", &[]).await?;
+    status["current_term"]
+        .as_u64()
+        .ok_or_else(|| anyhow::anyhow!("no term in {status}"))
+}
+
+/// The number of clients that these nodes ask to move in the minute before `end`.
+async fn count_late_redirects(nodes: &[Session], end: Instant) -> anyhow::Result<f64> {
+    let mut count = 0.0;
+    for (at, sign) in [(end - Duration::from_secs(60), -1.0), (end, 1.0)] {
+        sleep_until(at).await;
+        for node in nodes {
+            let total = Client::new(node.spec.address(), AVAILABILITY_TIMEOUT)
+                .fetch_metric("rnacos_grpc_resets_total")
+                .await;
+            count += sign * total.ok_or_else(|| anyhow::anyhow!("node {} has no metrics", node.spec.id))?;
+        }
+    }
+    Ok(count)
+}

@@ -1,0 +1,150 @@
+//! Checks what applications saw against A1 to A4.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::verdict::{Report, log_progress};
+
+/// The values that each application got, oldest first.
+pub(super) type Timelines<T> = BTreeMap<String, Vec<(Instant, T)>>;
+
+/// The invariants with a time limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Invariant {
+    Dead,
+    Offline,
+    Config,
+    Job,
+}
+
+impl Invariant {
+    /// The name, and the limit in seconds that docs/operations/degraded-cluster.md states.
+    fn describe(self) -> (&'static str, u64) {
+        match self {
+            Invariant::Dead => ("A2 dead", 90),
+            Invariant::Offline => ("A2 offline", 60),
+            Invariant::Config => ("A3", 45),
+            Invariant::Job => ("A4", 45),
+        }
+    }
+}
+
+/// A provider that must leave the lists.
+#[derive(Debug)]
+pub(super) struct Departure {
+    pub(super) kind: Invariant,
+    pub(super) port: u64,
+    pub(super) at: Instant,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Findings {
+    violations: Vec<String>,
+    /// The longest delay for each invariant, and what had it.
+    delays: BTreeMap<Invariant, (Duration, String)>,
+}
+
+impl Findings {
+    pub(super) fn require(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
+        self.violations.extend((!holds).then(otherwise));
+    }
+
+    pub(super) fn record_delay(&mut self, invariant: Invariant, subject: &str, delay: Duration) {
+        let longest = self.delays.entry(invariant).or_default();
+        if delay > longest.0 {
+            *longest = (delay, subject.to_owned());
+        }
+    }
+
+    pub(super) fn check_consumers(
+        &mut self,
+        consumers: &Timelines<Vec<u64>>,
+        ports: &[u64],
+        departed: &[Departure],
+        start: Instant,
+    ) {
+        for (name, lists) in consumers {
+            self.require(!lists.is_empty(), || format!("{name} has no list"));
+            let gap = lists
+                .iter()
+                .filter(|(at, _)| *at >= start)
+                .find_map(|(at, listed)| {
+                    let is_running = |port| departed.iter().all(|it| it.port != port || it.at > *at);
+                    let missing = Vec::from_iter(
+                        ports
+                            .iter()
+                            .filter(|port| is_running(**port) && !listed.contains(port)),
+                    );
+                    (!missing.is_empty())
+                        .then(|| format!("A1: {name} was missing {missing:?} after {:.1?}", *at - start))
+                });
+            self.violations.extend(gap);
+            for Departure { kind, port, at } in departed {
+                let since_gone = lists
+                    .iter()
+                    .rev()
+                    .take_while(|(_, listed)| !listed.contains(port));
+                let gone = since_gone.last().map_or_else(Instant::now, |(at, _)| *at);
+                self.record_delay(*kind, &format!("{name}, provider {port}"), gone - *at);
+            }
+        }
+    }
+
+    /// Time limits apply from `since`.
+    pub(super) fn check_listeners(
+        &mut self,
+        listeners: &Timelines<u64>,
+        published: &[(Instant, u64)],
+        since: Instant,
+    ) {
+        let times = Vec::from_iter(
+            [since]
+                .into_iter()
+                .chain(published.iter().map(|(at, _)| since.max(*at))),
+        );
+        self.require(times.last() > Some(&since), || "no publish succeeded".to_owned());
+        times
+            .windows(2)
+            .for_each(|pair| self.record_delay(Invariant::Job, "publish", pair[1] - pair[0]));
+        for (name, versions) in listeners {
+            let step_back = versions.windows(2).find(|pair| pair[1].1 < pair[0].1);
+            self.violations.extend(
+                step_back.map(|pair| format!("A3: {name} got version {} after {}", pair[1].1, pair[0].1)),
+            );
+            self.require(
+                versions.last().map(|it| it.1) >= published.last().map(|it| it.1),
+                || format!("A3: {name} did not get the last version"),
+            );
+            for (at, version) in published {
+                let got = versions
+                    .iter()
+                    .find(|(_, got)| got >= version)
+                    .map_or_else(Instant::now, |(at, _)| *at);
+                self.record_delay(
+                    Invariant::Config,
+                    &format!("{name}, version {version}"),
+                    got - since.max(*at),
+                );
+            }
+        }
+    }
+
+    pub(super) fn report(mut self, scenario: &str, report: &mut Report) {
+        let mut summary = Vec::new();
+        for (invariant, (delay, subject)) in std::mem::take(&mut self.delays) {
+            let (name, limit) = invariant.describe();
+            let measured = format!("{name} {:.0} s ({subject})", delay.as_secs_f64());
+            self.require(delay <= Duration::from_secs(limit), || {
+                format!("{measured} exceeds {limit} s")
+            });
+            summary.push(measured);
+        }
+        log_progress(format!("{scenario}: {} violations", self.violations.len()));
+        report.add_measurement(scenario, summary.join("; "));
+        self.violations
+            .iter()
+            .for_each(|it| report.add_violation(format!("{scenario}: {it}")));
+    }
+}

@@ -1,0 +1,263 @@
+//! The lasting faults, and the cluster, proxy and name server that they act on.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::str::FromStr;
+use std::time::Duration;
+use std::{fmt, fs};
+
+use clap::ValueEnum as _;
+use loadtest::content::SeededRng;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::name_server::NameServer;
+use super::proxy::{self, Proxy};
+use crate::degraded::DegradedPlan;
+use crate::degraded::testbed::{InitialData, Layout, Testbed};
+use crate::session::Session;
+
+/// A fault of the affected node, or the way in which applications connect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Fault {
+    FollowerStalled,
+    LeaderStalled,
+    /// Every disk stalls for 7 of 8 s, each at a different time.
+    SlowDisks,
+    /// The node is killed every 10 s.
+    CrashLoop,
+    /// The link to the leader fails for 8 of 14 s.
+    FlappingLink,
+    /// The link to the leader fails.
+    BrokenLink,
+    CutOff,
+    /// All links fail for five minutes, and return one by one.
+    NoMajority,
+    /// The clock is 8 hours ahead, and clients move to the node.
+    WrongClock,
+    /// Lookups take 6 s, and two nodes restart.
+    SlowDns,
+    /// The name of the node resolves to an unused address, and the other nodes restart.
+    StaleDns,
+    /// Before the observation, the node crashes often and the cluster is restored.
+    RestoreAfterCrashes,
+    /// The node lags briefly, and later the proxy restarts.
+    ProxyRestart,
+    /// Two faults that the seed selects.
+    Two,
+    Nginx,
+    Haproxy,
+}
+
+/// Faults that happen together.
+#[derive(Debug, Clone)]
+pub struct Scenario(Vec<Fault>);
+
+impl FromStr for Scenario {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Scenario, String> {
+        let faults = text.split('+').map(|name| Fault::from_str(name, false));
+        let known = |error| {
+            format!(
+                "{error}; the names are {}",
+                Scenario(Fault::value_variants().to_vec())
+                    .to_string()
+                    .replace('+', ", ")
+            )
+        };
+        faults.collect::<Result<_, _>>().map(Scenario).map_err(known)
+    }
+}
+
+impl fmt::Display for Scenario {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let names = self
+            .0
+            .iter()
+            .filter_map(|it| Some(it.to_possible_value()?.get_name().to_owned()));
+        f.write_str(&Vec::from_iter(names).join("+"))
+    }
+}
+
+impl Scenario {
+    pub(super) fn all() -> Vec<Scenario> {
+        let faults = Fault::value_variants().iter().flat_map(|fault| match *fault {
+            proxy @ (Fault::Nginx | Fault::Haproxy) => [Fault::BrokenLink, Fault::CutOff, Fault::NoMajority]
+                .map(|it| vec![it, proxy])
+                .into(),
+            fault => vec![vec![fault]],
+        });
+        faults.map(Scenario).collect()
+    }
+
+    pub(super) fn with_seed(mut self, seed: u64) -> Scenario {
+        if self.has(Fault::Two) {
+            let mut rng = SeededRng::new(seed);
+            self.0.retain(|it| *it != Fault::Two);
+            self.0
+                .extend(rng.pick(&[Fault::FollowerStalled, Fault::CrashLoop, Fault::WrongClock]));
+            self.0
+                .extend(rng.pick(&[Fault::FlappingLink, Fault::BrokenLink, Fault::CutOff]));
+        }
+        self
+    }
+
+    pub(super) fn has(&self, fault: Fault) -> bool {
+        self.0.contains(&fault)
+    }
+
+    pub(super) fn has_proxy(&self) -> bool {
+        self.has(Fault::Nginx) || self.has(Fault::Haproxy) || self.has(Fault::ProxyRestart)
+    }
+
+    pub(super) fn duration(&self) -> Duration {
+        Duration::from_secs(if self.has(Fault::NoMajority) { 300 } else { 130 })
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Environment {
+    pub(super) bed: Testbed,
+    proxy: Option<Proxy>,
+    names: NameServer,
+}
+
+impl Environment {
+    pub(super) async fn start(
+        template: &InitialData,
+        directory: &Path,
+        plan: &DegradedPlan,
+        scenario: &Scenario,
+        rng: &mut SeededRng,
+    ) -> anyhow::Result<Environment> {
+        const SETTINGS: &[(&str, &str)] = &[
+            ("RNACOS_NAMING_HEALTH_CHECKS", "tcp"),
+            ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "10.77.0.254/32"),
+            ("RNACOS_TRUSTED_PROXIES", "10.77.0.254/32"),
+            ("RNACOS_NAMING_KEEP_LOST", "10.77.0.254/32"),
+        ];
+        let layout = Layout {
+            node_count: 3,
+            affects_leader: (scenario.0 != [Fault::CutOff]).then_some(scenario.has(Fault::LeaderStalled)),
+            has_freezable_disks: [Fault::FollowerStalled, Fault::LeaderStalled, Fault::SlowDisks]
+                .iter()
+                .any(|it| scenario.has(*it)),
+            has_fake_clock: scenario.has(Fault::WrongClock),
+            has_host_names: scenario.has(Fault::SlowDns) || scenario.has(Fault::StaleDns),
+            settings: if scenario.has_proxy() {
+                SETTINGS
+            } else {
+                &SETTINGS[..2]
+            },
+        };
+        let names = NameServer::start(directory).await?;
+        let bed = Testbed::start(template, directory, plan, layout, rng).await?;
+        let program = if scenario.has(Fault::Haproxy) {
+            "haproxy"
+        } else {
+            "nginx"
+        };
+        let proxy = match scenario.has_proxy() {
+            true => Some(Proxy::start(program, &bed).await?),
+            false => None,
+        };
+        Ok(Environment { bed, proxy, names })
+    }
+
+    pub(super) fn client_addresses(&self) -> Vec<SocketAddr> {
+        self.proxy
+            .as_ref()
+            .map_or_else(|| self.bed.cluster.addresses(), |_| vec![proxy::ADDRESS])
+    }
+
+    /// The nodes whose responses must be right.
+    pub(super) fn healthy_nodes(&self, scenario: &Scenario) -> Vec<usize> {
+        self.bed
+            .nodes()
+            .filter(|node| *node != self.bed.affected || scenario.has(Fault::NoMajority))
+            .collect()
+    }
+
+    pub(super) async fn run_fault(&mut self, scenario: &Scenario, start: Instant) -> anyhow::Result<()> {
+        for second in 0..=scenario.duration().as_secs() {
+            sleep_until(start + Duration::from_secs(second)).await;
+            for fault in &scenario.0 {
+                self.step(*fault, second).await?;
+            }
+        }
+        self.names.set(Duration::ZERO, None);
+        self.bed.heal()?;
+        self.bed.start_stopped_nodes()
+    }
+
+    async fn step(&mut self, fault: Fault, second: u64) -> anyhow::Result<()> {
+        let bed = &mut self.bed;
+        let (affected, leader) = (bed.affected, bed.leader);
+        let others = [(affected + 1) % 3, (affected + 2) % 3];
+        match (fault, second) {
+            (Fault::FollowerStalled | Fault::LeaderStalled, 0) => bed.freeze_disk(affected, true)?,
+            (Fault::SlowDisks, _) => bed
+                .nodes()
+                .try_for_each(|node| bed.freeze_disk(node, second % 8 != node as u64))?,
+            (Fault::CrashLoop, _) if second.is_multiple_of(10) => bed.cluster.kill(&[affected])?,
+            (Fault::CrashLoop, _) if second % 10 == 4 => bed.start_stopped_nodes()?,
+            (Fault::FlappingLink, _) if [0, 8].contains(&(second % 14)) => {
+                bed.set_link_cut(leader, affected, second.is_multiple_of(14))?
+            }
+            (Fault::BrokenLink, 0) | (Fault::ProxyRestart, 0 | 12) => {
+                bed.set_link_cut(leader, affected, second == 0)?
+            }
+            (Fault::CutOff, 0) => bed.isolate(affected)?,
+            (Fault::NoMajority, 0) => {
+                (0..3).try_for_each(|node| bed.set_link_cut(node, (node + 1) % 3, true))?
+            }
+            (Fault::NoMajority, 296) => bed.set_link_cut(others[0], others[1], false)?,
+            (Fault::WrongClock, 0) => bed.set_clock(8 * 3_600)?,
+            (Fault::SlowDns, 0) => self.names.set(Duration::from_secs(6), None),
+            (Fault::StaleDns, 0) => self.names.set(Duration::ZERO, Some(affected)),
+            (Fault::SlowDns, 1) => self.restart(affected).await?,
+            (Fault::StaleDns, 1) => self.restart(others[0]).await?,
+            (Fault::SlowDns | Fault::StaleDns | Fault::WrongClock, 15) => self.restart(others[1]).await?,
+            (Fault::ProxyRestart, 70) => self.proxy.iter_mut().try_for_each(Proxy::restart)?,
+            _ => {}
+        }
+        Ok(())
+    }
+
+    async fn restart(&mut self, node: usize) -> anyhow::Result<()> {
+        self.bed.stop(node).await?;
+        self.bed.cluster.nodes[node].start()
+    }
+
+    /// Crashes a node ten times before a backup and ten times after it, and then restores the backup.
+    pub(super) async fn crash_and_restore(&mut self, admin: &Session) -> anyhow::Result<()> {
+        let bed = &mut self.bed;
+        let backup = bed
+            .directory
+            .join("between-crashes")
+            .to_string_lossy()
+            .into_owned();
+        for crash in 0..20 {
+            if crash == 10 {
+                admin.run_cli(&["backup", &backup]).await?.require_success()?;
+            }
+            bed.cluster.kill(&[bed.affected])?;
+            bed.start_stopped_nodes()?;
+            bed.wait_until_healthy().await?;
+            sleep(Duration::from_secs(1)).await;
+        }
+        // Consumers get a list with the latest timestamp.
+        admin
+            .register(super::applications::SERVICE, "198.51.100.250", true)
+            .await?;
+        sleep(Duration::from_secs(2)).await;
+        bed.cluster.kill(&[0, 1, 2])?;
+        bed.nodes()
+            .try_for_each(|node| fs::remove_dir_all(bed.data_dir(node)))?;
+        bed.run_admin_command(0, &["restore", &backup])
+            .await?
+            .require_success()?;
+        bed.start_stopped_nodes()?;
+        bed.wait_until_healthy().await
+    }
+}
