@@ -25,10 +25,15 @@ const PERIODS: u32 = 9;
 /// Runs for this many minutes.
 pub async fn run(server: &Path, scratch: &ScratchDir, minutes: u64) -> anyhow::Result<Report> {
     let mut specs = Cluster::node_specs(server, 3, scratch.path())?;
-    specs.iter_mut().for_each(|it| {
-        it.extra
-            .push(("RNACOS_INIT_ADMIN_PASSWORD".to_owned(), PASSWORD.to_owned()))
-    });
+    // The harness reads the Raft status without a login.
+    let settings = [
+        ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
+        ("RNACOS_ENABLE_ADMIN_AUTH", "false"),
+    ];
+    for spec in &mut specs {
+        spec.extra
+            .extend(settings.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    }
     let (cluster, mut report) = (Cluster::bootstrap(specs).await?, Report::new("churn"));
     let (mut ticks, mut session) = (
         interval(ROUND_INTERVAL),

@@ -338,11 +338,7 @@ impl Distro {
                 peer.incomplete = incomplete;
                 peer.reset_progress(self.local_origin, known_revision);
                 self.absent.remove(&origin);
-                registry.discard_isolated_timeouts(now_ms);
-                // The peer has dropped the records of this node, so it had a majority, which moved clients could reach.
-                if known_revision.is_none() && incomplete.is_none() {
-                    registry.release_overdue_moved_instances(now_ms);
-                }
+                registry.on_peer_connected(now_ms, known_revision.is_none() && incomplete.is_none());
                 self.send_digests(now_ms, registry, from, false);
             }
             Message::Changes(batch) if Some(batch.origin) == peer.origin => {
@@ -593,6 +589,9 @@ impl Distro {
     fn suspend_grace_periods_if_isolated(&mut self, now_ms: u64, registry: &mut Registry) {
         let elapsed_ms = now_ms - std::mem::replace(&mut self.polled_ms, now_ms);
         registry.is_isolated = !self.is_connected_to_majority();
+        if self.live_members().count() < self.members.len() {
+            registry.missed_member_ms = now_ms;
+        }
         if registry.is_isolated && !is_bug_enabled(Bug::TimersRunWhileIsolated) {
             for since_ms in self.absent.values_mut().chain(self.last_contact_ms.values_mut()) {
                 *since_ms = now_ms.min(*since_ms + elapsed_ms);

@@ -88,7 +88,7 @@ impl Registry {
 
     /// Removes the records that became unhealthy while this node was isolated. Their heartbeats may have gone to other
     /// nodes, whose healthy records they would override.
-    pub fn discard_isolated_timeouts(&mut self, now_ms: u64) {
+    pub(super) fn discard_isolated_timeouts(&mut self, now_ms: u64) {
         for id in std::mem::take(&mut self.isolated_timeouts) {
             let Some(key) = self.own.get(id).cloned() else {
                 continue;

@@ -184,12 +184,14 @@ impl Registry {
         }
     }
 
-    /// Releases the instances of moved clients that were kept only because this node was isolated.
-    pub fn release_overdue_moved_instances(&mut self, now_ms: u64) {
+    /// Releases what this node has kept only because it was isolated. A peer that `has_dropped` the records of this node
+    /// had a majority, which moved clients could reach.
+    pub(crate) fn on_peer_connected(&mut self, now_ms: u64, has_dropped: bool) {
+        self.discard_isolated_timeouts(now_ms);
         let overdue = self
             .reconnecting
             .moved
-            .extract_if(|_, moved| moved.due_ms <= now_ms);
+            .extract_if(|_, moved| has_dropped && moved.due_ms <= now_ms);
         for (id, _) in Vec::from_iter(overdue) {
             while self.remove_retained_instance_batch(now_ms, &id) {}
         }
@@ -388,6 +390,16 @@ impl Registry {
     }
 
     fn drop_superseded_records(&mut self, now_ms: u64) {
+        // After an outage, links return one by one. The last member would receive the removal before the newer record.
+        if now_ms < self.missed_member_ms + RECOVERY_RESYNC_MS
+            && self
+                .reconnecting
+                .moved
+                .values()
+                .any(|moved| moved.suspended_ms > 0)
+        {
+            return;
+        }
         let due = self
             .reconnecting
             .superseded

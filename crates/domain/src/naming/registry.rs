@@ -142,6 +142,8 @@ pub struct Registry {
     pub(super) renewed_ms: u64,
     /// Monotonic time of the last [`Registry::extend_heartbeat_deadlines`].
     pub(super) extended_ms: u64,
+    /// The last time at which this node was not connected to every member.
+    pub(crate) missed_member_ms: u64,
     /// True while this node is not connected to a majority of the members.
     pub(crate) is_isolated: bool,
     /// The records that became unhealthy during that time.
@@ -196,6 +198,7 @@ impl Registry {
             tombstones: 0,
             renewed_ms: 0,
             extended_ms: 0,
+            missed_member_ms: 0,
             is_isolated: false,
             isolated_timeouts: BTreeSet::new(),
             reconnecting: ReconnectTracker::default(),

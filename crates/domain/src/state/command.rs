@@ -273,18 +273,10 @@ impl Command {
 
     /// The lowest feature level at which this command can be applied.
     fn required_feature_level(&self, author: Option<&Author>) -> u32 {
+        if let Some(feature) = self.level_6_feature() {
+            return feature.level();
+        }
         match (author, self) {
-            (_, Command::SyncWrite(_)) => Feature::RegistryBases.level(),
-            (_, Command::Follow(edit)) if edit.requires_feature_level_6() => Feature::RegistryBases.level(),
-            (_, Command::Secret(edit)) if matches!(edit.1, SecretEdit::Release(..)) => {
-                Feature::RotationIntents.level()
-            }
-            (_, Command::Proposal(edit)) if edit.rotation.is_some() => Feature::RotationIntents.level(),
-            (_, Command::Naming(NamingCommand::InstancePut { persistent, .. }))
-                if persistent.instance.id.is_some() =>
-            {
-                Feature::InstanceIds.level()
-            }
             _ if self.uses_secrets() => Feature::Secrets.level(),
             (
                 _,
@@ -343,6 +335,21 @@ impl Command {
             }
             (None, _) => Feature::Core.level(),
         }
+    }
+
+    fn level_6_feature(&self) -> Option<Feature> {
+        Some(match self {
+            Command::SyncWrite(_) => Feature::RegistryBases,
+            Command::Follow(edit) if edit.requires_feature_level_6() => Feature::RegistryBases,
+            Command::Secret(edit) if matches!(edit.1, SecretEdit::Release(..)) => Feature::RotationIntents,
+            Command::Proposal(edit) if edit.rotation.is_some() => Feature::RotationIntents,
+            Command::Naming(NamingCommand::InstancePut { persistent, .. })
+                if persistent.instance.id.is_some() =>
+            {
+                Feature::InstanceIds
+            }
+            _ => return None,
+        })
     }
 
     /// Returns whether this is an administrative change, whose author the audit log records: a change to namespaces,

@@ -251,7 +251,8 @@ fn rejoining_node_keeps_origin_recently_seen_by_peer() {
     nodes.stop_node(3);
     nodes.advance_time(5_000);
     nodes.connect(1, 2);
-    nodes.advance_time(GRACE_PERIOD_MS - 7_000);
+    // The time without a majority does not count.
+    nodes.advance_time(GRACE_PERIOD_MS - 2_000);
     assert!(
         nodes.lists_service(1) && nodes.lists_service(2),
         "node 2 heard node 3 less than the grace ago"
