@@ -36,7 +36,6 @@ use crate::base::caller::{Authorization, LoginRequirement};
 use crate::base::dependencies::SharedDependencies;
 use crate::base::log::ReplicatedLog;
 use crate::base::read_index::ReadIndexBatcher;
-use crate::base::wall_clock::WallClock;
 use accounts::Accounts;
 pub use domain::access::AccessDenied;
 use domain::access::{
@@ -69,8 +68,6 @@ pub struct Access {
     read_index: ReadIndexBatcher,
     settings: settings::Access,
     tokens: TokenCache,
-    /// Tokens expire by the time of the cluster, so that a wrong clock on one node locks no client out.
-    clock: Arc<WallClock>,
     passwords: PasswordVerifier,
     failures: LoginFailureLimiter,
     /// Log of requests that were rejected, or would be if authentication were required.
@@ -121,8 +118,7 @@ impl Access {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             read_index: ReadIndexBatcher::default(),
-            tokens: TokenCache::default(),
-            clock: Arc::clone(&shared.clock),
+            tokens: TokenCache::new(Arc::clone(&shared.clock)),
             passwords: PasswordVerifier::new(),
             failures: LoginFailureLimiter::new(settings.failures_per_minute),
             unauthorized_requests: UnauthorizedRequestLog::default(),

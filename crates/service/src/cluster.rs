@@ -8,12 +8,10 @@ pub mod members;
 pub mod nodes;
 pub mod notices;
 pub mod outages;
-mod read_relay;
 mod replica;
 pub mod server_list;
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use raft::Index;
@@ -22,7 +20,6 @@ use self::consistency::ConsistencyCheck;
 use self::load_history::Trends;
 use self::notices::Notices;
 use self::outages::MemberOutages;
-use self::read_relay::ReadRelay;
 use self::server_list::ServerList;
 use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
@@ -58,9 +55,6 @@ pub struct Cluster {
     outages: MemberOutages,
     /// Addresses of the members for clients.
     server_list: ServerList,
-    /// Whether a recent write of the log took seconds.
-    has_slow_disk: AtomicBool,
-    pub(super) read_relay: ReadRelay,
 }
 
 impl Cluster {
@@ -84,8 +78,6 @@ impl Cluster {
             trends: Trends::default(),
             outages: MemberOutages::default(),
             server_list,
-            has_slow_disk: AtomicBool::new(false),
-            read_relay: ReadRelay::new(shared.peers.credentials.clone()),
         }
     }
 

@@ -9,6 +9,8 @@
 //! Queries and responses are the types below, encoded as JSON. Unknown fields are ignored and unknown queries are
 //! rejected, so nodes of different versions are compatible.
 
+mod read_relay;
+
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,8 +54,11 @@ pub struct RelayedConfigRead {
     pub tag: Option<String>,
     /// The client's token.
     pub token: Option<String>,
-    /// The user that the lagging node has authenticated. It counts only for a client that sends a password.
-    pub user: Option<String>,
+    /// The user that the lagging node has authenticated, and the version of the password that it knows. It counts only
+    /// for a client that sends a password, or a token that has expired during its connection.
+    pub user: Option<(String, (u64, u64))>,
+    /// Whether the lagging node requires authentication. The settings of the peer can differ.
+    pub requires_auth: bool,
     /// Remote address of the client's connection.
     pub address: std::net::IpAddr,
     /// The address that gray rules match against.
@@ -333,6 +338,7 @@ pub struct PeerQuerier {
     pub(super) discovery: Arc<Discovery>,
     /// Identity and token for calls to other nodes.
     pub(super) credentials: Credentials,
+    pub(super) relay: Arc<read_relay::ReadRelay>,
     /// Cancels queries at shutdown.
     stopping: Shutdown,
 }
@@ -346,6 +352,7 @@ impl PeerQuerier {
         stopping: Shutdown,
     ) -> PeerQuerier {
         PeerQuerier {
+            relay: Arc::new(read_relay::ReadRelay::new(credentials.clone())),
             consensus,
             discovery,
             credentials,

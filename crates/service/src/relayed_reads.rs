@@ -5,14 +5,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::access::{AccessRequirement, ApiArea, Credentials, Identity};
-use crate::api_code;
+use crate::access::{AccessRequirement, Credentials, Identity};
 use crate::config::ServedVersion;
 use crate::naming::ResponseFormat;
 pub use crate::peer_queries::RelayedConfigRead;
 use crate::peer_queries::{PeerQuery, QueriedService};
 use crate::services::Services;
-use domain::access::{Action, Resource};
+use domain::access::{Action, Resource, TokenError};
 use domain::config::{Client, RuleKind};
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use domain::naming::Filter;
@@ -48,7 +47,14 @@ pub enum RelayedConfig {
 impl Services {
     /// Reads a config on a current peer, which checks the client's permissions.
     pub async fn relay_config_read(&self, read: RelayedConfigRead) -> Option<RelayedConfig> {
-        self.cluster.read_relay.query(&PeerQuery::Config(read)).await
+        self.cluster.peers.relay.query(&PeerQuery::Config(read)).await
+    }
+
+    /// A value that changes with a user's password. `None` if the user cannot log in.
+    pub fn password_version(&self, user: &str) -> Option<(u64, u64)> {
+        let directory = self.access.user_directory();
+        let user = directory.user(user).filter(|user| !user.locked)?;
+        Some((user.created, user.password.fingerprint()))
     }
 
     /// The HTTP instance list of a current peer, which includes the latest changes by operators.
@@ -59,7 +65,8 @@ impl Services {
             healthy_only: filter.healthy_only,
         };
         self.cluster
-            .read_relay
+            .peers
+            .relay
             .query::<String>(&query)
             .await
             .map(Bytes::from)
@@ -85,16 +92,13 @@ impl Services {
     }
 
     pub(crate) async fn serve_relayed_config(&self, read: RelayedConfigRead) -> Option<RelayedConfig> {
-        const FORBIDDEN: i32 = 403;
         // The next read may go to another peer, and must not return an older version.
         self.cluster.check_current(true).await.ok()?;
         let version = match self.read_as_client(&read).await {
             Ok(Some(version)) => version,
             Ok(None) => return Some(RelayedConfig::Missing),
-            Err(error) => {
-                let reply = api_code::to_grpc_error(&error);
-                return (reply.code == FORBIDDEN).then_some(RelayedConfig::Denied(reply.message));
-            }
+            Err(Error::Denied(reason)) => return Some(RelayedConfig::Denied(reason.to_string())),
+            Err(_) => return None,
         };
         let (attributes, modified_ms, rule) = match &version {
             ServedVersion::Formal(entry) => (&entry.attributes, entry.modified_ms, None),
@@ -121,11 +125,22 @@ impl Services {
             token: read.token.as_deref(),
             ..Credentials::default()
         };
-        let who = match &read.user {
-            Some(user) if read.token.is_none() => Ok(Identity::User(Arc::from(user.as_str()))),
-            _ => self.access.authenticate(&credentials, read.address).await,
+        let verified = read
+            .user
+            .as_ref()
+            .filter(|(user, version)| self.password_version(user) == Some(*version));
+        let who = match (
+            self.access.authenticate(&credentials, read.address).await,
+            verified,
+        ) {
+            (result, Some((user, _)))
+                if read.token.is_none() || result == Err(TokenError::Expired.into()) =>
+            {
+                Ok(Identity::User(Arc::from(user.as_str())))
+            }
+            (result, _) => result,
         };
-        if self.access.requires_auth(ApiArea::Applications) {
+        if read.requires_auth {
             let needed = AccessRequirement::Resource(Resource::config(&key), Action::Read);
             who.clone()
                 .and_then(|who| self.access.check_permission(&who, &needed))

@@ -36,6 +36,8 @@ const PROBE_ROUND_DELAY: Duration = Duration::from_millis(300);
 
 /// Interval between log lines about configured nodes that have not responded.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
+/// A member that has not called for this long no longer prevents a bootstrap. It has found the node that it meant.
+const CONFLICT_RETENTION: Duration = Duration::from_secs(60);
 
 /// The decision whether this node bootstraps or joins.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,7 +118,7 @@ pub(crate) async fn decide_bootstrap(
         .filter(|one| **one != settings.node_address);
     let others: Vec<&String> = others.collect();
     let is_first = settings.members.first() == Some(&settings.node_address);
-    let conflicts = peers.watch_bootstrap_conflicts();
+    let (mut conflicts, mut conflict_at) = (peers.watch_bootstrap_conflicts(), clock::now());
     let started = clock::now();
     let mut next_log = started;
     startup.set_status("this node has an empty data directory and is querying the nodes in RNACOS_RAFT_MEMBERS for an existing \
@@ -138,8 +140,11 @@ pub(crate) async fn decide_bootstrap(
                 NodeState::Unreachable(reason) => waits_for.push(format!("{address} ({reason})")),
             }
         }
-        let conflict = conflicts.borrow().clone();
-        if let Some(conflict) = conflict {
+        if conflicts.has_changed()? {
+            conflict_at = clock::now();
+        }
+        let conflict = conflicts.borrow_and_update().clone();
+        if let Some(conflict) = conflict.filter(|_| conflict_at.elapsed() < CONFLICT_RETENTION) {
             // The caller may have meant a node of another cluster, which had this address before.
             match probe_node(&conflict.address, settings, token).await? {
                 NodeState::InCluster(cluster) => {

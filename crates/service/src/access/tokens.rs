@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use super::{Access, AccessDenied};
+use crate::base::wall_clock::WallClock;
 use domain::access::{
     Claims, ConsoleSessionClaims, Directory, RevokedSessions, TokenError, TokenKeys, TokenSecrets,
 };
@@ -20,12 +21,25 @@ const EXTERNAL_TOKEN_TTL_MAX_S: u32 = 24 * 3_600;
 const CACHED_TOKENS_MAX: usize = 65_536;
 
 /// Verified tokens, and the keys that verify them.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct TokenCache {
     verified: RwLock<HashMap<Box<str>, VerifiedToken>>,
     cached_keys: RwLock<Option<CachedTokenKeys>>,
     /// Console sessions that were logged out.
     revoked_sessions: Mutex<RevokedSessions>,
+    /// Tokens expire by the time of the cluster, so that a wrong clock on one node locks no client out.
+    clock: Arc<WallClock>,
+}
+
+impl TokenCache {
+    pub(super) fn new(clock: Arc<WallClock>) -> TokenCache {
+        TokenCache {
+            verified: RwLock::default(),
+            cached_keys: RwLock::default(),
+            revoked_sessions: Mutex::default(),
+            clock,
+        }
+    }
 }
 
 /// Cached token signing keys, and the secrets in the replicated state from which they were derived.
@@ -77,7 +91,9 @@ impl Access {
         let checked = match known {
             Some(checked) => checked,
             None => match self.check_token(token, &keys.ok_or(AccessDenied::Starting)?, self.now_s()) {
-                Err(AccessDenied::Token(TokenError::Expired)) if self.clock.has_passed(0).is_none() => {
+                Err(AccessDenied::Token(TokenError::Expired))
+                    if self.tokens.clock.has_passed(0).is_none() =>
+                {
                     return Err(AccessDenied::Starting);
                 }
                 checked => checked?,
@@ -94,7 +110,7 @@ impl Access {
 
     /// Fails temporarily if this node cannot tell whether its clock is right.
     pub(super) fn check_not_expired(&self, expires_ms: i64) -> Result<(), AccessDenied> {
-        match self.clock.has_passed(expires_ms) {
+        match self.tokens.clock.has_passed(expires_ms) {
             Some(false) => Ok(()),
             Some(true) => Err(TokenError::Expired.into()),
             None => Err(AccessDenied::Starting),
@@ -102,7 +118,7 @@ impl Access {
     }
 
     fn now_s(&self) -> u64 {
-        u64::try_from(self.clock.cluster_now_ms() / 1_000).unwrap_or(0)
+        u64::try_from(self.tokens.clock.cluster_now_ms() / 1_000).unwrap_or(0)
     }
 
     fn check_token(

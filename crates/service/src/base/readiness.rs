@@ -20,7 +20,7 @@ pub mod move_requests;
 pub mod staleness;
 
 use std::hash::Hash;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -67,6 +67,8 @@ pub struct Readiness {
     rejected_polls: Mutex<MoveRequests>,
     /// Wakes waiting requests when the startup stage changes.
     stage_changed: Notify,
+    /// Whether a recent write of the log took seconds.
+    pub(crate) has_slow_disk: AtomicBool,
 }
 
 impl Readiness {
@@ -150,9 +152,13 @@ impl Readiness {
                 {
                     return use_another_node_error();
                 }
-                _ => notified.await,
+                // A load balancer may have sent the client back before the next request to move is due.
+                Some(_) => drop(timeout(move_requests::INTERVAL_MIN, notified).await),
+                None => {
+                    notified.await;
+                    was_waiting = true;
+                }
             }
-            was_waiting = true;
         }
     }
 

@@ -91,9 +91,9 @@ pub(crate) struct StateDigests {
     /// Name of the node's [`ReplicaState`]. `None` from versions before 0.5.
     #[serde(default)]
     state: Option<String>,
-    /// Whether the node has given up its share of heartbeats and health checks.
+    /// Whether the node has given up its share of heartbeats and health checks. `None` from versions before 0.6.
     #[serde(default)]
-    is_off_duty: bool,
+    is_off_duty: Option<bool>,
     #[serde(default)]
     has_slow_disk: bool,
 }
@@ -106,7 +106,7 @@ struct MemberResponse {
     /// The member's clock, and the local monotonic time at which it was read. `None` from versions before 0.4.
     reading: Option<ClockReading>,
     external_auth_fingerprint: Option<u64>,
-    is_off_duty: bool,
+    is_off_duty: Option<bool>,
     has_slow_disk: bool,
     state: Option<String>,
 }
@@ -128,16 +128,7 @@ impl Cluster {
             let at = self.indexes_to_query(&stood);
             let others = members.members.values().filter(|member| member.id != here.id);
             let responses = query_all_members(&self.peers.credentials, others, &mut lines, &at).await;
-            clocks.record_round(
-                responses
-                    .iter()
-                    .filter_map(|(node, response)| Some((*node, response.clock?))),
-            );
-            self.clock().record(
-                responses
-                    .iter()
-                    .filter_map(|(node, response)| Some((*node, response.reading?))),
-            );
+            self.record_clocks(&mut clocks, &responses);
             let (current, off_duty) = classify_peers(&responses, status.raft.leader);
             self.update_duties(&mut replica, current, off_duty).await;
             let settings = self.role_mapping_warnings(&responses);
@@ -186,6 +177,15 @@ impl Cluster {
             };
             self.store_comparison(&found);
         }
+    }
+
+    fn record_clocks(&self, skew: &mut ClockSkewTracker, responses: &BTreeMap<NodeId, MemberResponse>) {
+        skew.record_round(responses.iter().filter_map(|(node, it)| Some((*node, it.clock?))));
+        self.clock().record(
+            responses
+                .iter()
+                .filter_map(|(node, it)| Some((*node, it.reading?))),
+        );
     }
 
     fn store_comparison(&self, found: &ComparisonResult) {
@@ -261,8 +261,8 @@ impl Cluster {
                 .collect(),
             wall_ms: clock::wall_ms(),
             company: Some(self.node.external_auth_fingerprint()),
-            is_off_duty: self.readiness.impairment().is_some(),
-            has_slow_disk: self.has_slow_disk.load(Relaxed),
+            is_off_duty: Some(self.readiness.impairment().is_some()),
+            has_slow_disk: self.readiness.has_slow_disk.load(Relaxed),
             state: Some(self.readiness.state().as_str().to_owned()),
         }
     }
@@ -305,10 +305,13 @@ fn classify_peers(
         Some(CurrentPeer {
             id: *id,
             applied: *response.digests.points.keys().next_back()?,
+            serves_relayed_reads: response.is_off_duty.is_some(),
             has_slow_disk: response.has_slow_disk,
         })
     });
-    let off_duty = responses.iter().filter(|(_, response)| response.is_off_duty);
+    let off_duty = responses
+        .iter()
+        .filter(|(_, response)| response.is_off_duty == Some(true));
     (current.collect(), off_duty.map(|(id, _)| id.0).collect())
 }
 

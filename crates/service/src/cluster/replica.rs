@@ -72,13 +72,17 @@ impl Cluster {
         self.update_replica_state(monitor, best_peer);
         let (consensus, now, is_lagging) = (self.log.consensus(), clock::now(), self.readiness.is_lagging());
         let (status, applied) = (consensus.status(), consensus.applied());
-        self.has_slow_disk
+        self.readiness
+            .has_slow_disk
             .store(monitor.observe_disk(&status.raft, now), Relaxed);
         off_duty.extend(self.readiness.impairment().map(|_| self.node.id()));
         self.peers.discovery.set_off_duty_members(off_duty);
-        let source = best_peer.filter(|_| is_lagging);
-        self.read_relay
-            .set_source(source.and_then(|peer| status.raft.configuration.members.get(&peer.id)));
+        let sources = peers
+            .iter()
+            .filter(|peer| is_lagging && peer.serves_relayed_reads);
+        self.peers
+            .relay
+            .set_sources(sources.filter_map(|peer| status.raft.configuration.members.get(&peer.id)));
 
         if !is_lagging || monitor.progress.0 != applied {
             monitor.progress = (applied, now);

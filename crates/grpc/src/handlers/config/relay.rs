@@ -7,7 +7,7 @@ use super::{client_tag, config_name, non_blank_value, not_found_response};
 use crate::dispatch::{Call, Failure};
 use crate::guard;
 use domain::model::validate;
-use rnacos_service::access::Identity;
+use rnacos_service::access::{ApiArea, Identity};
 use rnacos_service::relayed_reads::{RelayedConfig, RelayedConfigRead};
 
 /// The result of a current peer. `None` if the local result applies.
@@ -25,7 +25,7 @@ pub(super) async fn read_through_peer(
     );
     tag.map_or(Ok(()), validate::tag).ok()?;
     let user = match call.identity.get() {
-        Some(Identity::User(name)) => Some(name.to_string()),
+        Some(Identity::User(name)) => Some((name.to_string(), call.services().password_version(name)?)),
         // Only this node knows the tokens of its local commands.
         Some(Identity::LocalCli) => return None,
         // A token that this node rejects may belong to a newer user or permission.
@@ -39,6 +39,7 @@ pub(super) async fn read_through_peer(
         tag: tag.map(str::to_owned),
         token: token.map(str::to_owned),
         user,
+        requires_auth: call.services().access.requires_auth(ApiArea::Applications),
         address: guard::remote_ip(call),
         client_ip: call.client.setup.client_ip.to_string(),
         client_tag: client_tag(call).map(str::to_owned),

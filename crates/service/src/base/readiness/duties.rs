@@ -25,6 +25,7 @@ pub(crate) struct CurrentPeer {
     pub(crate) id: NodeId,
     pub(crate) applied: Index,
     pub(crate) has_slow_disk: bool,
+    pub(crate) serves_relayed_reads: bool,
 }
 
 /// What a leader knows about itself.
@@ -53,7 +54,7 @@ impl LeaderCondition<'_> {
             .wrong_clock
             .filter(|(lasted, _)| *lasted >= WRONG_CLOCK_TOLERANCE)?;
         Some((
-            best(&|peer| right.contains(&peer.id))?,
+            best(&|peer| right.contains(&peer.id) && !peer.has_slow_disk)?,
             "the clock of this node is wrong",
         ))
     }
@@ -68,6 +69,7 @@ mod tests {
             id: NodeId(id),
             applied: Index(id),
             has_slow_disk,
+            serves_relayed_reads: true,
         };
         leader
             .successor(&[peer(2, slow[0]), peer(3, slow[1])])
@@ -93,6 +95,7 @@ mod tests {
             wrong_clock: Some((Duration::from_secs(seconds), &[NodeId(2)])),
         };
         assert_eq!(successor(wrong(14), [false, false]), None);
+        assert_eq!(successor(wrong(15), [true, false]), None, "it would hand back");
         assert_eq!(successor(wrong(15), [false, false]), Some(2));
     }
 }

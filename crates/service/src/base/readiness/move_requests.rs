@@ -13,7 +13,7 @@ use super::duties::Impairment;
 
 /// Number of requests without a backoff. An isolated node sends no more than these.
 const QUICK_REQUESTS: u32 = 5;
-const INTERVAL_MIN: Duration = Duration::from_secs(3);
+pub(super) const INTERVAL_MIN: Duration = Duration::from_secs(3);
 const INTERVAL_MAX: Duration = Duration::from_secs(300);
 /// An application that was not asked for this long is forgotten when the table is full.
 const RETENTION: Duration = Duration::from_secs(600);

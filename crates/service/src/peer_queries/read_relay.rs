@@ -7,7 +7,7 @@ use raft::Member;
 use serde::de::DeserializeOwned;
 use tokio::sync::Semaphore;
 
-use crate::peer_queries::{PeerQuery, connect_to_member, encode_json};
+use super::{PeerQuery, connect_to_member, encode_json};
 use engine::cluster::{Call, CallReply, Credentials, PeerClient};
 
 const CONNECTIONS_MAX: usize = 8;
@@ -31,9 +31,12 @@ impl ReadRelay {
         }
     }
 
-    pub(super) fn set_source(&self, member: Option<&Member>) {
+    /// Selects one of these peers, preferring the present one.
+    pub(crate) fn set_sources<'a>(&self, members: impl Iterator<Item = &'a Member>) {
         let mut source = self.lock();
-        if source.as_ref().map(|(known, _)| known) != member {
+        let present = source.as_ref().map(|(known, _)| known);
+        let member = members.max_by_key(|member| Some(*member) == present);
+        if present != member {
             *source = member.map(|member| (member.clone(), Vec::new()));
         }
     }
