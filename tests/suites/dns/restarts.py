@@ -21,7 +21,10 @@ def watch(node: Node, work: Callable[[], None]) -> str:
     done = threading.Event()
 
     def ask() -> None:
-        while not done.wait(0.003):
+        # Queries can time out throughout a quick restart, so one round follows it.
+        is_last = False
+        while not is_last:
+            is_last = done.wait(0.003)
             for name in SERVICES:
                 with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as asker:
                     asker.settimeout(1)

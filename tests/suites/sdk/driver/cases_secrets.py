@@ -159,10 +159,10 @@ def restored_key(run: Run) -> None:
         publish_with_secret(site)
         site.grant_secret()
         listener, node = read_and_listen(site), site.cluster.nodes[0]
-        proposal = site.set_secret(SECOND, "--propose")["proposal"]
         remove_key(site, node)
         before, since = site.sdk_requests(), time.monotonic()
-        site.rnacos("config", "publish", str(proposal))
+        # A rotation is rejected while no node has the key, so the config itself changes.
+        site.publish(content(f"{REFERENCE}-changed"))
         time.sleep(IDLE_SECONDS)
         check_request_rate(site, "without the key", before, since)
         try:
@@ -171,7 +171,7 @@ def restored_key(run: Run) -> None:
             run.note(f"error: {str(error)[:120]!r}")
         expect_callbacks(listener, [])
         Path(node.folder, KEY_FILE).write_text(site.cluster.files[KEY_FILE])
-        expect_callbacks(listener, [SECOND], within=40)
+        expect_callbacks(listener, [f"{FIRST}-changed"], within=40)
 
 
 def keyless_node(run: Run) -> None:
