@@ -22,6 +22,7 @@ use tokio::sync::watch;
 
 use self::membership::peer_connections::PeerConnections;
 use self::membership::removal::Removal;
+use self::start::external_auth::create_authenticator;
 use self::start::observers::Observers;
 use self::start::ports::Ports;
 pub use self::start::tuning::Tuning;
@@ -105,10 +106,13 @@ impl Server {
         if !settings.network.param_check {
             domain::model::validate::allow_any_characters();
         }
-        let authenticator =
-            start::external_auth::create_authenticator(&settings.access.company, settings.operation.proxy())
-                .await?;
+        let proxy = settings.operation.proxy();
+        let authenticator = create_authenticator(&settings.access.company, proxy).await?;
         let (ports, listener) = Ports::open(&mut settings).await?;
+        if settings.cluster.is_in_maintenance {
+            drop(listener);
+            match ports.stay_in_maintenance().await {}
+        }
         let token = ClusterToken::for_node(&settings.cluster, ports.certificates.grpc_key_pair());
         let level = tuning.feature_level;
         let forming = start::data_dir::bootstrap_or_join(&settings, &token, listener, level, &ports.startup);

@@ -213,9 +213,12 @@ const KNOWN_FILE_NAMES: [&str; 12] = [
     "retention",
 ];
 
+/// Files of a volume and of local commands, which can exist before the first start.
+const IGNORED_FILE_NAMES: [&str; 4] = ["lost+found", "errand", "errand.answer", "address"];
+
 /// Rejects a directory that contains files of another program, before anything is created in it. An r-nacos directory
 /// is recognised by its Raft store, which has the files `index`, `log_N` and `snapshot_N` directly in the data
-/// directory. Hidden files and the `lost+found` of a volume are ignored.
+/// directory. Hidden files are ignored.
 pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
     if exists(&paths.format_file())? || exists(&paths.checkpoint_file())? {
         return Ok(());
@@ -238,7 +241,7 @@ pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
             });
         }
         is_ours |= KNOWN_FILE_NAMES.contains(&name.as_str());
-        if !name.starts_with('.') && name != "lost+found" {
+        if !name.starts_with('.') && !IGNORED_FILE_NAMES.contains(&name.trim_end_matches('~')) {
             foreign.push(name);
         }
     }

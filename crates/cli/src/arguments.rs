@@ -37,7 +37,7 @@ use std::time::Duration;
 
 use clap::{Arg, ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
-use self::access::{PermissionCommand, RoleCommand, UserCommand};
+use self::access::{AccessCommand, PermissionCommand, RoleCommand, UserCommand};
 use self::ai::{McpOrAgentCommand, PromptCommand, SkillCommand};
 use self::backup::{BackupCommand, RestoreCommand};
 use self::cluster::{ClusterCommand, RecoverCommand};
@@ -150,19 +150,19 @@ pub(crate) enum Command {
     Export(Box<ExportCommand>),
     /// Manage users and reset their passwords.
     ///
-    /// Run this command on the machine of a running node. It requires write access to the data directory instead of
-    /// credentials.
-    User(DataDirCommand<UserCommand>),
+    /// On the machine of a running node, this command requires write access to the data directory instead of
+    /// credentials. With --url or --profile, it requires an administrator's login.
+    User(AccessCommand<UserCommand>),
     /// Manage roles and their users.
     ///
-    /// Run this command on the machine of a running node. It requires write access to the data directory instead of
-    /// credentials.
-    Role(DataDirCommand<RoleCommand>),
+    /// On the machine of a running node, this command requires write access to the data directory instead of
+    /// credentials. With --url or --profile, it requires an administrator's login.
+    Role(AccessCommand<RoleCommand>),
     /// Manage the permissions of roles.
     ///
-    /// Run this command on the machine of a running node. It requires write access to the data directory instead of
-    /// credentials.
-    Permission(DataDirCommand<PermissionCommand>),
+    /// On the machine of a running node, this command requires write access to the data directory instead of
+    /// credentials. With --url or --profile, it requires an administrator's login.
+    Permission(AccessCommand<PermissionCommand>),
     /// Show or change the members of a running cluster.
     Cluster(ClusterCommand),
     /// Inspect or repair the data directory of a stopped node.

@@ -187,7 +187,9 @@ fn resolve_target_server(
 ) -> Result<(), Failure> {
     let directory = format!("the data directory {}", settings.storage.dir.display());
     match command {
-        Command::User(_) | Command::Role(_) | Command::Permission(_) => {
+        Command::User(_) | Command::Role(_) | Command::Permission(_)
+            if selection.url.is_none() && selection.profile.is_none() =>
+        {
             selection.select_directory(settings)?
         }
         Command::Recover(_) => selection.warn_if_url_ignored(&directory),
@@ -249,9 +251,9 @@ async fn execute(command: Command, settings: &Settings, selection: &ServerSelect
         Command::Restore(command) => backup::restore(&command, settings).await,
         Command::Export(command) => Box::pin(export::run(*command, settings)).await,
         Command::Import(command) => Box::pin(import::run(*command, settings)).await,
-        Command::User(command) => users::run_user_command(command, settings),
-        Command::Role(command) => users::run_role_command(command, settings),
-        Command::Permission(command) => users::run_permission_command(command, settings),
+        Command::User(command) => Box::pin(users::run_user_command(command, settings)).await,
+        Command::Role(command) => Box::pin(users::run_role_command(command, settings)).await,
+        Command::Permission(command) => Box::pin(users::run_permission_command(command, settings)).await,
         Command::Cluster(command) => cluster::run(&command, &settings.cluster).await,
         Command::Recover(local) => recover::run(local.command, &settings.storage.dir, local.json),
         Command::Completions { shell } => Ok(manual::completions(shell)),

@@ -35,6 +35,14 @@ pub(crate) fn url_from_env() -> Option<String> {
     std::env::var("RNACOS_URL").ok()
 }
 
+/// Whether credentials were given on the command line, rather than in the environment.
+pub(crate) fn has_login_flag(server: &crate::arguments::server::ConnectionArgs) -> bool {
+    let is_flag = |value: &Option<String>, name| value.is_some() && *value != std::env::var(name).ok();
+    is_flag(&server.user, "RNACOS_USER")
+        || is_flag(&server.password, "RNACOS_PASSWORD")
+        || is_flag(&server.token, "RNACOS_TOKEN")
+}
+
 /// Reads a profile.
 ///
 /// # Errors

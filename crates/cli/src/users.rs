@@ -1,14 +1,16 @@
 //! `rnacos user`, `rnacos role` and `rnacos permission`: manage users and their permissions, and reset a lost
-//! administrator password. These commands work only on the machine of a running node, through its data directory; see
-//! `local_command`.
+//! administrator password. These commands use the data directory of a running node (see `local_command`), unless a flag
+//! names a server.
+
+mod remote;
 
 use std::path::Path;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::arguments::DataDirCommand;
-use crate::arguments::access::{PermissionCommand, RoleCommand, UserCommand};
+use crate::arguments::access::{AccessCommand, PermissionCommand, RoleCommand, UserCommand};
+use crate::arguments::server::ConnectionArgs;
 use crate::config::text_file::read_text;
 use crate::output::{result_json, warn};
 use crate::{CommandResult, Failure, Output};
@@ -23,52 +25,51 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Runs `rnacos user …`.
-pub(crate) fn run_user_command(
-    DataDirCommand { command, json }: DataDirCommand<UserCommand>,
+pub(crate) async fn run_user_command(
+    AccessCommand { command, server }: AccessCommand<UserCommand>,
     settings: &Settings,
 ) -> CommandResult {
-    let password = |from_input| read_or_generate_password(from_input, settings.access.strong_passwords);
-    let prepared = match command {
-        UserCommand::Add { user, password_stdin } => {
-            password(password_stdin).map(|(hash, created)| (LocalCommand::AddUser { user, hash }, created))
+    let password = match command {
+        UserCommand::Add { password_stdin, .. } | UserCommand::ResetPassword { password_stdin, .. } => {
+            // A remote server applies its own password policy.
+            let must_be_strong = settings.access.strong_passwords && !is_remote(&server);
+            read_or_generate_password(password_stdin, must_be_strong).map_err(Failure::Failed)?
         }
+        UserCommand::Delete { .. } | UserCommand::List => NewPassword::default(),
+    };
+    let hash = password.hash.clone();
+    let request = match command {
+        UserCommand::Add { user, .. } => LocalCommand::AddUser { user, hash },
         UserCommand::ResetPassword {
             user,
-            password_stdin,
-            keep_logins,
-        } => password(password_stdin).map(|(hash, created)| {
-            let request = if keep_logins {
-                LocalCommand::ChangePassword { user, hash }
-            } else {
-                LocalCommand::ResetPassword { user, hash }
-            };
-            (request, created)
-        }),
-        UserCommand::Delete { user } => Ok((LocalCommand::DeleteUser { user }, None)),
-        UserCommand::List => Ok((LocalCommand::Users, None)),
+            keep_logins: true,
+            ..
+        } => LocalCommand::ChangePassword { user, hash },
+        UserCommand::ResetPassword { user, .. } => LocalCommand::ResetPassword { user, hash },
+        UserCommand::Delete { user } => LocalCommand::DeleteUser { user },
+        UserCommand::List => LocalCommand::Users,
     };
-    let (request, created) = prepared.map_err(Failure::Failed)?;
-    run(&request, created, &settings.storage.dir, json, false)
+    run(&request, password, &server, settings, false).await
 }
 
 /// Runs `rnacos role …`.
-pub(crate) fn run_role_command(
-    DataDirCommand { command, json }: DataDirCommand<RoleCommand>,
+pub(crate) async fn run_role_command(
+    AccessCommand { command, server }: AccessCommand<RoleCommand>,
     settings: &Settings,
 ) -> CommandResult {
     let must_exist = matches!(command, RoleCommand::Remove { existence, .. } if existence.must_exist);
     let request = match command {
         RoleCommand::Add { role, user } => LocalCommand::Bind { role, user },
         RoleCommand::Remove { role, user, .. } => LocalCommand::Unbind { role, user },
-        RoleCommand::List if json => LocalCommand::RolesAsJson,
+        RoleCommand::List if server.json => LocalCommand::RolesAsJson,
         RoleCommand::List => LocalCommand::Roles,
     };
-    run(&request, None, &settings.storage.dir, json, must_exist)
+    run(&request, NewPassword::default(), &server, settings, must_exist).await
 }
 
 /// Runs `rnacos permission …`.
-pub(crate) fn run_permission_command(
-    DataDirCommand { command, json }: DataDirCommand<PermissionCommand>,
+pub(crate) async fn run_permission_command(
+    AccessCommand { command, server }: AccessCommand<PermissionCommand>,
     settings: &Settings,
 ) -> CommandResult {
     let must_exist = matches!(command, PermissionCommand::Revoke { existence, .. } if existence.must_exist);
@@ -92,22 +93,37 @@ pub(crate) fn run_permission_command(
             resource,
             actions,
         },
-        PermissionCommand::List if json => LocalCommand::PermissionsAsJson,
+        PermissionCommand::List if server.json => LocalCommand::PermissionsAsJson,
         PermissionCommand::List => LocalCommand::Permissions,
     };
-    run(&request, None, &settings.storage.dir, json, must_exist)
+    run(&request, NewPassword::default(), &server, settings, must_exist).await
 }
 
-/// Sends the request to the node and returns the result. `created` is a newly generated password, which must be shown
-/// to the user.
-fn run(
+fn is_remote(server: &ConnectionArgs) -> bool {
+    server.url.is_some() || server.profile.is_some()
+}
+
+/// Sends the request to the node and returns the result.
+async fn run(
     request: &LocalCommand,
-    created: Option<String>,
-    dir: &Path,
-    json: bool,
+    password: NewPassword,
+    server: &ConnectionArgs,
+    settings: &Settings,
     must_exist: bool,
 ) -> CommandResult {
-    match send_local_command(request, dir).map_err(Failure::Failed)? {
+    let (dir, json) = (&settings.storage.dir, server.json);
+    let response = if is_remote(server) {
+        Some(remote::execute(request, &password, server, settings).await?)
+    } else if crate::profile::has_login_flag(server) {
+        // In `user reset-password --user ann`, the flag does not name the user to change.
+        return Err(Failure::Failed(
+            "--user, --password and --token are for the login, and require --url or --profile".to_owned(),
+        ));
+    } else {
+        send_local_command(request, dir).map_err(Failure::Failed)?
+    };
+    let created = password.is_generated.then_some(password.text);
+    match response {
         Some(LocalResponse::Done(lines)) if json && request.is_read_only() => {
             let row = |line: &String| match request {
                 LocalCommand::Users => Ok(json!({"user": line})),
@@ -179,7 +195,7 @@ fn send_local_command(request: &LocalCommand, dir: &Path) -> Result<Option<Local
     if !dir.is_dir() {
         return Err(format!(
             "data directory {} not found; run this command on a node's host, with the node's settings (-e FILE or \
-             --data-dir DIR)",
+             --data-dir DIR), or pass --url",
             dir.display()
         ));
     }
@@ -209,19 +225,28 @@ fn send_local_command(request: &LocalCommand, dir: &Path) -> Result<Option<Local
     Ok(None)
 }
 
-/// The hash of a password, and the password itself if it was generated here.
-fn read_or_generate_password(from_input: bool, strong: bool) -> Result<(String, Option<String>), String> {
-    let (password, created) = if from_input {
-        (read_password_from_stdin()?, None)
-    } else {
-        let created = domain::access::encode_base64(&rand::random::<[u8; 15]>());
-        (created.clone(), Some(created))
+/// The password that a command sets. A generated one must be shown to the user.
+#[derive(Default)]
+struct NewPassword {
+    text: String,
+    hash: String,
+    is_generated: bool,
+}
+
+fn read_or_generate_password(from_input: bool, strong: bool) -> Result<NewPassword, String> {
+    let text = match from_input {
+        true => read_password_from_stdin()?,
+        false => domain::access::encode_base64(&rand::random::<[u8; 15]>()),
     };
     if strong {
-        PasswordHash::check_password_strength(&password).map_err(|error| error.to_string())?;
+        PasswordHash::check_password_strength(&text).map_err(|error| error.to_string())?;
     }
-    let hash = PasswordHash::from_password(&password).map_err(|error| error.to_string())?;
-    Ok((hash.expose().to_owned(), created))
+    let hash = PasswordHash::from_password(&text).map_err(|error| error.to_string())?;
+    Ok(NewPassword {
+        text,
+        hash: hash.expose().to_owned(),
+        is_generated: !from_input,
+    })
 }
 
 /// Reads the password from standard input, without the line ending and the byte order mark that Windows may add.

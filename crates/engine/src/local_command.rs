@@ -3,6 +3,7 @@
 //! to all data anyway.
 
 mod address;
+mod messages;
 mod watcher;
 
 use std::fs::{self, File, TryLockError};
@@ -12,6 +13,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 pub use self::address::{LocalNode, NodeAddress};
+pub use self::messages::{new_role_warning, resource_warning};
 pub use self::watcher::DirectoryWatcher;
 use crate::platform;
 
@@ -244,6 +246,13 @@ mod tests {
         assert_eq!(LocalCommand::read_pending(dir).unwrap(), None);
         assert_eq!(LocalResponse::read_and_remove(dir).unwrap(), Some(response));
         assert_eq!(LocalResponse::read_and_remove(dir).unwrap(), None);
+    }
+
+    #[test]
+    fn request_before_first_start_does_not_prevent_it() {
+        let dir = tempfile::tempdir().unwrap();
+        LocalCommand::Users.submit(dir.path()).unwrap();
+        storage::DataDir::open(dir.path()).unwrap();
     }
 
     #[test]

@@ -187,6 +187,8 @@ pub struct Cluster {
     pub token: Option<Secret>,
     /// Highest feature level allowed by the operator; `None` for the level supported by all members.
     pub feature_level_max: Option<u32>,
+    /// If true, the node answers only probes, and leaves its data directory to `rnacos restore` and `rnacos recover`.
+    pub is_in_maintenance: bool,
     /// If set, this node must not bootstrap a cluster. Contains the error message with the reason and the fix.
     pub founding_refusal: Option<String>,
 }

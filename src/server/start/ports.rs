@@ -100,6 +100,18 @@ impl Ports {
         }
     }
 
+    /// Serves only probes: the node is alive, but not ready.
+    pub(crate) async fn stay_in_maintenance(&self) -> std::convert::Infallible {
+        let status =
+            "this node is in maintenance mode: restart it without RNACOS_MAINTENANCE_NODES to serve clients";
+        tracing::warn!("{status}");
+        self.serve_probes_during(async {
+            self.startup.set_status(status);
+            std::future::pending().await
+        })
+        .await
+    }
+
     /// Serves HTTP requests and DNS queries until `stopping` is triggered.
     pub(crate) fn serve(self, services: &Arc<Services>, stopping: &Shutdown) {
         self.startup.finish();

@@ -15,7 +15,7 @@ pub(super) const PASSWORD: &str = "correct-horse-9";
 pub(super) struct TestServer {
     pub(super) directory: TempDir,
     pub(super) node: Node,
-    token: String,
+    pub(super) token: String,
 }
 
 /// The result of a command.

@@ -302,3 +302,51 @@ fn zip_is_exported_to_pipe() {
     );
     assert!(!String::from_utf8_lossy(&done.stdout).contains("the configs of"));
 }
+
+#[test]
+fn access_commands_have_the_same_results_locally_and_remotely() {
+    let server = TestServer::start();
+    let remote = format!("--url {} --token {}", server.url(), server.token);
+    let commands = [
+        "role add dev ann",
+        "permission grant dev prdo:*:* rw",
+        "user ls",
+        "role ls",
+        "role ls --json",
+        "permission ls",
+        "permission ls --json",
+        "permission revoke dev prdo:*:* r --must-exist",
+        "permission revoke dev prdo:*:* rw",
+        "role add ROLE_ADMIN ann --json",
+        "role remove ROLE_ADMIN ann",
+        "role remove dev",
+        "role remove dev ann",
+        "user delete ann",
+    ];
+    // RNACOS_URL alone does not make a command remote.
+    server.run_ok("RNACOS_URL=http://127.0.0.1:1 user add ann");
+    let local = commands.map(|command| server.run(command));
+    let run = |command: &str| server.run_without_settings(&format!("{command} {remote}"));
+    run("user add ann").assert_exit(0, "");
+    let reset = run("user reset-password ann").assert_exit(0, "");
+    let password = reset.split_whitespace().last().unwrap();
+    let as_ann = format!(
+        "role add ROLE_ADMIN ann --url {} --user ann --password={password}",
+        server.url()
+    );
+    server
+        .run_without_settings(&as_ann)
+        .assert_exit(1, "required permission");
+    for (command, local) in commands.iter().zip(local) {
+        let remote = run(command);
+        assert_eq!(
+            (remote.code, remote.stdout, remote.stderr),
+            (local.code, local.stdout, local.stderr),
+            "{command}"
+        );
+    }
+    run("user delete ann").assert_exit(1, "not found");
+    server
+        .run("user reset-password --user ann")
+        .assert_exit(1, "require --url");
+}

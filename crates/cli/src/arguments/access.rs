@@ -1,12 +1,38 @@
 //! `rnacos user …`, `rnacos role …` and `rnacos permission …`
 
-use clap::Subcommand;
+use clap::{Arg, Args, Subcommand};
+
+use super::server::ConnectionArgs;
+
+/// A command that uses the data directory of a local node, unless a flag names a server.
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+#[command(arg_required_else_help = true, mut_args(adapt_connection_flag))]
+pub(crate) struct AccessCommand<C: Subcommand> {
+    #[command(subcommand)]
+    pub(crate) command: C,
+    #[command(flatten)]
+    pub(crate) server: ConnectionArgs,
+}
+
+/// The environment does not select the server: with `RNACOS_URL` set, a password reset must still work without a login.
+fn adapt_connection_flag(flag: Arg) -> Arg {
+    let flag = flag.global(true);
+    match flag.get_id().as_str() {
+        "url" => flag
+            .env(None)
+            .help("URL of the server [default: use the data directory of the node on this machine]"),
+        "profile" => flag.env(None),
+        "force_namespace" => flag.hide(true),
+        _ => flag,
+    }
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub(crate) enum UserCommand {
     /// Create a user without roles.
     Add {
         /// Name of the user.
+        #[arg(id = "USER")]
         user: String,
         /// Read the password from standard input, instead of generating and printing one.
         #[arg(long)]
@@ -15,6 +41,7 @@ pub(crate) enum UserCommand {
     /// Delete a user.
     Delete {
         /// Name of the user.
+        #[arg(id = "USER")]
         user: String,
     },
     /// List all users.
@@ -25,7 +52,7 @@ pub(crate) enum UserCommand {
     /// This invalidates all sessions of the user, including those of running applications.
     ResetPassword {
         /// Name of the user.
-        #[arg(default_value = "nacos")]
+        #[arg(id = "USER", default_value = "nacos")]
         user: String,
         /// Read the password from standard input, instead of generating and printing one.
         #[arg(long)]
@@ -46,6 +73,7 @@ pub(crate) enum RoleCommand {
         /// Name of the role.
         role: String,
         /// Name of the user.
+        #[arg(id = "USER")]
         user: String,
     },
     /// Remove a role from a user or, if no user is specified, delete the role and its permissions.
@@ -53,6 +81,7 @@ pub(crate) enum RoleCommand {
         /// Name of the role.
         role: String,
         /// Name of the user.
+        #[arg(id = "USER")]
         user: Option<String>,
         #[command(flatten)]
         existence: super::MustExistFlag,

@@ -130,16 +130,26 @@ pub fn open_directory_lock(dir: &Path) -> io::Result<File> {
     File::open(dir)
 }
 
-/// Changes the owner of a file to the owner of a directory.
+/// Gives a file to the owner of a data directory. If that is root, as on a Kubernetes volume, the file goes to the user
+/// that created the lock file.
 ///
 /// # Errors
-/// This process is not permitted to change the owner.
+/// The node runs as the owner of the directory, and this process is not permitted to change the owner.
 pub fn chown_to_directory_owner(dir: &Path, file: &File) -> io::Result<()> {
-    let owner = fs::metadata(dir)?;
-    if file.metadata()?.uid() != owner.uid() {
-        fchown(file, Some(owner.uid()), Some(owner.gid()))?;
+    let ids = |about: Metadata| (about.uid(), about.gid());
+    let owner = ids(fs::metadata(dir)?);
+    let node = fs::metadata(storage::Paths { root: dir.to_owned() }.lock_file())
+        .ok()
+        .map(ids);
+    let (user, group) = node.filter(|_| owner.0 == 0).unwrap_or(owner);
+    if file.metadata()?.uid() == user {
+        return Ok(());
     }
-    Ok(())
+    let is_required = user != 0 && node.is_some_and(|node| node.0 == owner.0);
+    match fchown(file, Some(user), Some(group)) {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied && !is_required => Ok(()),
+        result => result,
+    }
 }
 
 /// Whether the mode of a file grants any permission to users other than its owner.

@@ -168,10 +168,12 @@ fn read_console_address(sources: &mut Sources, host: IpAddr, http_port: u16) -> 
     (console_port != 0).then(|| SocketAddr::new(console_host, console_port))
 }
 
-/// The address to listen on. The default is all interfaces: IPv6 if the node address is an IPv6 address, else IPv4.
+/// The address to listen on. The default is all interfaces: IPv6 if the node address or the Kubernetes cluster uses
+/// IPv6, else IPv4.
 fn read_listen_host(sources: &mut Sources) -> IpAddr {
     let own = sources.value("RNACOS_RAFT_NODE_ADDR");
-    let everywhere = match own.and_then(|own| address::parse_ip(address::split_host_port(own.trim()).0)) {
+    let own = own.and_then(|own| address::parse_ip(address::split_host_port(own.trim()).0));
+    let everywhere = match own.or_else(|| address::parse_ip(&sources.value("KUBERNETES_SERVICE_HOST")?)) {
         Some(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),
         _ => IpAddr::from([0, 0, 0, 0]),
     };
@@ -308,8 +310,21 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
         peer_tls,
         token,
         feature_level_max: level_max.and_then(|level| u32::try_from(level).ok()),
+        is_in_maintenance: read_maintenance(sources, node_id),
         founding_refusal: None,
     }
+}
+
+fn read_maintenance(sources: &mut Sources, node_id: u64) -> bool {
+    let includes_node = |text: &str| match text {
+        "all" => Ok(true),
+        _ => text.split(',').try_fold(false, |found, id| {
+            Ok(value::parse_node_id(id.trim())? == node_id || found)
+        }),
+    };
+    sources
+        .read_optional("RNACOS_MAINTENANCE_NODES", includes_node)
+        .unwrap_or_default()
 }
 
 fn read_config_settings(sources: &mut Sources) -> Config {

@@ -110,7 +110,7 @@ pub const SETTINGS: &[Setting] = &[
         "sdk-host",
         "IP",
         "0.0.0.0",
-        "Address that the HTTP port and the gRPC port listen on. With 127.0.0.1, only this machine can connect. `::` listens on IPv6 too, and is the default if RNACOS_RAFT_NODE_ADDR is an IPv6 address.",
+        "Address that the HTTP port and the gRPC port listen on. With 127.0.0.1, only this machine can connect. `::` listens on IPv6 too, and is the default if RNACOS_RAFT_NODE_ADDR is an IPv6 address, and in an IPv6 Kubernetes cluster.",
     ),
     define_setting(
         NETWORK_HELP_GROUP,
@@ -398,6 +398,16 @@ pub const SETTINGS: &[Setting] = &[
         "gRPC addresses of all nodes of a new cluster, exactly as in their RNACOS_RAFT_NODE_ADDR. Use the same list \
          on all nodes, and do not set RNACOS_RAFT_AUTO_INIT or RNACOS_RAFT_JOIN_ADDR. The first node in the list \
          bootstraps the cluster when all nodes are reachable. A node that has lost its disk rejoins automatically.",
+    ),
+    define_setting(
+        CLUSTER_HELP_GROUP,
+        "0.6.0",
+        "RNACOS_MAINTENANCE_NODES",
+        "maintenance-nodes",
+        "ID,...",
+        "none",
+        "Nodes that start in maintenance mode, as in their RNACOS_RAFT_NODE_ID, or `all`. Such a node answers only \
+         probes, so that `rnacos restore` and `rnacos recover` can use its data directory in the running container.",
     ),
     define_setting(
         CLUSTER_HELP_GROUP,

@@ -457,6 +457,36 @@ fn auth_settings_are_validated_together() {
 }
 
 #[test]
+fn pod_settings_select_address_family_and_maintenance() {
+    let pod = |name, value| {
+        load_settings(&[], &[("RNACOS_RAFT_NODE_ID", "rnacos-1"), (name, value)], "").map(|it| it.settings)
+    };
+    for (service, host) in [("fd00::1", "::"), ("10.96.0.1", "0.0.0.0")] {
+        assert_eq!(
+            pod("KUBERNETES_SERVICE_HOST", service)
+                .unwrap()
+                .network
+                .host
+                .to_string(),
+            host
+        );
+    }
+    for (nodes, expected) in [
+        ("all", Some(true)),
+        ("rnacos-1, rnacos-2", Some(true)),
+        ("1", Some(false)),
+        ("2,x", None),
+    ] {
+        let settings = pod("RNACOS_MAINTENANCE_NODES", nodes).ok();
+        assert_eq!(
+            settings.map(|it| it.cluster.is_in_maintenance),
+            expected,
+            "{nodes}"
+        );
+    }
+}
+
+#[test]
 fn quotes_passed_by_docker_are_stripped() {
     let env = [
         ("RNACOS_DATA_DIR", "\"/data\""),

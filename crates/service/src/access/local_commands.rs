@@ -8,9 +8,9 @@ use super::accounts::{AccessFilter, RolePermission};
 use super::{Access, Identity};
 use crate::base::caller::Caller;
 use domain::access::{ADMINISTRATOR_ROLE, DirectoryEdit, PasswordHash};
-use domain::model::{PageRequest, UnknownNamespace};
+use domain::model::PageRequest;
 use engine::error::{Error, Result};
-use engine::local_command::{LocalCommand, NOT_FOUND_ERROR_PREFIX, WARNING_PREFIX};
+use engine::local_command::{LocalCommand, WARNING_PREFIX, new_role_warning, resource_warning};
 
 /// Address shown in the audit log.
 const LOCAL_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
@@ -32,54 +32,43 @@ impl Access {
         }
         let caller = Caller::without_permission_check(Identity::LocalCli, LOCAL_ADDRESS);
         let warning = self.command_warning(&command);
-        let done = match command {
+        let rights = || (self.format_role_bindings(false), self.format_permissions(false));
+        let removal = command.not_found_message().map(|missing| (rights(), missing));
+        match &command {
             LocalCommand::ResetPassword { user, hash } => {
-                self.replace_password_hash(&user, &hash, false).await?;
-                format!("reset the password of user {user}")
+                self.replace_password_hash(user, hash, false).await?
             }
             LocalCommand::ChangePassword { user, hash } => {
-                self.replace_password_hash(&user, &hash, true).await?;
-                format!("changed the password of user {user}; existing sessions stay valid until they expire")
+                self.replace_password_hash(user, hash, true).await?
             }
             LocalCommand::AddUser { user, hash } => {
                 self.accounts
-                    .create_user_with_hash(&user, PasswordHash::from_stored_hash(&hash), &caller)
+                    .create_user_with_hash(user, PasswordHash::from_stored_hash(hash), &caller)
                     .await?;
-                format!("created user {user}")
             }
             LocalCommand::DeleteUser { user } => {
-                self.require_user(&user)?;
-                self.accounts.delete_user(&user, &caller).await?;
-                format!("deleted user {user}")
+                self.require_user(user)?;
+                self.accounts.delete_user(user, &caller).await?;
             }
-            LocalCommand::Bind { role, user } => {
-                self.bind_any_role(&role, &user, &caller).await?;
-                format!("assigned role {role} to user {user}")
-            }
+            LocalCommand::Bind { role, user } => self.bind_any_role(role, user, &caller).await?,
             LocalCommand::Unbind { role, user } => {
-                self.remove_role_binding(&role, user.as_deref(), &caller).await?
+                self.accounts.unbind_role(role, user.as_deref(), &caller).await?
             }
             LocalCommand::Grant {
                 role,
                 resource,
                 actions,
-            } => {
-                let permission = RolePermission::new(&role, &resource, &actions);
-                self.accounts.set_permission(permission, true, &caller).await?;
-                format!("granted {actions} on {resource} to role {role}")
             }
-            LocalCommand::Revoke {
+            | LocalCommand::Revoke {
                 role,
                 resource,
                 actions,
             } => {
-                let permission = RolePermission::new(&role, &resource, &actions);
-                let revoke = self.accounts.set_permission(permission, false, &caller);
-                let missing = format!(
-                    "permission not found: {role} {resource} {actions} (see `rnacos permission list`)"
-                );
-                self.remove_or_fail_if_missing(revoke, missing).await?;
-                format!("revoked {actions} on {resource} from role {role}")
+                let permission = RolePermission::new(role, resource, actions);
+                let is_granted = matches!(command, LocalCommand::Grant { .. });
+                self.accounts
+                    .set_permission(permission, is_granted, &caller)
+                    .await?;
             }
             LocalCommand::Ticket => return Ok(vec![self.local_tokens.issue()]),
             LocalCommand::Users => return Ok(self.format_user_list()),
@@ -87,21 +76,13 @@ impl Access {
             LocalCommand::RolesAsJson => return Ok(self.format_role_bindings(true)),
             LocalCommand::Permissions => return Ok(self.format_permissions(false)),
             LocalCommand::PermissionsAsJson => return Ok(self.format_permissions(true)),
-        };
+        }
+        if let Some((_, missing)) = removal.filter(|(before, _)| *before == rights()) {
+            return Err(Error::Invalid(missing));
+        }
+        let done = command.success_message();
         tracing::warn!(target: "rnacos::audit", "local command: {done}");
         Ok([done].into_iter().chain(warning).collect())
-    }
-
-    /// Removes a role from a user, or from all users. Returns the output line; fails if nothing was removed.
-    async fn remove_role_binding(&self, role: &str, user: Option<&str>, caller: &Caller) -> Result<String> {
-        let unbind = self.accounts.unbind_role(role, user, caller);
-        let named = user.unwrap_or("USER");
-        let missing = format!("role binding not found: {role} {named} (see `rnacos role list`)");
-        self.remove_or_fail_if_missing(unbind, missing).await?;
-        Ok(format!(
-            "removed role {role} from {}",
-            user.unwrap_or("all users")
-        ))
     }
 
     /// Assigns any role, including the administrator role, which the Nacos route rejects.
@@ -116,26 +97,9 @@ impl Access {
     fn command_warning(&self, command: &LocalCommand) -> Option<String> {
         match command {
             LocalCommand::Grant { resource, .. } => {
-                let last = resource.splitn(3, ':').nth(2).unwrap_or_default();
-                if last == "secret"
-                    || (last.starts_with("secret/") && resource.split(':').nth(1) != Some("*"))
-                {
-                    return Some(format!(
-                        "{WARNING_PREFIX}this permission matches no secret; use NAMESPACE:*:secret/NAME"
-                    ));
-                }
-                if let Some((kind, _)) = last.split_once('/')
-                    && !kind.contains('*')
-                    && domain::access::Kind::parse(kind).is_none()
-                {
-                    return Some(format!(
-                        "{WARNING_PREFIX}unknown resource type {kind}; use config, naming, lock, ai or secret"
-                    ));
-                }
-                let id = resource.split(':').next().filter(|id| !id.contains('*'))?;
                 let all = self.state.namespaces();
                 let all: Vec<_> = all.iter().map(|it| (it.id.as_public_str(), &*it.name)).collect();
-                Some(format!("{WARNING_PREFIX}{}", UnknownNamespace::detect(id, &all)?))
+                resource_warning(resource, &all)
             }
             LocalCommand::Bind { role, .. }
                 if role == ADMINISTRATOR_ROLE && self.state.approval_rules().any_requires_approval() =>
@@ -148,7 +112,7 @@ impl Access {
                 let directory = self.state.access_directory();
                 let is_new = directory.users_with_role(role).next().is_none()
                     && directory.role_permissions(role).next().is_none();
-                is_new.then(|| format!("{WARNING_PREFIX}role {role} is new and has no permissions"))
+                is_new.then(|| new_role_warning(role))
             }
             _ => None,
         }
@@ -199,23 +163,6 @@ impl Access {
             false => format!("{role} {resource} {}", actions.as_str()),
         })
         .collect()
-    }
-
-    /// Removes a role or a permission, and fails if it does not exist. The HTTP API ignores that case, but the command
-    /// reports it, because a typo would leave the permission in place.
-    async fn remove_or_fail_if_missing(
-        &self,
-        removal: impl Future<Output = Result<()>>,
-        missing: String,
-    ) -> Result<()> {
-        let rights = || (self.format_role_bindings(false), self.format_permissions(false));
-        let before = rights();
-        removal.await?;
-        if rights() == before {
-            let reason = format!("{NOT_FOUND_ERROR_PREFIX}{missing}");
-            return Err(Error::Invalid(reason));
-        }
-        Ok(())
     }
 
     /// Checks that a user exists. Over HTTP, deleting an unknown user is not an error; on the command line it is
