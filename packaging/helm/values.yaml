@@ -1,11 +1,15 @@
 # All values of the chart, with their defaults. values.schema.json refuses others.
 
 # Name of the StatefulSet, and so of the pods and their volumes. It cannot change later.
-# A second cluster in the same namespace needs another `name` and another `service.name`.
+# A second cluster in the same namespace needs its own `name`, `service.name` and `existingSecret`.
 name: rnacos
 
 # Number of nodes. Three tolerate the loss of one, five the loss of two.
 replicas: 3
+
+# `true`, or a list of pod names. After their next start, these pods serve nothing, so that `kubectl exec` can restore or
+# recover their data (docs/operations/runbooks/kubernetes.md).
+maintenance: false
 
 image:
   repository: rnacos
@@ -48,6 +52,18 @@ backup:
   # Number of files that each node keeps.
   keep: 7
 
+# A CronJob that takes a backup, verifies it, and uploads it with rclone, encrypted (docs/operations/kubernetes-backup.md).
+backupUpload:
+  # Secret with the environment variables of the job: an administrator's login, and the settings of rclone. Empty: no job.
+  secretName: ""
+  schedule: "0 3 * * *"
+  # It needs only `rclone` on its PATH.
+  image: rclone/rclone:1.73.3
+  # Address of the cluster. Empty: the Service.
+  url: ""
+  resources:
+    requests: { cpu: 50m, memory: 128Mi }
+
 # The Service that applications connect to, with the ports 8848 and 9848.
 service:
   name: nacos
@@ -57,6 +73,8 @@ service:
   nodePort: 30848
   # With the type LoadBalancer: the networks that may connect. Empty: all.
   loadBalancerSourceRanges: []
+  # For reads without a quorum: the name of a pod that gets all connections, even if it is not ready.
+  onlyPod: ""
 
 # An Ingress for the web console. It does not lead to the API of applications.
 ingress:

@@ -1,6 +1,6 @@
 # A cluster of three nodes. docs/operations/kubernetes.md, "Without Helm", tells how to use this file.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
-# Checksum of the chart and of the text below: 3b7d743f
+# Checksum of the chart and of the text below: e1397ec9
 ---
 # Source: rnacos/templates/disruption-budget.yaml
 # When machines are drained, one node stops at a time.
@@ -50,6 +50,7 @@ kind: StatefulSet
 metadata:
   name: rnacos
   labels: { app: rnacos, app.kubernetes.io/name: rnacos }
+  annotations: { checksum/pods: "a4a4cd059252ad82" }
 spec:
   serviceName: rnacos
   replicas: 3
@@ -108,13 +109,18 @@ spec:
             - name: RNACOS_INIT_ADMIN_PASSWORD
               valueFrom:
                 secretKeyRef: { name: "rnacos", key: password }
+            - name: RNACOS_MAINTENANCE_NODES
+              valueFrom:
+                configMapKeyRef: { name: rnacos-maintenance, key: nodes, optional: true }
+            # For commands such as `rnacos restore -`. An emptyDir volume would block `kubectl drain`.
+            - { name: TMPDIR, value: /data }
           ports:
             - { name: http, containerPort: 8848 }
             - { name: grpc, containerPort: 9848 }
             - { name: console, containerPort: 10848 }
-          # A node waits for the others before it serves, and a new one takes the data over first.
+          # Without a quorum, a node serves reads but does not become ready. It must not be restarted for that.
           startupProbe:
-            httpGet: { path: /nacos/v2/console/health/readiness, port: http }
+            httpGet: { path: /nacos/v2/console/health/liveness, port: http }
             periodSeconds: 2
             failureThreshold: 900
           readinessProbe:

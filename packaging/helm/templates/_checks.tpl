@@ -13,6 +13,7 @@ Those with `lookup` ask the Kubernetes cluster. `helm template` has none, so the
     "RNACOS_RAFT_AUTO_INIT" $members "RNACOS_RAFT_JOIN_ADDR" $members
     "RNACOS_HTTP_PORT" $ports "RNACOS_GRPC_PORT" $ports "RNACOS_HTTP_CONSOLE_PORT" $ports
     "RNACOS_CLUSTER_TOKEN" $secret "RNACOS_INIT_ADMIN_PASSWORD" $secret
+    "RNACOS_MAINTENANCE_NODES" "it follows from `maintenance`"
     "RNACOS_DATA_DIR" "the data must stay on the volume at /data" }}
   {{- range $value, $names := dict
     "tls.secretName" (ternary (list) (list "RNACOS_GRPC_TLS_CERT_FILE" "RNACOS_GRPC_TLS_KEY_FILE") (empty .Values.tls.secretName))
@@ -25,6 +26,11 @@ Those with `lookup` ask the Kubernetes cluster. `helm template` has none, so the
   {{- end }}
   {{- if hasKey (.Values.podLabels | default dict) "app" }}
     {{- fail "Remove `app` from `podLabels`: the StatefulSet finds its pods by this label." }}
+  {{- end }}
+  {{- $pods := list }}
+  {{- range until (int .Values.replicas) }}{{ $pods = append $pods (printf "%s-%d" $.Values.name .) }}{{ end }}
+  {{- range append (ternary .Values.maintenance (list) (kindIs "slice" .Values.maintenance)) .Values.service.onlyPod | compact }}
+    {{- if not (has . $pods) }}{{ fail (printf "%s is not a pod of this cluster: %s." . (join ", " $pods)) }}{{ end }}
   {{- end }}
   {{- if eq .Values.name .Values.service.name }}
     {{- fail "`name` and `service.name` must differ: the nodes find one another through a Service of their own." }}
@@ -86,11 +92,9 @@ its old data. Volumes also outlast `kubectl scale` and `helm uninstall`.
     {{- $podName := printf "%s-%d" $name $ordinal }}
     {{- if and (eq .metadata.name (print "data-" $podName)) (ge $ordinal (int $.Values.replicas)) }}
       {{- $pod := lookup "v1" "Pod" $.Release.Namespace $podName }}
-      {{- $isReady := false }}
-      {{- range dig "status" "conditions" list $pod }}
-        {{- if and (eq .type "Ready") (eq .status "True") }}{{ $isReady = true }}{{ end }}
-      {{- end }}
-      {{- if or $isReady (not .metadata.deletionTimestamp) }}
+      {{- $isReady := include "rnacos.isReady" $pod }}
+      {{- /* No pod has ever run with a claim that is still unbound. */}}
+      {{- if or $isReady (and (not .metadata.deletionTimestamp) (ne (dig "status" "phase" "" .) "Pending")) }}
         {{- $count = max $count (add1 $ordinal) }}
         {{- $own := "" }}
         {{- /* A pod that stops gets no more requests, so none fails at its removal. One of two is needed for the majority. */}}
@@ -104,5 +108,40 @@ its old data. Volumes also outlast `kubectl scale` and `helm uninstall`.
   {{- if $steps }}
     {{- fail (printf "`replicas` is %d, but the cluster has %d members, judging by its pods and volumes. Set it to %d, or first remove the others and their data:%s"
       (int .Values.replicas) $count $count $steps) }}
+  {{- end }}
+{{- end }}
+
+{{/* Not empty if this pod is ready. */}}
+{{- define "rnacos.isReady" }}
+  {{- range dig "status" "conditions" list . }}
+    {{- if and (eq .type "Ready") (eq .status "True") }}true{{ end }}
+  {{- end }}
+{{- end }}
+
+{{/*
+Kubernetes replaces the pods from the highest ordinal down, and waits only for those that it has already replaced. So it stops
+a ready pod although pods with lower ordinals are down. The rest must still be a majority.
+*/}}
+{{- define "rnacos.checkRollout" }}
+  {{- $name := .Values.name }}
+  {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- $isChanged := ne (dig "metadata" "annotations" "checksum/pods" "" $set) (include "rnacos.podChecksum" .) }}
+  {{- $isManual := or (eq (dig "spec" "updateStrategy" "type" "" $set) "OnDelete") (eq (toString .Values.maintenance) "true") }}
+  {{- if and $isChanged (not $isManual) }}
+    {{- $count := min .Values.replicas (dig "spec" "replicas" .Values.replicas $set) }}
+    {{- $down := list }}
+    {{- $ignored := list }}
+    {{- range until (int $count) }}
+      {{- $podName := printf "%s-%d" $name . }}
+      {{- $pod := lookup "v1" "Pod" $.Release.Namespace $podName }}
+      {{- if and (include "rnacos.isReady" $pod) (not (dig "metadata" "deletionTimestamp" "" $pod)) }}
+        {{- $ignored = $down }}
+      {{- else }}
+        {{- $down = append $down $podName }}
+      {{- end }}
+    {{- end }}
+    {{- if and $ignored (le (sub $count (add1 (len $ignored))) (div $count 2)) }}
+      {{- fail (printf "The rollout would stop the majority, because these pods are not ready: %s. Wait for them. If this upgrade repairs them, see docs/operations/runbooks/kubernetes.md#repair-a-failing-pod" (join ", " $down)) }}
+    {{- end }}
   {{- end }}
 {{- end }}

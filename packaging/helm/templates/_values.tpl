@@ -9,3 +9,35 @@
 {{- define "rnacos.gracePeriod" }}
   {{- add 20 (include "rnacos.text" .RNACOS_SHUTDOWN_TIMEOUT_SECOND | atoi | default 10) }}
 {{- end }}
+
+{{- define "rnacos.image" }}
+  {{- printf "%s:%s" .Values.image.repository (include "rnacos.text" (.Values.image.tag | default .Chart.AppVersion)) | quote }}
+{{- end }}
+
+{{/* Changes whenever an upgrade may replace the pods. */}}
+{{- define "rnacos.podChecksum" }}
+  {{- $values := omit .Values "maintenance" "service" "ingress" "serviceMonitor" "backupUpload" "storage" }}
+  {{- list .Chart.Version $values | toJson | sha256sum | trunc 16 }}
+{{- end }}
+
+{{/* Fields of the nodes' pods and the backup job's pods. */}}
+{{- define "rnacos.podDefaults" -}}
+# Otherwise a Service named rnacos-http would set the variable RNACOS_HTTP_PORT.
+enableServiceLinks: false
+automountServiceAccountToken: false
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 8 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 8 }}
+{{- end }}
+{{- end }}

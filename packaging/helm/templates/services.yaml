@@ -29,7 +29,10 @@ spec:
   {{- if and (eq $service.type "LoadBalancer") $service.loadBalancerSourceRanges }}
   loadBalancerSourceRanges: {{ toJson $service.loadBalancerSourceRanges }}
   {{- end }}
-  selector: { app: {{ .Values.name }} }
+  {{- if $service.onlyPod }}
+  publishNotReadyAddresses: true
+  {{- end }}
+  selector: { app: {{ .Values.name }}{{ with $service.onlyPod }}, statefulset.kubernetes.io/pod-name: {{ . }}{{ end }} }
   ports:
     - { name: http, port: 8848{{ if $hasNodePorts }}, nodePort: {{ int $service.nodePort }}{{ end }} }
     - { name: grpc, appProtocol: tcp, port: 9848{{ if $hasNodePorts }}, nodePort: {{ add $service.nodePort 1000 }}{{ end }} }

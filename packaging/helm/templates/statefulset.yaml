@@ -2,6 +2,7 @@
 {{- include "rnacos.checkName" . }}
 {{- include "rnacos.checkStorage" . }}
 {{- include "rnacos.checkMembers" . }}
+{{- include "rnacos.checkRollout" . }}
 {{- $name := .Values.name }}
 {{- $env := .Values.env | default dict }}
 {{- $secretsKey := .Values.secretsKey | default dict }}
@@ -17,6 +18,7 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: { app: {{ $name }}, app.kubernetes.io/name: {{ .Chart.Name }} }
+  annotations: { checksum/pods: {{ include "rnacos.podChecksum" . | quote }} }
 spec:
   serviceName: {{ $name }}
   replicas: {{ .Values.replicas }}
@@ -34,24 +36,7 @@ spec:
       {{- end }}
     spec:
       terminationGracePeriodSeconds: {{ include "rnacos.gracePeriod" $env }}
-      # Otherwise a Service named rnacos-http would set the variable RNACOS_HTTP_PORT.
-      enableServiceLinks: false
-      automountServiceAccountToken: false
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "rnacos.podDefaults" . | nindent 6 }}
       affinity:
         {{- with .Values.affinity }}{{ toYaml . | nindent 8 }}{{ else }}
         podAntiAffinity:
@@ -70,12 +55,18 @@ spec:
           labelSelector:
             matchLabels: { app: {{ $name }} }
         {{- end }}
-      {{- with .Values.podSecurityContext }}
+      {{- $security := deepCopy (.Values.podSecurityContext | default dict) }}
+      {{- $sysctl := "net.ipv4.ip_unprivileged_port_start" }}
+      {{- if and (lt (int ($env.RNACOS_DNS_PORT | default 1024)) 1024) (not (contains $sysctl (toJson $security))) }}
+        {{- /* Pod Security `restricted` allows this setting. With a mapped port, the pod's own address would lack port 53. */}}
+        {{- $_ := set $security "sysctls" (append ($security.sysctls | default list) (dict "name" $sysctl "value" "0")) }}
+      {{- end }}
+      {{- with $security }}
       securityContext: {{- toYaml . | nindent 8 }}
       {{- end }}
       containers:
         - name: rnacos
-          image: {{ printf "%s:%s" .Values.image.repository (include "rnacos.text" (.Values.image.tag | default .Chart.AppVersion)) | quote }}
+          image: {{ include "rnacos.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           env:
             - name: POD_NAME
@@ -91,6 +82,13 @@ spec:
             - name: RNACOS_INIT_ADMIN_PASSWORD
               valueFrom:
                 secretKeyRef: { name: {{ quote .Values.existingSecret }}, key: password }
+            - name: RNACOS_MAINTENANCE_NODES
+              valueFrom:
+                configMapKeyRef: { name: {{ $name }}-maintenance, key: nodes, optional: true }
+            {{- if not $env.TMPDIR }}
+            # For commands such as `rnacos restore -`. An emptyDir volume would block `kubectl drain`.
+            - { name: TMPDIR, value: /data }
+            {{- end }}
             {{- if .Values.tls.secretName }}
             - { name: RNACOS_GRPC_TLS_CERT_FILE, value: /tls/tls.crt }
             - { name: RNACOS_GRPC_TLS_KEY_FILE, value: /tls/tls.key }
@@ -126,8 +124,8 @@ spec:
             {{- $readiness = "exec: { command: [rnacos, health, --ready] }\ntimeoutSeconds: 5" }}
             {{- $liveness = "tcpSocket: { port: http }" }}
           {{- end }}
-          # A node waits for the others before it serves, and a new one takes the data over first.
-          startupProbe: {{- $readiness | nindent 12 }}
+          # Without a quorum, a node serves reads but does not become ready. It must not be restarted for that.
+          startupProbe: {{- $liveness | nindent 12 }}
             periodSeconds: 2
             failureThreshold: 900
           readinessProbe: {{- $readiness | nindent 12 }}

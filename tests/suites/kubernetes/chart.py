@@ -14,6 +14,8 @@ VERSION = "1.32"
 EVERYTHING: dict[str, Any] = {
     "name": "shop",
     "replicas": 5,
+    "maintenance": True,
+    "backupUpload": {"secretName": "upload"},
     "image": {"repository": "registry.example.com:5000/rnacos", "tag": 20260101, "pullSecrets": ["registry"]},
     "existingSecret": "shop-secret",
     "resources": {"limits": {"memory": "8Gi"}},
@@ -49,6 +51,8 @@ EVERYTHING: dict[str, Any] = {
 # Invalid values, each with a part of the expected error message.
 REFUSED: list[tuple[dict[str, Any], str]] = [
     ({"replicaCount": 3}, "replicaCount"),
+    ({"maintenance": ["rnacos-3"]}, "is not a pod"),
+    ({"service": {"onlyPod": "nacos-0"}}, "is not a pod"),
     ({"replicas": 0}, "replicas"),
     ({"storage": {"class": "fast"}}, "class"),
     ({"storage": {"size": "10"}}, "size"),
@@ -99,6 +103,10 @@ def all_values_are_rendered() -> None:
     ports = [(one["port"], one.get("protocol", "TCP")) for one in objects["Service/nacos"]["spec"]["ports"]]
     assert ports == [(8848, "TCP"), (9848, "TCP"), (5353, "UDP"), (5353, "TCP")]
 
+    job = objects["CronJob/shop-backup"]["spec"]["jobTemplate"]["spec"]["template"]
+    assert job["metadata"]["labels"]["app"] != "shop", "the Services would select the pods of the job"
+    assert job["spec"]["initContainers"][0]["command"][-1] == "https://nacos:8848"
+
     # Prometheus would scrape a node twice if two Services matched.
     monitor = objects["ServiceMonitor/shop"]["spec"]
     services = [one["metadata"] for one in objects.values() if one["kind"] == "Service"]
@@ -121,14 +129,14 @@ def key_file_is_mounted_only_if_set() -> None:
 
     # With `helm upgrade --reuse-values` from an older chart, the value is absent.
     default = pod_spec({})
-    assert pod_spec({"secretsKey": None}) == default
+    assert pod_spec(dict.fromkeys(["secretsKey", "maintenance", "backupUpload"])) == default
     assert "volumes" not in default
     assert "RNACOS_SECRETS_KEY_FILE" not in {one["name"] for one in default["containers"][0]["env"]}
 
 
 def other_values_change_no_fixed_field() -> None:
     """Only `name` and `storage` affect immutable StatefulSet fields. An upgrade rejects changes to them."""
-    released = yaml.safe_load_all((CHART.parents[1] / "tests/suites/install/kubernetes-0.3.yaml").read_text())
+    released = yaml.safe_load_all((Path(__file__).parent / "manifest-0.3.yaml").read_text())
     before = next(one for one in released if one["kind"] == "StatefulSet")["spec"]
     after = render({name: value for name, value in EVERYTHING.items() if name not in ("name", "storage")})
     spec = after["StatefulSet/rnacos"]["spec"]
@@ -146,3 +154,7 @@ def check() -> None:
         assert result.returncode != 0, values
         assert said in result.stderr, result.stderr
     print(f"the chart uses all its values, and refuses {len(REFUSED)} wrong ones")
+
+
+if __name__ == "__main__":
+    check()
