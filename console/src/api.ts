@@ -55,7 +55,7 @@ export function onServerWarning(notify: (text: string) => void): () => void {
 }
 
 /** Where the API is: the page may be served below any prefix. */
-export const base = (): string => new URL('.', location.href).pathname.replace(/rnacos\/$/, '');
+export const base = (): string => new URL('.', location.href).pathname.replace(/\/rnacos\/$/, '/');
 
 const MARK = { 'X-Rnacos-Console': '1' };
 

@@ -17,6 +17,7 @@ pub mod secrets;
 pub mod settings;
 pub mod skill_file;
 pub mod snapshot_stream;
+pub mod sql_dump;
 pub mod transfer_file;
 pub mod wal_recovery;
 
@@ -81,6 +82,7 @@ targets! {
     settings 500,
     skill_file 1_000,
     snapshot_stream 4_000,
+    sql_dump 1_000,
     transfer_file 2_000,
     wal_recovery 150,
 }

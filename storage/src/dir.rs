@@ -240,7 +240,8 @@ pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
                 file: name,
             });
         }
-        is_ours |= KNOWN_FILE_NAMES.contains(&name.as_str());
+        // Nacos has a directory `naming`.
+        is_ours |= KNOWN_FILE_NAMES.contains(&name.as_str()) && (file || name != "naming");
         if !name.starts_with('.') && !IGNORED_FILE_NAMES.contains(&name.trim_end_matches('~')) {
             foreign.push(name);
         }

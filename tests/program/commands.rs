@@ -9,6 +9,7 @@ mod copied_attributes;
 mod database;
 mod directory;
 mod doc_examples;
+mod drop_in;
 mod last_synced_state;
 mod limits;
 mod migration;

@@ -142,7 +142,7 @@ struct MatchCounts {
 async fn compare_with_recordings(suites: &[RecordedSuite], settings: &[(&str, &str)]) {
     let (mut score, mut failures) = (MatchCounts::default(), Vec::new());
     for suite in suites {
-        replay_suite(suite, settings, &mut score, &mut failures).await;
+        Box::pin(replay_suite(suite, settings, &mut score, &mut failures)).await;
     }
     let share = |agreed: usize| agreed * 100 / score.scored.max(1);
     eprintln!(

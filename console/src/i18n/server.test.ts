@@ -30,7 +30,7 @@ const OF_OTHERS = new RegExp(
     'crates/http/src/ai/(a2a|client|lifecycle|mcp|registry)|crates/service/src/ai/(agents|http_clients|mcp|mcp_changes|mcp_services|store)[.]rs|crates/service/src/ai[.]rs',
     'crates/http/src/(cluster|form[.]rs|multipart|config/(capacity|client_metrics|history|listener|reading|v1|v2)|server/listener|naming/(admission|batch|heartbeat|catalog|health|metadata|params|prometheus))',
     'crates/service/src/(fuzzy|naming[.]rs|config/watch|naming/(client|switches)[.]rs)',
-    'crates/migration/src/(archive|mysql|r_nacos/(data_dir|grants|tarball|replay|sqlite|writer)|remote_writes)',
+    'crates/migration/src/(archive|directory|mysql|r_nacos/(data_dir|grants|tarball|replay|sqlite|writer)|remote_writes)',
     'crates/client/src/(gray_and_auth_lists|grpc|history|http/tls|limits|listeners|watch_connection|gray_versions)',
     'crates/domain/src/(access/token|model/subnet|naming/(registry|replica)[./])',
   ].join('|'),
@@ -40,7 +40,7 @@ const LITERAL = '"((?:[^"\\\\]|\\\\[^])*)"';
 /** An error with its text, a notice, the text of a code, and why a node is not ready. */
 const MESSAGES = [
   `#\\[error\\(\\s*${LITERAL}`,
-  `\\b(?:Invalid|Illegal|NotFound|TooLarge|Unavailable|FeatureLevel|Overloaded|Indeterminate|NamespaceIllegal|Refused|Rejected|NotAllowed|Unreadable|Err|add|fault)\\(\\s*(?:format!\\(\\s*)?${LITERAL}`,
+  `\\b(?:Invalid|Illegal|NotFound|TooLarge|Unavailable|FeatureLevel|Overloaded|Indeterminate|NamespaceIllegal|Refused|Rejected|NotAllowed|Unreadable|Err|add|fault|Fault::\\w+)\\(\\s*(?:format!\\(\\s*)?${LITERAL}`,
   `\\b(?:text|sentence|Notice \\{\\s*message)(?: =|:) (?:format!\\(\\s*)?${LITERAL}`,
   `\\(-?[\\d_]+, ${LITERAL}\\)`,
 ].map(pattern => new RegExp(pattern, 'g'));

@@ -14,7 +14,7 @@ import { Login } from './import/login';
 import { Progress, Report } from './import/report';
 import { toFieldError } from './import/said';
 
-type From = 'nacos' | 'r-nacos' | 'file';
+type From = 'nacos' | 'r-nacos' | 'file' | 'dump';
 
 interface Choices {
   from: From;
@@ -24,6 +24,8 @@ interface Choices {
   /** The `RNACOS_BACKUP_TOKEN` of r-nacos. */
   token: string;
   file: File | null;
+  /** The time zone of an SQL dump. */
+  timezone: string;
   policy: 'SKIP' | 'OVERWRITE';
   namespaces: string;
   users: boolean;
@@ -31,12 +33,13 @@ interface Choices {
   decrypt: boolean;
 }
 
-const NOTHING: Choices = { from: 'nacos', url: '', user: '', password: '', token: '', file: null, policy: 'SKIP', namespaces: '', users: true, decrypt: false };
+const NOTHING: Choices = { from: 'nacos', url: '', user: '', password: '', token: '', file: null, timezone: '', policy: 'SKIP', namespaces: '', users: true, decrypt: false };
 
 function begin(choices: Choices, dryRun: boolean): Promise<unknown> {
   const { from, url, user, password, token, file, policy, namespaces, users, decrypt } = choices;
   const params = { policy, dryRun, namespaces: idsOf(namespaces), users, decrypt: decrypt && from === 'nacos' };
   if (from === 'file') return upload(JOB, { from: 'r-nacos', ...params }, file!);
+  if (from === 'dump') return upload(JOB, { from: 'nacos', timezone: choices.timezone, ...params }, file!);
   const login = from === 'r-nacos' && token ? { remoteToken: token } : { remoteUser: user, remotePassword: password };
   return post(JOB, { from, url: url.trim(), ...login, ...params });
 }
@@ -58,7 +61,7 @@ export function Import() {
   const isMine = job !== null && mine !== 0 && job.startedMs >= mine;
   const said = refused || (isMine && failureOf(job)) || '';
   const { about: field, words } = toFieldError(said);
-  const about = field && choices.from === 'file' ? 'address' : field;
+  const about = field && choices.file ? 'address' : field;
   const isPreviewed = isMine && !isRunning && job.report.dryRun && job.state === 'done' && !said;
   useEffect(() => {
     if (about) form.current?.querySelector<HTMLElement>('[aria-invalid=true]')?.focus();
@@ -141,6 +144,7 @@ function Sources({ from, onChoose }: { from: From; onChoose: (from: From) => voi
   const { t } = useTranslation();
   const all: [From, string][] = [
     ['nacos', 'Nacos'],
+    ['dump', t('SQL dump')],
     ['r-nacos', 'r-nacos'],
     ['file', t('r-nacos file')],
   ];
@@ -167,6 +171,18 @@ interface Fields {
 /** Where the other registry is, and the login there. */
 function Registry({ choices, choose, about, said }: Fields) {
   const { t } = useTranslation();
+  if (choices.from === 'dump') {
+    return (
+      <>
+        <Field name={t('Dump of the Nacos database')} help={t('A .sql file from your project, or from mysqldump.')} error={said}>
+          <input key="dump" type="file" required aria-invalid={about === 'address'} onChange={event => choose({ file: event.target.files?.[0] ?? null })} />
+        </Field>
+        <Field name={t('Time zone of the history')} help={t('For example, Asia/Shanghai. Leave empty for UTC.')}>
+          <input className="mono" value={choices.timezone} onChange={event => choose({ timezone: event.target.value })} />
+        </Field>
+      </>
+    );
+  }
   if (choices.from === 'file') {
     return (
       <Field name={t('r-nacos export file')} help={t('Export it from the r-nacos console. For a SQLite file or data directory, run rnacos import r-nacos FILE.')} error={said}>

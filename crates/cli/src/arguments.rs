@@ -50,6 +50,7 @@ use self::naming::{MachineCommand, NamespaceCommand, ServiceCommand};
 use self::secret::SecretCommand;
 use self::server::ConnectionArgs;
 use self::webhook::WebhookCommand;
+use crate::output::warn;
 use crate::profile;
 use crate::server_selection::ServerSelection;
 use engine::settings::{self, LoadedSettings, Mistakes, SETTINGS, Setting, parse_interval};
@@ -325,17 +326,7 @@ where
     A: Into<OsString> + Clone,
 {
     let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
-    let wants_summary = arguments.iter().any(|argument| argument == "-h");
-    let parse = |mut grammar: clap::Command| {
-        // The short help only replaces the top-level help, not the help of subcommands.
-        if wants_summary {
-            let help = summary::short_help(&grammar);
-            grammar = grammar.override_help(help);
-        }
-        grammar
-            .try_get_matches_from(&arguments)
-            .map_err(ArgumentsError::CommandLine)
-    };
+    let parse = |grammar| match_arguments(grammar, &arguments);
     let mut matches = parse(build_cli())?;
     let profile = innermost_flag_value::<String>(&matches, "profile");
     // An invalid profile is reported when the command creates its client.
@@ -356,21 +347,23 @@ where
     }
     // The settings file may be a pipe, so it is read only once.
     let (path, in_file) = (file.unwrap_or(Path::new(".env")), OnceCell::new());
+    let url = innermost_flag_value(&matches, "url");
     let read_file = |wanted: &Path| {
-        read_file(wanted).inspect(|text| {
-            if wanted == path {
-                in_file.get_or_init(|| {
-                    settings::parse_env_file(text)
-                        .map(|file| file.values)
-                        .unwrap_or_default()
-                });
+        let read = match (read_file(wanted), &arguments.command) {
+            (read, _) if wanted != path => return read,
+            (read, Some(command)) if file.is_none() => {
+                tolerate_foreign_file(read, command, url.is_some() || profile.is_some())
             }
+            (read, _) => read,
+        };
+        read.inspect(|text| {
+            in_file.get_or_init(|| settings::parse_env_file(text).unwrap_or_default().values);
         })
     };
     let loaded = settings::read(flags.clone(), environment.clone(), file, read_file)
         .map_err(ArgumentsError::Mistakes)?;
     let selection = ServerSelection {
-        url: innermost_flag_value(&matches, "url"),
+        url,
         profile,
         flags,
         environment,
@@ -388,6 +381,42 @@ where
         selection,
         json,
     })
+}
+
+fn match_arguments(mut grammar: clap::Command, arguments: &[OsString]) -> Result<ArgMatches, ArgumentsError> {
+    // The short help only replaces the top-level help, not the help of subcommands.
+    if arguments.iter().any(|argument| argument == "-h") {
+        let help = summary::short_help(&grammar);
+        grammar = grammar.override_help(help);
+    }
+    grammar
+        .try_get_matches_from(arguments)
+        .map_err(ArgumentsError::CommandLine)
+}
+
+/// Lets a command run beside the `.env` of another program, unless the unreadable part could select its server.
+fn tolerate_foreign_file(read: io::Result<Vec<u8>>, command: &Command, has_url: bool) -> io::Result<Vec<u8>> {
+    let is_needed = match command {
+        Command::Version { .. } | Command::Man | Command::Completions { .. } => false,
+        Command::User(_) | Command::Role(_) | Command::Permission(_) | Command::Cluster(_) => true,
+        _ => !has_url,
+    };
+    match read {
+        Ok(text) => {
+            let readable = settings::without_foreign_errors(&text);
+            Ok(readable
+                .inspect(|_| warn(".env has lines that are not KEY=VALUE; they are ignored"))
+                .unwrap_or(text))
+        }
+        Err(error)
+            if error.kind() == io::ErrorKind::IsADirectory
+                || (!is_needed && error.kind() != io::ErrorKind::NotFound) =>
+        {
+            warn(format_args!(".env is ignored: {error}"));
+            Ok(Vec::new())
+        }
+        error => error,
+    }
 }
 
 /// Environment variable that sets the default of `--namespace`.

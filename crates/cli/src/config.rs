@@ -176,12 +176,21 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
         }
         ConfigCommand::Push {
             dir,
+            group,
             message,
             approval,
             options,
         } => {
             let route = approval.release_mode(options.dry_run);
-            directory::push(open(&options.server).await?, dir, &text(message), &route, options).await
+            directory::push(
+                open(&options.server).await?,
+                dir,
+                group.as_deref(),
+                &text(message),
+                &route,
+                options,
+            )
+            .await
         }
     }
 }

@@ -1,6 +1,8 @@
 //! `rnacos dev`: support for a throwaway server, which `main` starts and stops. This module creates its data directory
 //! and settings, loads its configs, and detects when it must shut down.
 
+mod load;
+
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::io::{self, ErrorKind, IsTerminal as _};
@@ -15,7 +17,7 @@ use crate::arguments::HealthCommand;
 use crate::arguments::dev::DevCommand;
 use crate::arguments::server::ConnectionArgs;
 use crate::server_selection::ServerSelection;
-use crate::{Context, Failure, config, health};
+use crate::{Failure, health};
 use engine::clock;
 use engine::error::with_causes;
 use engine::listener::BindError;
@@ -34,7 +36,8 @@ const DEFAULTS: [(&str, &str); 5] = [
 ];
 
 /// Settings that would make the temporary server use persistent files or other nodes.
-const PERSISTENT_STATE_SETTINGS: [&str; 5] = [
+const PERSISTENT_STATE_SETTINGS: [&str; 6] = [
+    "RNACOS_NACOS_COMPAT",
     "RNACOS_DATA_DIR",
     "RNACOS_CONFIG_DB_DIR",
     "RNACOS_BACKUP_DIR",
@@ -79,6 +82,9 @@ pub(crate) fn with_dev_defaults(command: &DevCommand, mut flags: Flags) -> Resul
                 "`rnacos dev` runs a single node without persistent data and does not support --{flag}. Run `rnacos` \
                  without `dev`"
             ));
+        }
+        if name.starts_with("RNACOS_INIT_DATA") {
+            return Err(format!("`rnacos dev` does not support --{flag}; use --load"));
         }
         if command.free_ports && ["RNACOS_HTTP_PORT", "RNACOS_GRPC_PORT"].contains(&name.as_str()) {
             return Err(format!("--free-ports and --{flag} cannot be used together"));
@@ -190,8 +196,7 @@ impl DevServer {
         };
         health::run(&ready, settings, &ServerSelection::default()).await?;
         for load in &self.command.load {
-            let context = Context::open(&ready.server, settings)?;
-            config::load(context, &load.dir, &load.namespace).await?;
+            Box::pin(load::load(load, settings)).await?;
         }
         Ok(())
     }

@@ -29,16 +29,16 @@ use migration::source::SourceError;
 
 /// The server's import route.
 const IMPORT_API_PATH: &str = "/v3/console/rnacos/import";
-/// Number of items that are read ahead from the source.
-const READ_AHEAD_ITEMS: usize = 64;
 /// Number of attempts for a request. A new leader is elected within two seconds.
 const REQUEST_ATTEMPTS_MAX: u32 = 5;
 
 pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandResult {
     let (origin, how, filter) = source_and_options(command)?;
     let mut context = Context::open(&how.server, settings)?;
-    if let ImportOrigin::Zip { namespace, .. } = &origin {
-        context = context.check_namespaces(&[namespace]).await?;
+    if let ImportOrigin::Zip { namespace, .. } = &origin
+        && !context.forces_namespace
+    {
+        crate::typo_hints::check_new_namespace(&mut context.client, namespace).await?;
     }
     if !context.forces_namespace {
         origin.check_namespaces(&filter).await?;
@@ -114,6 +114,17 @@ fn source_and_options(
             Vec::new(),
             false,
         ),
+        ImportCommand::Sql {
+            file,
+            database,
+            timezone,
+            how,
+        } => (
+            ImportOrigin::sql(file, database, timezone.as_deref())?,
+            how,
+            Vec::new(),
+            false,
+        ),
         ImportCommand::RNacos { remote, how } => (ImportOrigin::r_nacos(&remote)?, how, Vec::new(), false),
         ImportCommand::Zip {
             file,
@@ -183,7 +194,7 @@ impl Import {
         how: &MigrationOptions,
         dry_run: bool,
     ) -> Result<Report, Failure> {
-        let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
+        let (sender, receiver) = mpsc::channel(origin.read_ahead_items());
         let wanted = self.filter.clone();
         let taking = self.import_items(receiver, how.policy, dry_run);
         let (read, taken) = tokio::join!(Box::pin(origin.read(&wanted, sender)), Box::pin(taking));

@@ -72,6 +72,9 @@ pub(crate) fn read(name: &str) -> Result<BTreeMap<String, String>, String> {
         let errors: Vec<_> = errors.iter().map(ToString::to_string).collect();
         format!("{at}: {}", errors.join("; "))
     })?;
+    read.warnings
+        .iter()
+        .for_each(|warning| warn(format_args!("{at}, {warning}")));
     Ok(read.values)
 }
 

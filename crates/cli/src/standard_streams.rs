@@ -28,7 +28,7 @@ fn dash_argument(command: &mut Command) -> Option<FileArgument<'_>> {
             FileArgument::Path(file)
         }
         Command::Import(it) => match &mut **it {
-            ImportCommand::Zip { file, .. } => FileArgument::Path(file),
+            ImportCommand::Zip { file, .. } | ImportCommand::Sql { file, .. } => FileArgument::Path(file),
             ImportCommand::RNacos { remote, .. } => FileArgument::PathOrAddress(&mut remote.at),
             _ => return None,
         },

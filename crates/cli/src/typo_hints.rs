@@ -16,6 +16,15 @@ const HINT_GROUPS_MAX: usize = 5;
 /// # Errors
 /// The ID is the display name of a namespace and nothing is stored under it, or the server does not respond.
 pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(), Failure> {
+    check_namespace_id(client, id, false).await
+}
+
+/// Like [`check_namespace`], for a command that creates the namespace.
+pub(crate) async fn check_new_namespace(client: &mut Client, id: &str) -> Result<(), Failure> {
+    check_namespace_id(client, id, true).await
+}
+
+async fn check_namespace_id(client: &mut Client, id: &str, is_created: bool) -> Result<(), Failure> {
     // In Nacos, an empty ID means the default namespace, but in a script it usually comes from an unset variable.
     if id.trim().is_empty() {
         warn("the namespace ID is empty; using the namespace public");
@@ -38,7 +47,9 @@ pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(),
             "{unknown}, or add --force-namespace to use {id} as an ID"
         )));
     }
-    warn(unknown);
+    if !is_created || unknown.suggestion.is_some() {
+        warn(unknown);
+    }
     Ok(())
 }
 

@@ -8,6 +8,7 @@ mod access;
 mod dns;
 mod env_file;
 mod external_auth;
+mod initial_data;
 mod nacos;
 mod proxy;
 mod quoted_values;
@@ -27,10 +28,13 @@ use std::time::Duration;
 
 pub use self::access::{Access, Guarded};
 pub use self::dns::Dns;
-pub use self::env_file::{EnvFile, MalformedLine, parse as parse_env_file, strip_quotes};
+pub use self::env_file::{
+    EnvFile, MalformedLine, parse as parse_env_file, strip_quotes, without_foreign_errors,
+};
 pub use self::external_auth::{
     CALLBACK_PATHS, Company, GroupRoles, Ldap, LdapLogin, LdapUrl, Oidc, Provider, StoredSecret,
 };
+pub use self::initial_data::{DataLocation, InitialData};
 pub use self::nacos::nacos_variables_markdown;
 pub use self::proxy::{NoProxyHosts, Proxy};
 pub use self::sources::{CLI_VARIABLES, Mistake, Mistakes, Sources, ValueSource};
@@ -91,6 +95,8 @@ pub struct Network {
     pub console: Option<SocketAddr>,
     /// Whether the console port was set explicitly.
     pub console_is_wanted: bool,
+    /// A path prefix for all routes besides `/nacos`, without a trailing slash.
+    pub context_path: Option<String>,
     /// Number of runtime threads.
     pub workers: usize,
     /// Maximum number of HTTP connections.
@@ -145,6 +151,10 @@ pub struct Storage {
     pub backups: Option<Backups>,
     /// Token with which backup scripts written for r-nacos authenticate.
     pub backup_token: Option<Secret>,
+    /// The data that a new cluster imports.
+    pub initial_data: Option<InitialData>,
+    /// Whether the data directory must be on a mount.
+    pub requires_volume: bool,
 }
 
 /// Default of `RNACOS_AUDIT_DAYS`.
@@ -191,6 +201,8 @@ pub struct Cluster {
     pub is_in_maintenance: bool,
     /// If set, this node must not bootstrap a cluster. Contains the error message with the reason and the fix.
     pub founding_refusal: Option<String>,
+    /// If set, a server must not start with these settings, for this reason. Commands can still use them.
+    pub start_refusal: Option<String>,
 }
 
 /// Default consistency of reads without the parameter `consistency`.
@@ -351,17 +363,34 @@ pub fn read(
 ) -> Result<LoadedSettings, Mistakes> {
     let mut sources = Sources::new(flags, environment);
     sources.add_file(file, &read_file);
+    let refusals = nacos::compat::adopt(&mut sources, &read_file);
     sources.detect_existing_data(|dir| {
         let mut files = ["FORMAT", "mark"].iter();
         files.any(|file| read_file(&dir.join(file)).is_ok())
     });
-    let settings = Settings::from_sources(&mut sources);
+    let mut settings = Settings::from_sources(&mut sources);
+    let mut reasons = refusals.always;
+    reasons.extend(
+        refusals
+            .without_data
+            .filter(|_| !sources.existing_data().has_data),
+    );
+    if settings.storage.requires_volume {
+        reasons.extend(nacos::compat::volume_refusal(&settings.storage.dir, &read_file));
+    }
+    settings.cluster.start_refusal = (!reasons.is_empty()).then(|| reasons.join("\n"));
     let mut warnings = sources.warnings();
     warnings.extend(settings.unauthenticated_access_warning());
     let mut printed = sources.render_effective_settings();
     for warning in warnings.iter().chain(&settings.carried) {
         printed.push_str(&format!("# warning: {warning}\n"));
     }
+    printed.extend(
+        reasons
+            .iter()
+            .flat_map(|it| it.lines())
+            .map(|line| format!("# error: {line}\n")),
+    );
     sources.finish()?;
     Ok(LoadedSettings {
         settings,

@@ -30,7 +30,7 @@ use rnacos_service::base::release_options::ReleaseOptions;
 /// The API area of a route, which determines whether it requires authentication; `None` if the route is open
 /// to everyone. Routes for configs and services need the same permissions everywhere, but the area depends on
 /// the path: `/v3/admin` belongs to administration and `/v3/console` to access control.
-fn api_area(route: &Route) -> Option<ApiArea> {
+fn api_area(services: &Services, route: &Route) -> Option<ApiArea> {
     let by_class = match route.access {
         RouteAccess::Open => return None,
         RouteAccess::ConfigRead
@@ -51,8 +51,21 @@ fn api_area(route: &Route) -> Option<ApiArea> {
     Some(match by_class {
         _ if route.path.starts_with("/v3/console/") => ApiArea::Access,
         ApiArea::Applications if route.path.starts_with("/v3/admin/") => ApiArea::Administration,
+        ApiArea::Administration
+            if services.access.settings.scripts_are_applications && is_for_init_scripts(route) =>
+        {
+            ApiArea::Applications
+        }
         area => area,
     })
+}
+
+fn is_for_init_scripts(route: &Route) -> bool {
+    !route.path.starts_with("/v3/")
+        && (matches!(
+            route.access,
+            RouteAccess::NamespaceRead | RouteAccess::NamespaceWrite
+        ) || route.path.ends_with("/health"))
 }
 
 /// True for operations of administrators, which are written to the audit log. (Changes of configs are
@@ -157,7 +170,7 @@ pub(super) async fn authorize_request(
     request: &Request,
     params: &Params<'_>,
 ) -> std::result::Result<(Identity, Option<Authorization>), Box<Reply>> {
-    let Some(area) = api_area(route) else {
+    let Some(area) = api_area(services, route) else {
         return Ok((Identity::Anonymous, None));
     };
     let check = || authenticate_and_authorize(services, area, route, request, params);
@@ -353,7 +366,7 @@ impl Call<'_> {
     /// The caller's identity, as passed to the service layer.
     pub(super) fn caller(&self) -> Caller {
         let access = &self.services.access;
-        let area = api_area(self.route).unwrap_or_default();
+        let area = api_area(self.services, self.route).unwrap_or_default();
         // `authorize_request` has already recorded anonymous clients and the denials of its own checks, so only the
         // handler's checks remain to be recorded.
         let is_recorded = area == ApiArea::Applications

@@ -89,6 +89,19 @@ fn look_up_path(path: &str) -> Option<(&'static RoutesByMethod, &'static Route)>
     Some((methods, any))
 }
 
+/// The path without the configured context path. If that also begins a route, such as `/registry`, both work.
+pub(super) fn local_path<'a>(context_path: Option<&str>, path: &'a str) -> &'a str {
+    match context_path.and_then(|prefix| path.strip_prefix(prefix)) {
+        Some("") => "/",
+        Some(rest)
+            if rest.starts_with('/') && (look_up_path(rest).is_some() || look_up_path(path).is_none()) =>
+        {
+            rest
+        }
+        _ => path,
+    }
+}
+
 /// The methods of a path for the `Allow` header.
 pub(super) fn allowed_methods(path: &str) -> String {
     let Some((methods, any)) = look_up_path(path) else {

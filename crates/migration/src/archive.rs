@@ -13,7 +13,7 @@ use crate::source::{ItemCallback, Result, SourceError};
 use client::{Attributes, is_cipher_data_id};
 
 /// Maximum size of a config. The server enforces and reports a lower limit.
-const CONTENT_BYTES_MAX: usize = 64 << 20;
+pub(crate) const CONTENT_BYTES_MAX: usize = 64 << 20;
 
 /// Reads a zip file whose configs belong to `namespace`. Nacos exports encrypted configs without their data key, and as
 /// plaintext if it has the encryption plugin. Such configs are skipped unless `decrypts` is true.
@@ -108,7 +108,7 @@ pub fn is_utf16(text: &str) -> bool {
 
 /// Returns the config attributes stored in the archive. A config type that can be inferred from the Data ID is cleared,
 /// because it may have been guessed rather than set.
-fn archived_attributes(about: &ConfigDescriptor) -> Attributes {
+pub(crate) fn archived_attributes(about: &ConfigDescriptor) -> Attributes {
     let mut attributes = Attributes::from(&about.attributes);
     if attributes.kind == infer_config_type_name(&about.data_id) {
         attributes.kind.clear();

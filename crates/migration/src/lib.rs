@@ -2,6 +2,8 @@
 
 pub mod archive;
 pub mod batcher;
+pub mod database;
+pub mod directory;
 pub mod item;
 pub mod last_synced;
 pub mod live_server;
@@ -13,6 +15,7 @@ pub mod remote_writes;
 pub mod report;
 pub mod skipped_data;
 pub mod source;
+pub mod sql_dump;
 pub mod sync;
 
 #[cfg(test)]

@@ -83,6 +83,8 @@ pub struct Report {
     skipped_count: usize,
     /// Whether any part of the source could not be read.
     has_failures: bool,
+    /// A config or config file that the source could not read.
+    pub unread_config: Option<String>,
     /// Items that exist only in the import target.
     target_only: Vec<SkippedItem>,
     /// Warnings that the operator should read before migrating applications.
@@ -157,6 +159,9 @@ impl Report {
     pub fn add_skipped(&mut self, left: SkippedItem) {
         self.skipped_count += 1;
         self.has_failures |= left.is_failure;
+        if left.is_failure && matches!(left.what.split(' ').next(), Some("config" | "file")) {
+            self.unread_config = Some(left.what.clone());
+        }
         if self.names_max.is_none_or(|max| self.skipped.len() < max) {
             self.skipped.push(left);
         }

@@ -1,6 +1,7 @@
 //! Error and callback types for reading an import source.
 
-use std::io;
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::path::Path;
 
 use tokio::sync::mpsc::Sender;
@@ -49,4 +50,38 @@ pub async fn read_blocking(
     });
     read.await
         .unwrap_or_else(|error| Err(SourceError::Unreadable(error.to_string())))
+}
+
+/// The kinds of local paths that initial data can have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PathKind {
+    /// A directory of GROUP/DATA_ID files.
+    Directory,
+    /// A config export.
+    Zip,
+    /// An SQL dump.
+    Dump,
+}
+
+impl PathKind {
+    /// Detects the kind of a path whose configs should go to `namespace`.
+    ///
+    /// # Errors
+    /// The path cannot be read, or is a dump although a namespace was selected.
+    pub fn detect(path: &Path, namespace: &str) -> Result<PathKind> {
+        if path.is_dir() {
+            return Ok(PathKind::Directory);
+        }
+        let mut head = Vec::new();
+        File::open(path)
+            .and_then(|file| file.take(2).read_to_end(&mut head))
+            .map_err(SourceError::io_error_mapper(path))?;
+        match (&head[..], crate::item::namespace_or_empty(namespace).is_empty()) {
+            (b"PK", _) => Ok(PathKind::Zip),
+            (_, true) => Ok(PathKind::Dump),
+            _ => Err(SourceError::Unreadable(format!(
+                "an SQL dump has its own namespaces; remove `{namespace}=`"
+            ))),
+        }
+    }
 }

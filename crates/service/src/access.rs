@@ -66,7 +66,8 @@ pub struct Access {
     state: Arc<Reader>,
     /// Batches the ReadIndex requests with which this node catches up before it denies a request.
     read_index: ReadIndexBatcher,
-    settings: settings::Access,
+    /// The access settings of this node.
+    pub settings: settings::Access,
     tokens: TokenCache,
     passwords: PasswordVerifier,
     failures: LoginFailureLimiter,

@@ -3,6 +3,7 @@
 
 mod accounts;
 mod configs;
+mod initial;
 mod job;
 mod resources;
 mod services;

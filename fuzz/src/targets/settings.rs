@@ -49,6 +49,11 @@ fn assert_no_secret_printed(text: &str, found: &LoadedSettings) {
 /// Seed inputs: files in every format, and with every kind of error.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let seeds = [
+        (
+            "seed-nacos",
+            "RNACOS_NACOS_COMPAT=true\nMEMBER_LIST=a:1?b,c\nspring.datasource.platform=${A:${B:mysql}}\n\
+             db.url.0=jdbc:mysql://db/n?serverTimezone=UTC\ndb.user=${C}\nC=${D}${D}\nD=${C}\n",
+        ),
         ("seed-plain", "RNACOS_HTTP_PORT=8850\nRNACOS_DATA_DIR=/tmp/x\n"),
         (
             "seed-cluster",

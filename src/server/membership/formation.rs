@@ -156,7 +156,7 @@ fn check_may_bootstrap(settings: &settings::Cluster) -> anyhow::Result<()> {
     }
 }
 
-/// Bootstraps a cluster with this node as its only member.
+/// Bootstraps a cluster with this node as its only member. `prepare` runs once the directory can no longer join another.
 ///
 /// # Errors
 /// The settings forbid it, or the disk fails. After a disk failure, the next start can complete the attempt or start
@@ -167,6 +167,7 @@ pub(crate) fn bootstrap_cluster(
     incarnation: Incarnation,
     cluster_id: ClusterId,
     started: bool,
+    prepare: impl FnOnce() -> std::io::Result<()>,
 ) -> anyhow::Result<()> {
     check_may_bootstrap(settings)?;
     let id = NodeId(settings.node_id);
@@ -183,6 +184,7 @@ pub(crate) fn bootstrap_cluster(
         voters: [id].into(),
         ..Configuration::default()
     };
+    prepare()?;
     dir.finish_init(cluster_id, Some(&configuration))?;
     tracing::info!(cluster = %cluster_id, node = id.0, "bootstrapped a single-node cluster");
     let has_peers = settings.token.is_some() || !super::peers::is_loopback(&settings.node_address);

@@ -159,8 +159,18 @@ impl PeerHandler {
         }
     }
 
+    /// A node that joined during the initial import would serve incomplete data.
+    fn is_premature_join(&self, call: &Call) -> bool {
+        matches!(call, Call::Join(_))
+            && self
+                .services
+                .get()
+                .and_then(Weak::upgrade)
+                .is_none_or(|it| it.cluster.readiness.is_loading())
+    }
+
     async fn handle_call(&self, from: &PeerIdentity, call: Call) -> CallReply {
-        let Some(running) = self.running.get() else {
+        let Some(running) = self.running.get().filter(|_| !self.is_premature_join(&call)) else {
             return CallReply::rejection(
                 CallRejectionReason::Unavailable,
                 "the node is starting: try again",

@@ -21,6 +21,17 @@ use engine::settings::Settings;
 /// milliseconds.
 const LOCK_RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
+const CHECKING_STATUS: &str = "this node has an empty data directory and is checking for an existing cluster before it \
+                               bootstraps a new one";
+
+async fn lock_directory(settings: &Settings) -> anyhow::Result<DataDir> {
+    if let Some(refusal) = &settings.cluster.start_refusal {
+        anyhow::bail!("{refusal}");
+    }
+    let dir = settings.storage.dir.clone();
+    Ok(run_blocking(move || DataDir::open(dir)).await??)
+}
+
 /// Initializes the data directory by bootstrapping or joining a cluster. Also returns the gRPC listener, which a
 /// bootstrapping node uses to detect an existing cluster.
 pub(crate) async fn bootstrap_or_join(
@@ -30,10 +41,9 @@ pub(crate) async fn bootstrap_or_join(
     feature_level: u32,
     startup: &StartupState,
 ) -> anyhow::Result<(DataDir, Listener)> {
-    let dir = settings.storage.dir.clone();
-    let mut directory = run_blocking(move || DataDir::open(dir)).await??;
-    let cluster = &settings.cluster;
-    let plan = formation::plan_cluster_init(&directory, cluster)?;
+    let mut directory = lock_directory(settings).await?;
+    let (dir, cluster) = (&mut directory, &settings.cluster);
+    let plan = formation::plan_cluster_init(dir, cluster)?;
     formation::check_platform(plan)?;
     if plan != ClusterInitPlan::Open {
         formation::warn_if_ipv6_unreachable(settings).await;
@@ -44,6 +54,7 @@ pub(crate) async fn bootstrap_or_join(
         member_address,
         feature_level,
     };
+    let prepare = || super::initial_data::mark_pending(&settings.storage);
     match plan {
         ClusterInitPlan::Open => {}
         ClusterInitPlan::Bootstrap {
@@ -52,20 +63,17 @@ pub(crate) async fn bootstrap_or_join(
             is_resumed,
         } => {
             if token.is_set() {
-                startup.set_status(
-                    "this node has an empty data directory and is checking for an existing cluster before it \
-                     bootstraps a new one",
-                );
+                startup.set_status(CHECKING_STATUS);
                 grpc = listen_before_bootstrap(settings, token, grpc, feature_level).await?;
             }
-            formation::bootstrap_cluster(&mut directory, cluster, incarnation, cluster_id, is_resumed)?;
+            formation::bootstrap_cluster(dir, cluster, incarnation, cluster_id, is_resumed, prepare)?;
         }
         ClusterInitPlan::Join {
             incarnation,
             is_resumed,
         } => {
             let joining = joining_node(incarnation, is_resumed, None);
-            formation::join(&mut directory, cluster, token, joining, startup).await?;
+            formation::join(dir, cluster, token, joining, startup).await?;
         }
         ClusterInitPlan::Discover {
             incarnation,
@@ -78,11 +86,11 @@ pub(crate) async fn bootstrap_or_join(
             match gathered? {
                 BootstrapDecision::Founder => {
                     let cluster_id = formation::new_cluster_id();
-                    formation::bootstrap_cluster(&mut directory, cluster, incarnation, cluster_id, false)?;
+                    formation::bootstrap_cluster(dir, cluster, incarnation, cluster_id, false, prepare)?;
                 }
                 BootstrapDecision::Member(address, cluster_id) => {
                     let joining = joining_node(incarnation, is_resumed, Some((address, cluster_id)));
-                    formation::join(&mut directory, cluster, token, joining, startup).await?;
+                    formation::join(dir, cluster, token, joining, startup).await?;
                 }
             }
         }

@@ -70,7 +70,7 @@ impl Ports {
             http: HttpAcceptor::new(http, Port::Main),
             console: console.map(|console| HttpAcceptor::new(console, Port::Console)),
             dns: open_dns(settings).await?,
-            startup: StartupState::default(),
+            startup: StartupState::new(settings.network.context_path.clone()),
             http_address,
             grpc_address,
             certificates,

@@ -321,6 +321,7 @@ pub(crate) async fn start_service_tasks(
     from: &ServiceBuildContext<'_>,
     committed: Index,
 ) -> anyhow::Result<watch::Receiver<bool>> {
+    super::initial_data::import_if_pending(services, from).await?;
     let udp = UdpSocket::bind((from.ports.http_address.ip(), 0)).await?;
     let (settings, stopping) = (from.settings, from.stopping);
     capacity::log_limits(&from.ports.capacity);

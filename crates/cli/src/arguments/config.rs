@@ -275,6 +275,9 @@ pub(crate) enum ConfigCommand {
         /// Source directory.
         #[arg(value_hint = ValueHint::DirPath, value_parser = super::directory_parser())]
         dir: PathBuf,
+        /// Publish the files that are directly in the directory, to this group.
+        #[arg(short, long, conflicts_with = "prune")]
+        group: Option<String>,
         /// Reason for the change, recorded in the history.
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,

@@ -4,14 +4,14 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 
-use domain::model::validate;
+use engine::settings::InitialData;
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct DevCommand {
-    /// Publish the configs in a directory of GROUP/DATA_ID files, as written by `config pull`. The default namespace is
-    /// public. Can be repeated.
-    #[arg(long, value_name = "[NAMESPACE=]DIR", value_hint = ValueHint::DirPath, value_parser = parse_load_flag)]
-    pub(crate) load: Vec<ConfigDirToLoad>,
+    /// Load a directory of GROUP/DATA_ID files, as written by `config pull`, a zip file, an SQL dump or a mysql:// URL.
+    /// The default namespace for the first two is public. Can be repeated.
+    #[arg(long, value_name = "[NAMESPACE=]SOURCE", value_hint = ValueHint::AnyPath, value_parser = InitialData::parse)]
+    pub(crate) load: Vec<InitialData>,
     /// Use two free ports that are 1000 apart, as SDKs require.
     #[arg(long)]
     pub(crate) free_ports: bool,
@@ -21,27 +21,4 @@ pub(crate) struct DevCommand {
     /// Shadows the global flag, so that the help does not list a flag that this command rejects.
     #[arg(short = 'e', long, hide = true)]
     env_file: Option<PathBuf>,
-}
-
-/// A directory with the configs of a namespace.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ConfigDirToLoad {
-    pub(crate) namespace: String,
-    pub(crate) dir: PathBuf,
-}
-
-/// Parses a `--load` value: `[NAMESPACE=]DIR`. A path that contains `=` needs a `./` prefix, so that its first part is
-/// not parsed as a namespace.
-fn parse_load_flag(text: &str) -> Result<ConfigDirToLoad, String> {
-    let (namespace, dir) = match text.split_once('=') {
-        Some((id, dir)) if !id.is_empty() && validate::namespace_id(id).is_ok() => (id, dir),
-        _ => ("public", text),
-    };
-    if dir.is_empty() {
-        return Err("a config directory is required".to_owned());
-    }
-    Ok(ConfigDirToLoad {
-        namespace: namespace.to_owned(),
-        dir: dir.into(),
-    })
 }

@@ -47,6 +47,20 @@ pub(crate) enum ImportCommand {
         #[command(flatten)]
         how: MigrationOptions,
     },
+    /// Import an SQL dump of a Nacos database, including the history, all users and all gray versions.
+    Sql {
+        /// Dump in the MySQL dialect; `-` for standard input.
+        #[arg(value_hint = ValueHint::FilePath)]
+        file: PathBuf,
+        /// The database to import, if the dump has several with Nacos tables.
+        #[arg(long, value_name = "NAME")]
+        database: Option<String>,
+        /// Time zone that Nacos used for its database, such as Asia/Shanghai or +08:00 [default: UTC].
+        #[arg(long, value_name = "ZONE", allow_hyphen_values = true)]
+        timezone: Option<String>,
+        #[command(flatten)]
+        how: MigrationOptions,
+    },
     /// Import from r-nacos: a URL, an export file, a SQLite file, or the data directory of a stopped node.
     ///
     /// From a URL, only namespaces, configs and persistent instances are imported. With --remote-token (the

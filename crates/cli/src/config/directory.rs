@@ -11,7 +11,7 @@ use self::metadata::MetadataFile;
 use crate::arguments::config::{DirectoryOptions, ExcludePatterns};
 use crate::arguments::server::ConnectionArgs;
 use crate::config::plan::{DesiredConfig, PlanOptions, namespace_exists, publish_with_notes};
-use crate::config::text_file::{decode, read_config};
+use crate::config::text_file::read_config;
 use crate::config::tree::{
     CaseInsensitiveNames, ConfigDirListing, ConfigFile, is_valid_file_name, write_file,
 };
@@ -21,26 +21,25 @@ use crate::{CommandResult, Context, Exit, Failure, Output};
 use client::{Attributes, ListedConfig, ReleaseOptions};
 use domain::model::{self, Md5};
 use engine::terminal::print_error;
+use migration::directory::decode;
 
 pub(super) async fn push(
     context: Context,
     dir: &Path,
+    group: Option<&str>,
     message: &str,
     release_options: &ReleaseOptions,
     options: &DirectoryOptions,
 ) -> CommandResult {
-    let (tree, list) = (ConfigDirListing::read(dir)?, MetadataFile::read(dir)?);
+    let tree = group.map_or_else(
+        || ConfigDirListing::read(dir),
+        |it| ConfigDirListing::read_flat(dir, it),
+    );
+    let (tree, list) = (tree?, MetadataFile::read(dir)?);
     if options.prune {
         check_safe_to_prune(dir, &tree)?;
     }
-    if tree.configs.is_empty() && !tree.misplaced.is_empty() {
-        let misplaced: Vec<_> = tree.misplaced.iter().map(String::as_str).collect();
-        return Err(Failure::Failed(format!(
-            "no configs found in {}; expected files at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml:\n{}",
-            dir.display(),
-            misplaced.join("\n")
-        )));
-    }
+    check_layout(dir, &tree)?;
     let (mut wanted, mut wrong) = (Vec::new(), Vec::new());
     let mut notes: Vec<_> = tree.misplaced.iter().map(|it| format!("! {it}\n")).collect();
     for ConfigFile { group, data_id, path } in tree.configs {
@@ -90,6 +89,19 @@ pub(super) async fn push(
     publish_with_notes(context, &options.namespace, wanted, how, &notes.concat()).await
 }
 
+fn check_layout(dir: &Path, tree: &ConfigDirListing) -> Result<(), Failure> {
+    if tree.configs.is_empty() && !tree.misplaced.is_empty() {
+        let misplaced: Vec<_> = tree.misplaced.iter().map(String::as_str).collect();
+        return Err(Failure::Failed(format!(
+            "no configs found in {}; expected files at GROUP/DATA_ID, such as DEFAULT_GROUP/app.yaml. To push the files of \
+             one group, add --group:\n{}",
+            dir.display(),
+            misplaced.join("\n")
+        )));
+    }
+    Ok(())
+}
+
 /// Loads a directory into a namespace of `rnacos dev`. Only warnings are printed.
 pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> Result<(), Failure> {
     let tree = ConfigDirListing::read(dir)?;
@@ -109,7 +121,7 @@ pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> R
         yes: true,
         server: ConnectionArgs::default(),
     };
-    let pushed = push(context, dir, "", &ReleaseOptions::default(), &options).await?;
+    let pushed = push(context, dir, None, "", &ReleaseOptions::default(), &options).await?;
     let report = String::from_utf8_lossy(&pushed.text);
     if pushed.exit != Exit::Success {
         return Err(Failure::Failed(report.into_owned()));

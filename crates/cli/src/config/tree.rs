@@ -11,17 +11,9 @@ use engine::platform;
 /// Maximum number of misplaced files to report.
 const MISPLACED_FILES_MAX: usize = 100;
 
-/// Files that operating systems create in directories.
-const OS_METADATA_FILES: [&str; 4] = ["thumbs.db", "ehthumbs.db", "desktop.ini", "__macosx"];
-
-/// Whether this group or Data ID can be used as a file name. Hidden files, editor backups and operating system files
-/// are not configs.
+/// Whether this group or Data ID can be used as a file name.
 pub(super) fn is_valid_file_name(name: &str) -> bool {
-    !name.is_empty()
-        && !name.starts_with('.')
-        && !name.ends_with('~')
-        && platform::is_valid_file_name(name)
-        && !OS_METADATA_FILES.contains(&name.to_ascii_lowercase().as_str())
+    migration::directory::is_config_name(name) && platform::is_valid_file_name(name)
 }
 
 /// A file at GROUP/DATA_ID.
@@ -54,17 +46,30 @@ impl ConfigDirListing {
                 tree.record_misplaced(dir, &path);
                 continue;
             }
-            for (path, data_id) in list_config_entries(&path)? {
-                if path.is_file() {
-                    let group = group.clone();
-                    tree.configs.push(ConfigFile { group, data_id, path });
-                } else {
-                    tree.record_misplaced(dir, &path);
-                }
-            }
+            tree.add_group(dir, &path, &group)?;
         }
         tree.configs.sort();
         Ok(tree)
+    }
+
+    /// Scans a directory whose files are the configs of one group.
+    pub(super) fn read_flat(dir: &Path, group: &str) -> Result<ConfigDirListing, Failure> {
+        let mut tree = ConfigDirListing::default();
+        tree.add_group(dir, dir, group)?;
+        tree.configs.sort();
+        Ok(tree)
+    }
+
+    fn add_group(&mut self, root: &Path, dir: &Path, group: &str) -> Result<(), Failure> {
+        for (path, data_id) in list_config_entries(dir)? {
+            if path.is_file() {
+                let group = group.to_owned();
+                self.configs.push(ConfigFile { group, data_id, path });
+            } else {
+                self.record_misplaced(root, &path);
+            }
+        }
+        Ok(())
     }
 
     /// Records an entry that is not a config. For a directory, records each file in it.

@@ -19,6 +19,7 @@ use migration::last_synced::{remote_md5s, source_md5s};
 use migration::live_server::{self, SourceProduct};
 use migration::r_nacos::{fetch_backup, read_data_dir, read_export_file, read_file};
 use migration::source::{SourceError, read_blocking};
+use migration::sql_dump::{Dump, DumpOptions};
 
 /// The error for `import mysql` in a build without the feature `mysql`.
 pub(super) const MYSQL_UNSUPPORTED_MESSAGE: &str = "this binary was built without `import mysql`; install an rnacos package, or build with `cargo build --release \
@@ -35,8 +36,9 @@ pub(super) enum ImportOrigin {
     Mysql(
         String,
         Option<migration::mysql::DatabaseCredentials>,
-        Option<migration::mysql::Zone>,
+        Option<migration::database::Zone>,
     ),
+    Sql(PathBuf, Dump),
     File(PathBuf),
     Directory(PathBuf),
     Zip {
@@ -56,6 +58,7 @@ impl fmt::Display for ImportOrigin {
                 url.rsplit_once('@').map_or(url, |(_, place)| place),
             )),
             ImportOrigin::File(path)
+            | ImportOrigin::Sql(path, _)
             | ImportOrigin::Directory(path)
             | ImportOrigin::Zip { file: path, .. } => {
                 write!(f, "{}", path.display())
@@ -96,6 +99,36 @@ impl ImportOrigin {
         _: Option<&str>,
     ) -> Result<ImportOrigin, Failure> {
         Err(Failure::Failed(MYSQL_UNSUPPORTED_MESSAGE.to_owned()))
+    }
+
+    pub(super) fn sql(
+        path: PathBuf,
+        database: Option<String>,
+        zone: Option<&str>,
+    ) -> Result<ImportOrigin, Failure> {
+        let zone = zone.map(str::parse).transpose().map_err(Failure::Failed)?;
+        let options = DumpOptions {
+            database,
+            zone,
+            now_ms: engine::clock::wall_ms(),
+        };
+        let mut file = std::fs::File::open(&path).map_err(Failure::file_error_mapper(&path))?;
+        match Dump::load(&mut file, &std::env::temp_dir(), options) {
+            Ok(dump) => Ok(ImportOrigin::Sql(path, dump)),
+            Err(error) => Err(Failure::Failed(format!(
+                "nothing was imported: {}: {error}",
+                path.display()
+            ))),
+        }
+    }
+
+    /// Number of items that are read ahead. Only those of a running server come without megabytes of history.
+    pub(super) fn read_ahead_items(&self) -> usize {
+        if matches!(self, ImportOrigin::LiveServer(..)) {
+            64
+        } else {
+            2
+        }
     }
 
     pub(super) fn r_nacos(remote: &RemoteRegistryArgs) -> Result<ImportOrigin, Failure> {
@@ -151,7 +184,7 @@ impl ImportOrigin {
             };
             return listed.await.map_err(|error| self.failure(error.into()));
         }
-        let (sender, receiver) = tokio::sync::mpsc::channel(super::READ_AHEAD_ITEMS);
+        let (sender, receiver) = tokio::sync::mpsc::channel(self.read_ahead_items());
         let (read, md5s) = tokio::join!(Box::pin(self.read(wanted, sender)), source_md5s(receiver));
         read.map(|()| md5s)
     }
@@ -178,6 +211,7 @@ impl ImportOrigin {
             ImportOrigin::Mysql(url, login, zone) => {
                 migration::mysql::read(url, login.clone(), zone.clone(), engine::clock::wall_ms(), &out).await
             }
+            ImportOrigin::Sql(_, dump) => dump.clone().read(out).await,
             ImportOrigin::File(path) => {
                 let path = path.clone();
                 read_blocking(out, move |each| read_file(&path, each)).await

@@ -21,7 +21,7 @@ pub fn nearest_name<'a>(
 pub struct UnknownNamespace {
     given: String,
     /// The ID of the namespace that was probably meant.
-    suggestion: Option<String>,
+    pub suggestion: Option<String>,
     /// Whether the input is the display name of the suggested namespace.
     pub is_display_name: bool,
 }

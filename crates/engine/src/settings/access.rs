@@ -26,6 +26,8 @@ pub struct Access {
     pub applications: Option<Guarded>,
     /// When the administration APIs (namespaces, cluster, switches) require a login.
     pub administration: Guarded,
+    /// Whether the v1 and v2 routes for namespaces and health count as application APIs, as in Nacos 2.
+    pub scripts_are_applications: bool,
     /// Whether managing users, roles and permissions requires a login.
     pub access: bool,
     /// True if the settings try to disable authentication for managing users, roles and permissions although other
@@ -143,6 +145,7 @@ pub(super) fn read(sources: &mut Sources, is_local: bool) -> Access {
         administration: sources.read_or_default("RNACOS_ENABLE_ADMIN_AUTH", administration, || {
             Guarded::FromFirstAdministrator
         }),
+        scripts_are_applications: sources.is_nacos_mode() && !sources.is_explicit("RNACOS_ENABLE_ADMIN_AUTH"),
         access: access || !is_local,
         open_access_refused: !access && !is_local,
         first_administrator: read_first_administrator(sources),

@@ -63,9 +63,25 @@ pub fn parse(bytes: &[u8]) -> Result<EnvFile, Vec<MalformedLine>> {
     if errors.is_empty() { Ok(file) } else { Err(errors) }
 }
 
+/// Blanks the malformed lines that do not concern rnacos. `None` if there are none.
+pub fn without_foreign_errors(bytes: &[u8]) -> Option<Vec<u8>> {
+    let bytes = from_utf16(bytes);
+    let lines = || split_lines(bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes));
+    let is_foreign = |line: &[u8]| {
+        parse_line(line).is_err()
+            && !String::from_utf8_lossy(line)
+                .replace('\0', "")
+                .to_uppercase()
+                .contains("RNACOS")
+    };
+    lines().any(is_foreign).then(|| {
+        Vec::from_iter(lines().map(|line| if is_foreign(line) { &[][..] } else { line })).join(&b'\n')
+    })
+}
+
 /// Converts UTF-16 to UTF-8. UTF-16 is detected by its byte-order mark, or by the zero byte of the first letter. Other
 /// input is returned unchanged.
-fn from_utf16(bytes: &[u8]) -> Cow<'_, [u8]> {
+pub(super) fn from_utf16(bytes: &[u8]) -> Cow<'_, [u8]> {
     let unit: fn([u8; 2]) -> u16 = match bytes {
         [0xff, 0xfe, ..] => u16::from_le_bytes,
         [0xfe, 0xff, ..] => u16::from_be_bytes,
@@ -100,13 +116,24 @@ struct Assignment {
     value: String,
     /// Whether the value is quoted in a way that makes a `$` clearly literal.
     plain: bool,
+    /// Whether the line has the form `NAME=#text`, which shells and Docker read as a value.
+    is_commented_out: bool,
 }
 
 impl Assignment {
     /// Returns a warning if the value is probably unintended. The warning omits the value, which may be a secret.
     fn warning(&self) -> Option<String> {
-        let Assignment { name, value, plain } = self;
-        table::find(name)?;
+        let Assignment {
+            name, value, plain, ..
+        } = self;
+        if !super::CLI_VARIABLES.contains(&name.as_str()) {
+            table::find(name)?;
+        }
+        if self.is_commented_out {
+            return Some(format!(
+                "{name} is not set, because # starts a comment: put the value in quotes"
+            ));
+        }
         if value.starts_with(CURLY_QUOTES) || value.ends_with(CURLY_QUOTES) {
             return Some(format!(
                 "the value of {name} has typographic quotes, which are treated as part of the value: use \" or ' to \
@@ -149,6 +176,7 @@ fn parse_line(line: &[u8]) -> Result<Option<Assignment>, String> {
             "{name:?} is not a valid name: use only letters, digits and _"
         ));
     }
+    let is_commented_out = value.starts_with('#');
     let value = value.trim_start();
     let plain = value.starts_with('\'') || value.contains("\\$");
     let value = parse_value(value)?;
@@ -158,7 +186,12 @@ fn parse_line(line: &[u8]) -> Result<Option<Assignment>, String> {
         ));
     }
     let name = name.to_owned();
-    Ok(Some(Assignment { name, value, plain }))
+    Ok(Some(Assignment {
+        name,
+        value,
+        plain,
+        is_commented_out,
+    }))
 }
 
 fn parse_value(text: &str) -> Result<String, String> {

@@ -1,12 +1,16 @@
 //! Variables of the Nacos container images (nacos-group/nacos-docker), which remain in Compose files when only the
-//! image is changed. This server reads none of them, so it reports what to use instead. Variables that enable
+//! image is changed. Outside the Nacos-compatible mode (`compat`), this server reports what to use instead.
+//! Variables that enable
 //! authentication prevent a node from bootstrapping a cluster, because the new cluster would be unprotected.
 //!
 //! Client variables (`NACOS_SERVER_ADDR`, `NACOS_USERNAME`) are legitimate in a server's environment, and
 //! variables without a meaning here (`JVM_XMS`, `PREFER_HOST_MODE`) are harmless. Neither kind produces a
 //! warning.
 
-use super::value;
+pub(super) mod compat;
+mod properties;
+
+use super::{Sources, value};
 
 /// How a Nacos variable is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -181,12 +185,12 @@ const NACOS_ENV_VARIABLES: &[NacosVariable] = &[
             "SERVER_SERVLET_CONTEXTPATH",
             "SERVER_SERVLET_CONTEXT_PATH",
             "NACOS_SERVER_CONTEXTPATH",
+            "NACOS_CONSOLE_CONTEXTPATH",
         ],
         needs_warning: |text| !matches!(text.trim_matches('/'), "" | "nacos"),
-        replacements: &[],
+        replacements: &["RNACOS_CONTEXT_PATH"],
         effect: NacosVariableHandling::Warned,
-        advice: "all routes are served under both /nacos and /. Set the context path of clients to one of these, or \
-             rewrite the prefix in a proxy",
+        advice: "set RNACOS_CONTEXT_PATH",
     },
     NacosVariable {
         names: &["NACOS_CONSOLE_PORT"],
@@ -219,35 +223,62 @@ const NACOS_ENV_VARIABLES: &[NacosVariable] = &[
     NacosVariable {
         names: &["SPRING_DATASOURCE_PLATFORM"],
         needs_warning: |text| !text.eq_ignore_ascii_case("derby"),
-        replacements: &[],
+        replacements: &["RNACOS_INIT_DATA"],
         effect: NacosVariableHandling::Warned,
         advice: DATABASE_ADVICE,
     },
     NacosVariable {
         names: &["MYSQL_SERVICE_HOST"],
         needs_warning: is_set,
-        replacements: &[],
+        replacements: &["RNACOS_INIT_DATA"],
         effect: NacosVariableHandling::Warned,
         advice: DATABASE_ADVICE,
     },
     NacosVariable {
         names: &["MYSQL_SERVICE_DB_NAME"],
         needs_warning: is_set,
-        replacements: &[],
+        replacements: &["RNACOS_INIT_DATA"],
         effect: NacosVariableHandling::Warned,
         advice: DATABASE_ADVICE,
     },
     NacosVariable {
         names: &["MYSQL_SERVICE_USER"],
         needs_warning: is_set,
-        replacements: &[],
+        replacements: &["RNACOS_INIT_DATA"],
         effect: NacosVariableHandling::Warned,
         advice: DATABASE_ADVICE,
     },
 ];
 
+pub(super) fn is_listed(name: &str) -> bool {
+    NACOS_ENV_VARIABLES
+        .iter()
+        .flat_map(|it| it.names)
+        .flat_map(|it| name_variants(it))
+        .any(|it| it == name)
+}
+
+/// Reports the Nacos variables that have no effect. The compatible mode expects them, and mentions them only at startup.
+pub(super) fn check_sources(sources: &mut Sources) -> NacosVariableReport {
+    let report = check_nacos_variables(|name| sources.value(name));
+    if sources.read_or_default(compat::MODE_SETTING, value::parse_boolean, || false) {
+        report
+            .warnings
+            .into_iter()
+            .for_each(|warning| sources.warn_once(warning));
+        return NacosVariableReport {
+            warnings: Vec::new(),
+            ..report
+        };
+    }
+    if !report.warnings.is_empty() {
+        sources.warn_once("to use the settings of a Nacos container, set RNACOS_NACOS_COMPAT=true (docs/guides/migrate-from-docker-compose.md)".to_owned());
+    }
+    report
+}
+
 /// Looks for Nacos variables. `given` returns the value of any variable.
-pub(super) fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> NacosVariableReport {
+fn check_nacos_variables(given: impl Fn(&str) -> Option<String>) -> NacosVariableReport {
     // Kubernetes sets MYSQL_SERVICE_HOST, together with MYSQL_PORT, in each pod whose namespace has a Service
     // named `mysql`.
     let has_service_link = given("MYSQL_PORT").is_some_and(|text| text.starts_with("tcp://"));

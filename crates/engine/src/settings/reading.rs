@@ -38,7 +38,7 @@ impl Settings {
         let is_console_local = network.console.is_none_or(|console| console.ip().is_loopback());
         let access = access::read(sources, network.host.is_loopback() && is_console_local);
         let operation = read_operational_settings(sources, memory_bytes);
-        let nacos = nacos::check_nacos_variables(|name| sources.value(name));
+        let nacos = nacos::check_sources(sources);
         let cluster = Cluster {
             founding_refusal: nacos.bootstrap_refusal_reason(),
             ..cluster
@@ -121,7 +121,8 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
     Network {
         host,
         console,
-        console_is_wanted: sources.is_set("RNACOS_HTTP_CONSOLE_PORT"),
+        console_is_wanted: sources.is_explicit("RNACOS_HTTP_CONSOLE_PORT"),
+        context_path: read_context_path(sources),
         http_port,
         grpc_port,
         workers: sources.read_or_default("RNACOS_HTTP_WORKERS", value::parse_count, cores),
@@ -152,6 +153,22 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
         http_tls_required,
         tls_client_authorities: authorities.map(PathBuf::from),
     }
+}
+
+fn read_context_path(sources: &mut Sources) -> Option<String> {
+    let is_segment = |it: &str| {
+        !it.trim_matches('.').is_empty()
+            && it
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "-_.~".contains(c))
+    };
+    sources.read_optional("RNACOS_CONTEXT_PATH", |text| {
+        match text.trim().trim_matches('/') {
+            "" | "nacos" => Ok(None),
+            path if path.split('/').all(is_segment) => Ok(Some(format!("/{path}"))),
+            _ => Err("expected a path of letters, digits and -_.~, such as /config".to_owned()),
+        }
+    })?
 }
 
 /// Reads the listen address of the console; `None` if its port is 0.
@@ -230,6 +247,8 @@ fn read_storage_settings(sources: &mut Sources) -> Storage {
         )),
         backups: read_backup_settings(sources),
         backup_token,
+        initial_data: super::InitialData::read(sources),
+        requires_volume: sources.read_or_default("RNACOS_REQUIRE_VOLUME", value::parse_boolean, || false),
     }
 }
 
@@ -312,6 +331,7 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
         feature_level_max: level_max.and_then(|level| u32::try_from(level).ok()),
         is_in_maintenance: read_maintenance(sources, node_id),
         founding_refusal: None,
+        start_refusal: None,
     }
 }
 

@@ -38,6 +38,8 @@ pub enum ValueSource {
     Environment,
     /// An env file.
     File(PathBuf),
+    /// This Nacos variable or property, in the Nacos-compatible mode.
+    Nacos(String),
     /// Not set; the default applies.
     Default,
 }
@@ -48,6 +50,7 @@ impl fmt::Display for ValueSource {
             ValueSource::Flag => f.write_str("flag"),
             ValueSource::Environment => f.write_str("environment"),
             ValueSource::File(path) => write!(f, "{}", path.display()),
+            ValueSource::Nacos(origin) => f.write_str(origin),
             ValueSource::Default => f.write_str("default"),
         }
     }
@@ -93,12 +96,14 @@ pub struct Sources {
     flags: BTreeMap<String, String>,
     environment: BTreeMap<String, String>,
     file: BTreeMap<String, String>,
+    /// Values from the settings of Nacos, with their origins.
+    adopted: BTreeMap<&'static str, (String, String)>,
     /// Where `file` was read from.
     path: PathBuf,
     /// Warnings about probably unintended values in the file.
     file_warnings: Vec<String>,
-    /// Warnings about Kubernetes service link variables that have the name of a setting.
-    links: Vec<String>,
+    /// Warnings about Kubernetes service links and Nacos settings, which are logged only at startup.
+    startup_warnings: Vec<String>,
     /// Existing data of an earlier server version, which affects how quoted values are interpreted.
     stored: ExistingData,
     errors: Vec<Mistake>,
@@ -119,9 +124,10 @@ impl Sources {
             flags,
             environment,
             file: BTreeMap::new(),
+            adopted: BTreeMap::new(),
             path,
             file_warnings: Vec::new(),
-            links,
+            startup_warnings: links,
             stored: ExistingData::default(),
             errors: Vec::new(),
             effective_values: Vec::new(),
@@ -170,6 +176,34 @@ impl Sources {
     /// Adds a warning that the running server repeats until the settings are changed.
     pub(super) fn warn(&mut self, sentence: String) {
         self.stored.warnings.push(sentence);
+    }
+
+    pub(super) fn warn_once(&mut self, sentence: String) {
+        self.startup_warnings.push(sentence);
+    }
+
+    pub(super) fn is_nacos_mode(&self) -> bool {
+        self.value(super::nacos::compat::MODE_SETTING)
+            .is_some_and(|it| value::parse_boolean(&it) == Ok(true))
+    }
+
+    /// Adds a value with a lower precedence than all present ones.
+    pub(super) fn adopt(&mut self, name: &'static str, value: &str, origin: &str) {
+        self.adopted
+            .entry(name)
+            .or_insert_with(|| (value.to_owned(), origin.to_owned()));
+    }
+
+    /// True if a setting was set under its own name.
+    pub(super) fn is_explicit(&self, name: &str) -> bool {
+        !matches!(self.raw_value(name), None | Some((_, ValueSource::Nacos(_))))
+    }
+
+    pub(super) fn variable_names(&self) -> impl Iterator<Item = &str> {
+        self.file
+            .keys()
+            .chain(self.environment.keys())
+            .map(String::as_str)
     }
 
     /// The value of a setting, or its default.
@@ -292,7 +326,13 @@ impl Sources {
             (&self.file, ValueSource::File(self.path.clone())),
         ]
         .into_iter();
-        sources.find_map(|(values, source)| Some((values.get(name)?.as_str(), source)))
+        sources
+            .find_map(|(values, source)| Some((values.get(name)?.as_str(), source)))
+            .or_else(|| {
+                self.adopted
+                    .get(name)
+                    .map(|(value, origin)| (value.as_str(), ValueSource::Nacos(origin.clone())))
+            })
     }
 
     /// Warns about secrets whose value in the file is overridden by a different one. During secret rotation, the old
@@ -344,7 +384,7 @@ impl Sources {
             .unknown_names()
             .into_iter()
             .filter_map(|name| self.explain_unknown_name(name));
-        let links = self.links.iter().cloned();
+        let links = self.startup_warnings.iter().cloned();
         let hidden = self.overridden_secret_warnings();
         links
             .chain(remarks)
@@ -408,10 +448,10 @@ impl Sources {
     fn unknown_names(&self) -> BTreeSet<&str> {
         let is_ours = |name: &str| normalize_name(name).starts_with("RNACOS_");
         let environment = self.environment.keys().filter(|name| is_ours(name));
-        let file = self
-            .file
-            .keys()
-            .filter(|name| is_ours(name) || closest_setting(&normalize_name(name)).is_some());
+        let file = self.file.keys().filter(|name| {
+            is_ours(name)
+                || (!super::nacos::is_listed(name) && closest_setting(&normalize_name(name)).is_some())
+        });
         let names = environment.chain(file).map(String::as_str);
         names.filter(|name| find(name).is_none()).collect()
     }

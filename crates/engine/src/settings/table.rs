@@ -114,6 +114,15 @@ pub const SETTINGS: &[Setting] = &[
     ),
     define_setting(
         NETWORK_HELP_GROUP,
+        "0.6.0",
+        "RNACOS_CONTEXT_PATH",
+        "context-path",
+        "PATH",
+        "/nacos",
+        "Path prefix of the HTTP API and the console. They are also served below `/nacos` and `/`.",
+    ),
+    define_setting(
+        NETWORK_HELP_GROUP,
         "0.1",
         "RNACOS_HTTP_WORKERS",
         "http-workers",
@@ -338,6 +347,37 @@ pub const SETTINGS: &[Setting] = &[
             "Token for `GET /rnacos/backup?token=…`, which returns a backup to scripts written for r-nacos. At least 32 characters.",
         )
     },
+    Setting {
+        secret: true,
+        ..define_setting(
+            STORAGE_HELP_GROUP,
+            "0.6.0",
+            "RNACOS_INIT_DATA",
+            "init-data",
+            "SOURCE",
+            "none",
+            "Data that a new cluster imports before it serves clients: an SQL dump, a `mysql://` URL, or a zip file or \
+             config directory, optionally after `NAMESPACE=`. It is never imported into an existing cluster.",
+        )
+    },
+    define_setting(
+        STORAGE_HELP_GROUP,
+        "0.6.0",
+        "RNACOS_INIT_DATA_TIMEZONE",
+        "init-data-timezone",
+        "ZONE",
+        "UTC, or that of the database server",
+        "Time zone of the history in RNACOS_INIT_DATA, such as Asia/Shanghai.",
+    ),
+    define_setting(
+        STORAGE_HELP_GROUP,
+        "0.6.0",
+        "RNACOS_REQUIRE_VOLUME",
+        "require-volume",
+        "BOOL",
+        "false",
+        "Refuse to start unless the data directory is on a mount. The Nacos-compatible mode enables this.",
+    ),
     define_setting(
         CLUSTER_HELP_GROUP,
         "0.1",
@@ -1147,6 +1187,15 @@ pub const SETTINGS: &[Setting] = &[
         "TEXT",
         "Log in with your company account",
         "For r-nacos compatibility: label of the SSO button on the login page.",
+    ),
+    define_setting(
+        OPERATION_HELP_GROUP,
+        "0.6.0",
+        "RNACOS_NACOS_COMPAT",
+        "nacos-compat",
+        "BOOL",
+        "false",
+        "Use the variables and properties of a Nacos container for settings that are not set.",
     ),
     define_setting(
         OPERATION_HELP_GROUP,

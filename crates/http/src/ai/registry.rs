@@ -413,11 +413,10 @@ fn search_skills(call: Call<'_>) -> Result<HandlerOutput> {
     let header = |name| call.request.header(name).map(str::to_owned);
     let scheme = header("x-forwarded-proto").filter(|scheme| scheme == "https");
     // Keep the request's path prefix in the URL, because a proxy may forward only paths that start with `/nacos`.
-    let (prefix, _) = call
-        .request
-        .uri
-        .path()
-        .split_once("/registry/")
+    let path = call.request.uri.path();
+    let local = crate::router::local_path(call.services.node.trusted.context_path.as_deref(), path);
+    let prefix = path
+        .strip_suffix(crate::request::strip_context_path(local))
         .unwrap_or_default();
     let source = format!(
         "{}://{}{prefix}/registry/{}",

@@ -59,9 +59,16 @@ impl Assets {
 fn serve_index(call: Call<'_>) -> Result<HandlerOutput> {
     // Redirect `/nacos` to `/nacos/`: the page uses relative asset paths, which would otherwise lose the prefix that a
     // proxy forwards.
-    if call.request.uri.path() == "/nacos" {
+    let (parent, name) = call.request.uri.path().rsplit_once('/').unwrap_or_default();
+    // The page takes a final `rnacos/` for the console path of r-nacos, so such a context path needs it twice.
+    let name = if name.is_empty() && parent.ends_with("/rnacos") {
+        "rnacos"
+    } else {
+        name
+    };
+    if call.route.path == "/" && !name.is_empty() {
         let query = call.request.uri.query().map(|query| format!("?{query}"));
-        let target = HeaderValue::try_from(format!("nacos/{}", query.unwrap_or_default()));
+        let target = HeaderValue::try_from(format!("{name}/{}", query.unwrap_or_default()));
         let mut reply = reply::reply(StatusCode::FOUND, None, "");
         reply
             .headers_mut()

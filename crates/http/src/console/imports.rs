@@ -1,6 +1,6 @@
 //! Imports data from other registries.
 
-use std::io::Cursor;
+use std::io::{Cursor, Read};
 use std::sync::Arc;
 
 use client::Credentials;
@@ -118,7 +118,8 @@ fn get_import_job(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Starts an import on this node from another registry. Parameters: `from` is `nacos` or `r-nacos`; `url`, or
-/// an r-nacos export file as `file`; `remoteUser` and `remotePassword`, or the r-nacos backup token as
+/// an r-nacos export file or a Nacos SQL dump as `file`, the latter with a `timezone`;
+/// `remoteUser` and `remotePassword`, or the r-nacos backup token as
 /// `remoteToken`; comma-separated `namespaces`; `users`; `decrypt`; `policy` and `dryRun` as in [`import`].
 fn start_import(call: Call<'_>) -> Result<HandlerOutput> {
     let source = parse_import_source(&call)?;
@@ -126,7 +127,11 @@ fn start_import(call: Call<'_>) -> Result<HandlerOutput> {
     let namespaces = namespaces.map(str::trim).filter(|id| !id.is_empty());
     let wanted = ImportFilter::new(namespaces, !call.params.flag("users")?.unwrap_or(true));
     let wanted = wanted.with_decryption(call.params.flag("decrypt")?.unwrap_or(false));
-    let options = parse_import_options(&call, &format!("from {source}"), Some(&source.to_string()))?;
+    let options = parse_import_options(
+        &call,
+        &format!("from {source}"),
+        source.registry_address().as_deref(),
+    )?;
     let services = Arc::clone(call.services);
     let started = async move {
         services
@@ -151,16 +156,14 @@ fn parse_import_source(call: &Call<'_>) -> Result<ImportSource> {
         }
     };
     let url = given("url");
-    if url.is_empty() && kind == SourceProduct::RNacos {
+    if url.is_empty() {
+        let zone = Some(given("timezone")).filter(|zone| !zone.is_empty());
         let large = call.request.upload.clone().filter(|upload| !upload.is_empty());
         match (large, call.request.file()?) {
-            (Some(upload), _) => return Ok(ImportSource::from_file(upload)),
-            (None, Some(file)) if !file.is_empty() => return Ok(ImportSource::from_file(Cursor::new(file))),
-            _ => {}
+            (Some(upload), _) => return uploaded_source(upload, kind, zone),
+            (None, Some(file)) if !file.is_empty() => return uploaded_source(Cursor::new(file), kind, zone),
+            _ => return Err(Error::missing_parameter("url")),
         }
-    }
-    if url.is_empty() {
-        return Err(Error::missing_parameter("url"));
     }
     if url.len() > URL_BYTES_MAX {
         let reason = format!("the URL is longer than {URL_BYTES_MAX} bytes");
@@ -178,6 +181,17 @@ fn parse_import_source(call: &Call<'_>) -> Result<ImportSource> {
         (token, _) => ImportSource::from_server(url, Credentials::Token(token.to_owned()), kind),
     };
     source.map_err(|error| Error::Invalid(error.to_string()))
+}
+
+fn uploaded_source(
+    file: impl Read + Clone + Send + Sync + 'static,
+    kind: SourceProduct,
+    zone: Option<&str>,
+) -> Result<ImportSource> {
+    match kind {
+        SourceProduct::RNacos => Ok(ImportSource::from_file(file)),
+        _ => ImportSource::from_dump(file, zone).map_err(Error::Invalid),
+    }
 }
 
 /// Cancels the import. Data that was already written is kept.

@@ -49,18 +49,19 @@ pub struct StartupState {
     reason: watch::Sender<Option<String>>,
     /// Tasks of connections that arrived during startup. Each ends within its timeouts.
     tasks: Shutdown,
+    context_path: Option<String>,
 }
 
-impl Default for StartupState {
-    fn default() -> StartupState {
+impl StartupState {
+    /// The state of a node that has begun to start.
+    pub fn new(context_path: Option<String>) -> StartupState {
         StartupState {
+            context_path,
             reason: watch::Sender::new(Some(String::new())),
             tasks: Shutdown::new(),
         }
     }
-}
 
-impl StartupState {
     /// Records what the node is currently doing or waiting for.
     pub fn set_status(&self, reason: &str) {
         self.reason.send_replace(Some(reason.to_owned()));
@@ -120,6 +121,7 @@ impl HttpAcceptor {
             let early = EarlyConnection {
                 reason: startup.reason.subscribe(),
                 tls: tls.cloned(),
+                context_path: startup.context_path.clone(),
                 admit: self.admit.clone(),
                 may_wait: CONNECTIONS_MAX - self.connections.available_permits() <= WAITING_CONNECTIONS_MAX,
             };
@@ -139,6 +141,7 @@ struct EarlyConnection {
     tls: Option<Arc<Tls>>,
     admit: mpsc::Sender<AcceptedHttpSocket>,
     may_wait: bool,
+    context_path: Option<String>,
 }
 
 impl EarlyConnection {
@@ -148,7 +151,8 @@ impl EarlyConnection {
         let peeked = timeout(CLIENT_TIMEOUT, socket.peek(&mut head)).await;
         let head = head.get(..peeked.unwrap_or(Ok(0))?).unwrap_or_default();
         let tls = self.tls.filter(|_| head.first() == Some(&TLS_HANDSHAKE_BYTE));
-        if self.may_wait && !is_probe(head) {
+        let prefix = self.context_path.as_deref();
+        if self.may_wait && !is_probe(prefix, head) {
             let within = if tls.is_some() {
                 STARTUP_WAIT_FOR_TLS
             } else {
@@ -164,24 +168,37 @@ impl EarlyConnection {
         };
         match tls {
             Some(tls) => {
-                respond_and_close(timeout(CLIENT_TIMEOUT, tls.accept(socket)).await??, &reason).await
+                respond_and_close(
+                    timeout(CLIENT_TIMEOUT, tls.accept(socket)).await??,
+                    prefix,
+                    &reason,
+                )
+                .await
             }
-            None => respond_and_close(socket, &reason).await,
+            None => respond_and_close(socket, prefix, &reason).await,
         }
     }
 }
 
 /// Whether the first bytes of a request identify it as a health probe.
-fn is_probe(head: &[u8]) -> bool {
+fn is_probe(context_path: Option<&str>, head: &[u8]) -> bool {
     let head = String::from_utf8_lossy(head);
-    let path = head.split([' ', '?']).nth(1).unwrap_or_default();
+    let path = router::local_path(context_path, head.split([' ', '?']).nth(1).unwrap_or_default());
     matches!(router::find(&Method::GET, path), RouteMatch::Route(_, route, _) if startup_probe_reply(route, "").is_some())
 }
 
 /// Responds to one request and closes the connection.
-async fn respond_and_close(stream: impl AsyncRead + AsyncWrite + Unpin, reason: &str) -> io::Result<()> {
+async fn respond_and_close(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    context_path: Option<&str>,
+    reason: &str,
+) -> io::Result<()> {
     let service = service_fn(|request: http::Request<hyper::body::Incoming>| {
-        let reply = startup_reply(request.method(), request.uri().path(), reason);
+        let reply = startup_reply(
+            request.method(),
+            router::local_path(context_path, request.uri().path()),
+            reason,
+        );
         std::future::ready(Ok::<_, Infallible>(reply))
     });
     let mut builder = http1::Builder::new();

@@ -102,7 +102,7 @@ async fn handle_one_request(
     let counts = &services.operation.metrics.http;
     let in_flight = InFlightGuard::new(services);
     let (head, body) = request.into_parts();
-    let found = match router::find(&head.method, head.uri.path()) {
+    let found = match router::find(&head.method, local_path(services, &head.uri)) {
         RouteMatch::Route(_, route, _) | RouteMatch::MethodNotAllowed(route) if !port.serves_route(route) => {
             RouteMatch::NotFound
         }
@@ -277,8 +277,8 @@ async fn admit_and_handle(
 ) -> Reply {
     let (route, head_only) = match found {
         RouteMatch::Route(_, route, head_only) => (route, head_only),
-        RouteMatch::MethodNotAllowed(route) => return wrong_method_reply(route, &request),
-        RouteMatch::NotFound => return not_found_reply(&request),
+        RouteMatch::MethodNotAllowed(route) => return wrong_method_reply(services, route, &request),
+        RouteMatch::NotFound => return not_found_reply(services, &request),
     };
     let (tally, client) = (
         count_client_request(services, route, &request),
@@ -431,26 +431,31 @@ async fn catch_panic(future: impl Future<Output = Result<Reply>>) -> std::result
     .await
 }
 
-fn wrong_method_reply(route: &Route, request: &Request) -> Reply {
+fn local_path<'a>(services: &Services, uri: &'a http::Uri) -> &'a str {
+    router::local_path(services.node.trusted.context_path.as_deref(), uri.path())
+}
+
+fn wrong_method_reply(services: &Services, route: &Route, request: &Request) -> Reply {
     let mut reply = match route.dialect {
-        Dialect::V1Naming => not_found_reply(request),
+        Dialect::V1Naming => not_found_reply(services, request),
         dialect => dialect.render_wrong_method(request.method.as_str(), request.uri.path()),
     };
-    let allowed = router::allowed_methods(request.uri.path());
+    let allowed = router::allowed_methods(local_path(services, &request.uri));
     if let Ok(allowed) = HeaderValue::try_from(allowed) {
         reply.headers_mut().insert(ALLOW, allowed);
     }
     reply
 }
 
-fn not_found_reply(request: &Request) -> Reply {
+fn not_found_reply(services: &Services, request: &Request) -> Reply {
+    let route_path = strip_context_path(local_path(services, &request.uri));
     let path = request.uri.path();
-    if strip_context_path(path).starts_with("/v1/ns/") {
+    if route_path.starts_with("/v1/ns/") {
         let (method, path) = (request.method.as_str(), truncate_input(path));
         let text = format!("no such api:{}:{path}", truncate_input(method));
         return reply::reply(StatusCode::NOT_IMPLEMENTED, Some(TEXT_PLAIN_UTF8), text);
     }
-    if is_ai_path(strip_context_path(path)) {
+    if is_ai_path(route_path) {
         return with_result_code(
             StatusCode::NOT_IMPLEMENTED,
             501,
@@ -458,7 +463,7 @@ fn not_found_reply(request: &Request) -> Reply {
             (),
         );
     }
-    let message = if strip_context_path(path).starts_with("/v3/") {
+    let message = if route_path.starts_with("/v3/") {
         format!(
             "No endpoint {} {}.",
             truncate_input(request.method.as_str()),

@@ -41,7 +41,7 @@ pub struct ThisNode {
     pub trusted: TrustedSources,
 }
 
-/// The proxies, origins and host names that a node trusts.
+/// The proxies, origins, host names and paths that a node accepts.
 #[derive(Debug)]
 pub struct TrustedSources {
     /// Proxies and NAT gateways that may report the client address of a request.
@@ -50,6 +50,8 @@ pub struct TrustedSources {
     pub origins: Vec<String>,
     /// Domain names under which the HTTP server responds; empty for all.
     pub hosts: Vec<String>,
+    /// A path prefix under which the HTTP server responds, besides `/nacos`.
+    pub context_path: Option<String>,
 }
 
 /// The identity and display settings of a cluster.
@@ -100,6 +102,7 @@ impl ThisNode {
                 proxies: settings.network.trusted_proxies.clone(),
                 origins: settings.network.allowed_origins.clone(),
                 hosts: settings.network.allowed_hosts.clone(),
+                context_path: settings.network.context_path.clone(),
             },
         }
     }

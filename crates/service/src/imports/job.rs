@@ -30,8 +30,6 @@ use migration::last_synced::source_md5s;
 use migration::report::Report;
 use migration::source::SourceError;
 
-/// Number of items that are read ahead from the source.
-const READ_AHEAD_ITEMS: usize = 64;
 /// Maximum number of items per import job. A job that finds more fails with an error.
 const ITEMS_MAX: usize = 1_000_000;
 /// Maximum number of items that the report lists for each outcome.
@@ -45,7 +43,7 @@ const STATUS_FILE: &str = "import";
 /// The import jobs of this node. Only the latest is kept.
 #[derive(Debug)]
 pub struct ImportJobs {
-    importer: Arc<Importer>,
+    pub(super) importer: Arc<Importer>,
     node: Arc<ThisNode>,
     peers: PeerQuerier,
     stopping: Shutdown,
@@ -170,6 +168,32 @@ impl ImportJobs {
         {
             return Err(already_running_error());
         }
+        // A shutdown cancels the job, but its report is still stored.
+        drop(self.stopping.spawn(self.create_job(source, wanted, options)?.1));
+        Ok(())
+    }
+
+    pub(super) async fn run_to_completion(
+        &self,
+        source: ImportSource,
+        options: ImportOptions,
+    ) -> Result<Report> {
+        let (job, running) = self.create_job(source, ImportFilter::default(), options)?;
+        running.await;
+        let progress = job.progress();
+        match progress.state {
+            JobState::Done => Ok(progress.batcher.report.clone()),
+            _ => Err(Error::Unavailable(SourceError::Stopped.to_string())),
+        }
+    }
+
+    /// Registers a job. It runs when the future is polled.
+    fn create_job(
+        &self,
+        source: ImportSource,
+        wanted: ImportFilter,
+        options: ImportOptions,
+    ) -> Result<(Arc<ImportJob>, impl Future<Output = ()> + use<>)> {
         let job = Arc::new(ImportJob {
             source: source.to_string(),
             dry_run: options.caller.release_options.is_dry_run,
@@ -193,8 +217,7 @@ impl ImportJobs {
             "import started"
         );
         let (importer, node) = (Arc::clone(&self.importer), Arc::clone(&self.node));
-        // A shutdown cancels the job, but its report is still stored.
-        drop(self.stopping.spawn(async move {
+        Ok((Arc::clone(&job), async move {
             let done = tokio::select! {
                 () = job.cancelled.wait_for_signal() => None,
                 done = Box::pin(job.run_import(&importer, &node, source, &wanted, &options)) => Some(done),
@@ -205,8 +228,7 @@ impl ImportJobs {
             if let Err(error) = written.await.unwrap_or_else(|panic| Err(panic.into())) {
                 tracing::warn!(%error, "failed to save the import report; it will be lost after a restart");
             }
-        }));
-        Ok(())
+        }))
     }
 
     /// Status of this node's import job, as reported to other nodes.
@@ -258,7 +280,7 @@ impl ImportJob {
         wanted: &ImportFilter,
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
-        let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
+        let (sender, receiver) = mpsc::channel(source.read_ahead_items());
         let is_running = source.is_running_server();
         let options = &Box::pin(self.open_base(importer, node, &source, wanted, options.clone()))
             .await
@@ -301,7 +323,7 @@ impl ImportJob {
             it.registry != named.id() && wanted.includes_namespace(it.key.namespace_id().as_str())
         });
         if !base.is_empty() {
-            let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
+            let (sender, receiver) = mpsc::channel(source.read_ahead_items());
             let (read, md5s) = tokio::join!(
                 Box::pin(source.clone().read(wanted, node, sender)),
                 source_md5s(receiver)

@@ -1,7 +1,9 @@
 //! Sources from which an import job reads its items.
 
 use std::fmt;
+use std::fs::File;
 use std::io::{BufReader, Read, Seek as _};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use tokio::sync::mpsc::Sender;
@@ -11,11 +13,15 @@ use crate::follow::is_same_cluster;
 use client::http::Route;
 use client::{Client, ClientError, Credentials, Transport};
 use domain::model::without_credentials;
+use engine::settings::{DataLocation, InitialData};
+use migration::archive::read_archive;
 use migration::batcher::ImportFilter;
+use migration::directory::read_directory;
 use migration::item::SourceEvent;
 use migration::live_server::{self, SourceProduct};
 use migration::r_nacos::{fetch_backup, read_export_file};
-use migration::source::{Result, SourceError, read_blocking};
+use migration::source::{PathKind, Result, SourceError, read_blocking};
+use migration::sql_dump::{Dump, DumpOptions};
 
 /// Candidate size limits for downloading an r-nacos backup, in bytes. The largest limit that fits in the free disk
 /// space is used.
@@ -32,8 +38,16 @@ enum ImportSourceKind {
     /// A running r-nacos that returns an export file for this backup token.
     Backup(Box<Route>, String),
     /// An r-nacos export file.
-    File(Arc<dyn Fn() -> Box<dyn Read + Send> + Send + Sync>),
+    File(OpenUpload),
+    /// An SQL dump of a Nacos database.
+    Dump(OpenUpload, DumpOptions),
+    /// Initial data on this machine, and the namespace for it.
+    Path(PathBuf, String, DumpOptions),
+    #[cfg(feature = "mysql")]
+    Mysql(engine::settings::Secret, DumpOptions),
 }
+
+type OpenUpload = Arc<dyn Fn() -> Box<dyn Read + Send> + Send + Sync>;
 
 impl fmt::Display for ImportSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -42,6 +56,16 @@ impl fmt::Display for ImportSource {
                 f.write_str(&without_credentials(&format!("{:?}", route.url)))
             }
             ImportSourceKind::File(_) => f.write_str("a transfer file"),
+            ImportSourceKind::Dump(..) => f.write_str("SQL"),
+            ImportSourceKind::Path(path, ..) => write!(f, "{}", path.display()),
+            #[cfg(feature = "mysql")]
+            ImportSourceKind::Mysql(url, _) => {
+                write!(
+                    f,
+                    "MySQL at {}",
+                    without_credentials(url.expose().rsplit('@').next().unwrap_or_default())
+                )
+            }
         }
     }
 }
@@ -77,6 +101,64 @@ impl ImportSource {
     /// Creates a source that reads an r-nacos export file.
     pub fn from_file(file: impl Read + Clone + Send + Sync + 'static) -> ImportSource {
         ImportSource(ImportSourceKind::File(Arc::new(move || Box::new(file.clone()))))
+    }
+
+    /// Creates a source that reads an SQL dump.
+    ///
+    /// # Errors
+    /// The time zone is invalid.
+    pub fn from_dump(
+        file: impl Read + Clone + Send + Sync + 'static,
+        zone: Option<&str>,
+    ) -> std::result::Result<ImportSource, String> {
+        Ok(ImportSource(ImportSourceKind::Dump(
+            Arc::new(move || Box::new(file.clone())),
+            dump_options(zone)?,
+        )))
+    }
+
+    /// Creates the source for initial data. Waits until a database is ready.
+    pub(super) async fn from_initial_data(
+        data: &InitialData,
+    ) -> std::result::Result<Option<ImportSource>, String> {
+        let options = || dump_options(data.time_zone.as_deref());
+        match &data.location {
+            DataLocation::Nowhere => Ok(None),
+            DataLocation::Path(path) => Ok(Some(ImportSource(ImportSourceKind::Path(
+                path.clone(),
+                data.namespace.clone(),
+                options()?,
+            )))),
+            #[cfg(feature = "mysql")]
+            DataLocation::Mysql(url) => {
+                let (source, mut logged) = (
+                    ImportSource(ImportSourceKind::Mysql(url.clone(), options()?)),
+                    String::new(),
+                );
+                let waiting = migration::mysql::wait_until_initialized(url.expose(), |reason| {
+                    if reason != logged {
+                        tracing::warn!("waiting for {source}: {reason}");
+                        logged = reason;
+                    }
+                });
+                waiting
+                    .await
+                    .map(|()| Some(source))
+                    .map_err(|error| error.to_string())
+            }
+            #[cfg(not(feature = "mysql"))]
+            DataLocation::Mysql(_) => Err("this binary was built without `--features mysql`".to_owned()),
+        }
+    }
+
+    /// The address for the sync base. Uploaded dumps have none, because they cannot be told apart.
+    pub fn registry_address(&self) -> Option<String> {
+        (!matches!(self.0, ImportSourceKind::Dump(..))).then(|| self.to_string())
+    }
+
+    /// Number of items that are read ahead. Only those of a running server come without megabytes of history.
+    pub(super) fn read_ahead_items(&self) -> usize {
+        if self.is_running_server() { 64 } else { 2 }
     }
 
     /// Whether the source is a running server, which lists all its configs.
@@ -124,9 +206,48 @@ impl ImportSource {
                 })
                 .await
             }
+            ImportSourceKind::Dump(file, options) => read_dump(file(), options, node, out).await,
+            ImportSourceKind::Path(path, namespace, options) => match PathKind::detect(&path, &namespace)? {
+                PathKind::Directory => {
+                    read_blocking(out, move |each| read_directory(&path, &namespace, each)).await
+                }
+                PathKind::Zip => {
+                    read_blocking(out, move |each| read_archive(&path, &namespace, false, each)).await
+                }
+                PathKind::Dump => {
+                    let file =
+                        File::open(path).map_err(|error| SourceError::Unreadable(error.to_string()))?;
+                    read_dump(Box::new(file), options, node, out).await
+                }
+            },
+            #[cfg(feature = "mysql")]
+            ImportSourceKind::Mysql(url, options) => {
+                migration::mysql::read(url.expose(), None, options.zone, options.now_ms, &out).await
+            }
             ImportSourceKind::File(file) => {
                 read_blocking(out, move |each| read_export_file(BufReader::new(file()), each)).await
             }
         }
     }
+}
+
+fn dump_options(zone: Option<&str>) -> std::result::Result<DumpOptions, String> {
+    Ok(DumpOptions {
+        database: None,
+        zone: zone.map(str::parse).transpose()?,
+        now_ms: engine::clock::wall_ms(),
+    })
+}
+
+async fn read_dump(
+    mut file: Box<dyn Read + Send>,
+    options: DumpOptions,
+    node: &ThisNode,
+    out: Sender<SourceEvent>,
+) -> Result<()> {
+    let dir = node.data_dir().to_owned();
+    let dump = tokio::task::spawn_blocking(move || Dump::load(&mut file, &dir, options)).await;
+    dump.map_err(|error| SourceError::Unreadable(error.to_string()))??
+        .read(out)
+        .await
 }

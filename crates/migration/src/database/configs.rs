@@ -6,11 +6,11 @@
 
 use std::collections::BTreeMap;
 
-use mysql_async::Row;
-use mysql_async::prelude::Queryable as _;
-
 use super::rows::{config_attributes, config_content, parse_history_row, string_column};
-use super::{DatabaseReader, item_name_from_row, mysql_error};
+use super::{
+    CONFIG_TABLE, CONTENT_BYTES_COLUMN, DatabaseReader, HISTORY_TABLE, MODIFIED_MS_COLUMN, Query, Row,
+    Tables, item_name_from_row,
+};
 use crate::item::{
     Config, ConfigHistoryEntry, HISTORY_BYTES_MAX, Item, ItemName, ReportedAttributes, SkippedItem,
     SourceEvent,
@@ -30,19 +30,11 @@ const HISTORY_ROWS_PER_QUERY: usize = 5_000;
 /// Maximum number of history rows read per config.
 const HISTORY_ROWS_PER_CONFIG_MAX: usize = 1_000;
 
-const CONFIG_LIST_QUERY: &str =
-    "SELECT id, data_id, group_id, tenant_id, LENGTH(content) AS bytes FROM config_info";
-/// Lists the configs whose rows under the empty tenant and the tenant `public` differ, except after the migration to
-/// Nacos 3, which reads only the latter.
-const AMBIGUOUS_CONFIGS_QUERY: &str = "SELECT a.data_id, a.group_id, a.tenant_id FROM config_info a JOIN config_info b \
-     ON a.data_id = b.data_id AND a.group_id = b.group_id AND a.tenant_id = '' AND b.tenant_id = 'public' \
-     WHERE CAST(a.content AS BINARY) <> CAST(b.content AS BINARY) \
-     AND NOT EXISTS (SELECT 1 FROM config_info WHERE src_user = 'nacos_namespace_migrate') \
-     AND NOT EXISTS (SELECT 1 FROM his_config_info WHERE src_user = 'nacos_namespace_migrate')";
-/// Lists the history rows, newest first. Excludes the pseudo-change that the migration to Nacos 3 wrote for
-/// each config.
-const HISTORY_LIST_QUERY: &str = "SELECT nid, data_id, group_id, tenant_id FROM his_config_info \
-     WHERE IFNULL(src_user, '') <> 'nacos_namespace_migrate' ORDER BY nid DESC";
+/// Memory that a history row needs besides its content, in bytes.
+const HISTORY_ROW_OVERHEAD_BYTES: usize = 500;
+
+/// The author of the rows that the migration to Nacos 3 writes.
+const MIGRATION_USER: &[u8] = b"nacos_namespace_migrate";
 
 /// Row IDs of a config and of its history rows.
 #[derive(Clone, Debug, Default)]
@@ -50,33 +42,36 @@ struct ConfigRows {
     id: u64,
     /// Size of the config's content, in bytes.
     bytes: usize,
-    /// Whether the row's namespace is `public`. Nacos 3 stores configs of the default namespace twice, also under an
-    /// empty ID.
-    is_public: bool,
+    /// The row under the empty tenant, if the config also has one under `public`. `None` after the migration to Nacos 3,
+    /// which reads only the latter.
+    twin: Option<u64>,
     /// IDs of the config's history rows, newest first.
     changes: Vec<u64>,
     /// Number of older history rows that are not imported.
     dropped: usize,
 }
 
-impl DatabaseReader<'_> {
+impl<T: Tables> DatabaseReader<'_, T> {
     pub(super) async fn read_configs(&mut self) -> Result<()> {
         let tags = self.read_tags().await?;
-        let mut places = self.locate_configs().await?;
-        for row in self.query_rows(AMBIGUOUS_CONFIGS_QUERY.to_owned()).await? {
-            let name = item_name_from_row(&row);
-            places.remove(&name);
-            self.emit(SkippedItem::failure_event(
-                format!("config {name}"),
-                client::TENANTS_DIFFER_REASON,
-            ))
-            .await?;
-        }
-        let mut places = Vec::from_iter(places);
+        let mut places = Vec::from_iter(self.locate_configs().await?);
         places.sort_unstable_by_key(|(_, place)| place.id);
         let mut page = BTreeMap::new();
         let mut bytes = 0;
         for (name, place) in places {
+            if let Some(twin) = place.twin
+                && let [one, other] = &self
+                    .read_rows(CONFIG_TABLE, &["content"], vec![place.id, twin])
+                    .await?[..]
+                && one.get("content") != other.get("content")
+            {
+                self.emit(SkippedItem::failure_event(
+                    format!("config {name}"),
+                    client::TENANTS_DIFFER_REASON,
+                ))
+                .await?;
+                continue;
+            }
             if page.len() >= CONFIGS_PER_QUERY || bytes + place.bytes > BYTES_PER_QUERY {
                 self.read_config_page(std::mem::take(&mut page), &tags).await?;
                 bytes = 0;
@@ -89,7 +84,9 @@ impl DatabaseReader<'_> {
 
     async fn read_tags(&mut self) -> Result<BTreeMap<ItemName, Vec<String>>> {
         let mut tags: BTreeMap<ItemName, Vec<String>> = BTreeMap::new();
-        for row in self.read_table("config_tags_relation").await?.unwrap_or_default() {
+        let mut rows = self.read_table("config_tags_relation").await?.unwrap_or_default();
+        rows.sort_by_key(|row| number_column(row, "nid"));
+        for row in rows {
             let tags = tags.entry(item_name_from_row(&row)).or_default();
             let tag = string_column(&row, "tag_name");
             // Tags in the default namespace are also stored twice.
@@ -102,38 +99,60 @@ impl DatabaseReader<'_> {
 
     /// Locates the rows of each config, without duplicates.
     async fn locate_configs(&mut self) -> Result<BTreeMap<ItemName, ConfigRows>> {
-        let found = self
-            .connection
-            .query_fold(CONFIG_LIST_QUERY, BTreeMap::new(), |mut found, row: Row| {
-                let place = ConfigRows {
-                    id: number_column(&row, "id"),
-                    bytes: number_column(&row, "bytes") as usize,
-                    is_public: string_column(&row, "tenant_id") == "public",
-                    ..ConfigRows::default()
-                };
-                let known: &mut ConfigRows = found
-                    .entry(item_name_from_row(&row))
-                    .or_insert_with(|| place.clone());
-                if place.is_public {
-                    *known = place;
-                }
-                found
+        let (mut found, mut is_migrated) = (BTreeMap::<ItemName, ConfigRows>::new(), false);
+        let list = |table, columns| Query {
+            table,
+            columns,
+            ids: None,
+        };
+        let query = list(
+            CONFIG_TABLE,
+            &[
+                "id",
+                "data_id",
+                "group_id",
+                "tenant_id",
+                "src_user",
+                CONTENT_BYTES_COLUMN,
+            ],
+        );
+        let mut add_config = |row: Row| {
+            is_migrated |= row.get("src_user") == Some(MIGRATION_USER);
+            let (id, bytes) = (
+                number_column(&row, "id"),
+                number_column(&row, CONTENT_BYTES_COLUMN) as usize,
+            );
+            let known = found.entry(item_name_from_row(&row)).or_insert(ConfigRows {
+                id,
+                bytes,
+                ..ConfigRows::default()
             });
-        let found = found.await.map_err(|error| mysql_error(&error))?;
-        let found = self
-            .connection
-            .query_fold(HISTORY_LIST_QUERY, found, |mut found, row: Row| {
-                match found.get_mut(&item_name_from_row(&row)) {
-                    Some(place) if place.changes.len() < HISTORY_ROWS_PER_CONFIG_MAX => {
-                        place.changes.push(number_column(&row, "nid"))
-                    }
-                    Some(place) => place.dropped += 1,
-                    // Skip the history rows of a deleted config.
-                    None => {}
-                }
-                found
-            });
-        found.await.map_err(|error| mysql_error(&error))
+            match row.get("tenant_id") {
+                _ if known.id == id => {}
+                Some(b"public") => (known.twin, known.id, known.bytes) = (Some(known.id), id, bytes),
+                _ => known.twin = Some(id),
+            }
+        };
+        self.tables.select(query, &mut add_config).await?;
+        let query = list(
+            HISTORY_TABLE,
+            &["nid", "data_id", "group_id", "tenant_id", "src_user"],
+        );
+        let mut add_change = |row: Row| {
+            if row.get("src_user") == Some(MIGRATION_USER) {
+                is_migrated = true;
+            } else if let Some(place) = found.get_mut(&item_name_from_row(&row)) {
+                place.changes.push(number_column(&row, "nid"));
+            }
+        };
+        self.tables.select(query, &mut add_change).await?;
+        for place in found.values_mut() {
+            place.twin.take_if(|_| is_migrated);
+            place.changes.sort_unstable_by(|one, other| other.cmp(one));
+            place.dropped = place.changes.len().saturating_sub(HISTORY_ROWS_PER_CONFIG_MAX);
+            place.changes.truncate(HISTORY_ROWS_PER_CONFIG_MAX);
+        }
+        Ok(found)
     }
 
     /// Reads one page of configs with their history.
@@ -146,11 +165,7 @@ impl DatabaseReader<'_> {
             return Ok(());
         }
         let ids: Vec<u64> = places.values().map(|place| place.id).collect();
-        let query = format!(
-            "SELECT * FROM config_info WHERE id IN ({}) ORDER BY id",
-            join_ids(&ids)
-        );
-        let rows = self.query_rows(query).await?;
+        let rows = self.read_rows(CONFIG_TABLE, &["*"], ids).await?;
         let sizes = self.read_history_row_sizes(&places).await?;
         let (mut waiting, mut wanted, mut bytes) = (Vec::new(), Vec::new(), 0);
         for row in rows {
@@ -174,7 +189,7 @@ impl DatabaseReader<'_> {
                 self.emit_with_history(&mut waiting, &mut wanted).await?;
                 bytes = 0;
             }
-            bytes += size;
+            bytes += size + place.changes.len() * HISTORY_ROW_OVERHEAD_BYTES;
             wanted.append(&mut place.changes);
             let mut attributes = config_attributes(&row);
             attributes.tags = tags.get(&name).map(|tags| tags.join(",")).unwrap_or_default();
@@ -189,11 +204,18 @@ impl DatabaseReader<'_> {
         self.emit_with_history(&mut waiting, &mut wanted).await
     }
 
-    async fn query_rows(&mut self, query: String) -> Result<Vec<Row>> {
-        self.connection
-            .query(query)
-            .await
-            .map_err(|error| mysql_error(&error))
+    async fn read_rows(&mut self, table: &str, columns: &[&str], mut ids: Vec<u64>) -> Result<Vec<Row>> {
+        ids.sort_unstable();
+        let (query, mut rows) = (
+            Query {
+                table,
+                columns,
+                ids: Some(&ids),
+            },
+            Vec::new(),
+        );
+        self.tables.select(query, &mut |row| rows.push(row)).await?;
+        Ok(rows)
     }
 
     /// The content sizes of the history rows, by row ID.
@@ -201,21 +223,26 @@ impl DatabaseReader<'_> {
         &mut self,
         places: &BTreeMap<ItemName, ConfigRows>,
     ) -> Result<BTreeMap<u64, usize>> {
-        let ids: Vec<u64> = places
+        let mut ids: Vec<u64> = places
             .values()
             .flat_map(|place| &place.changes)
             .copied()
             .collect();
+        ids.sort_unstable();
         let mut sizes = BTreeMap::new();
         for part in ids.chunks(HISTORY_ROWS_PER_QUERY) {
-            let ids = join_ids(part);
-            let query =
-                format!("SELECT nid, LENGTH(content) AS bytes FROM his_config_info WHERE nid IN ({ids})");
-            let rows = self.query_rows(query).await?;
-            sizes.extend(
-                rows.iter()
-                    .map(|row| (number_column(row, "nid"), number_column(row, "bytes") as usize)),
-            );
+            let query = Query {
+                table: HISTORY_TABLE,
+                columns: &["nid", CONTENT_BYTES_COLUMN],
+                ids: Some(part),
+            };
+            let mut add = |row: Row| {
+                sizes.insert(
+                    number_column(&row, "nid"),
+                    number_column(&row, CONTENT_BYTES_COLUMN) as usize,
+                );
+            };
+            self.tables.select(query, &mut add).await?;
         }
         Ok(sizes)
     }
@@ -226,12 +253,10 @@ impl DatabaseReader<'_> {
         // Sorting by ID puts the oldest change first.
         wanted.sort_unstable();
         for part in wanted.chunks(HISTORY_ROWS_PER_QUERY) {
-            let query = format!(
-                "SELECT h.*, CAST(UNIX_TIMESTAMP(h.gmt_modified) * 1000 AS SIGNED) AS at_ms FROM his_config_info h \
-                 WHERE nid IN ({}) ORDER BY nid",
-                join_ids(part)
-            );
-            for row in self.query_rows(query).await? {
+            for row in self
+                .read_rows(HISTORY_TABLE, &["*", MODIFIED_MS_COLUMN], part.to_vec())
+                .await?
+            {
                 changes
                     .entry(item_name_from_row(&row))
                     .or_default()
@@ -285,10 +310,5 @@ impl ConfigRows {
 }
 
 fn number_column(row: &Row, column: &str) -> u64 {
-    row.get(column).unwrap_or_default()
-}
-
-fn join_ids(ids: &[u64]) -> String {
-    let ids: Vec<_> = ids.iter().map(u64::to_string).collect();
-    ids.join(",")
+    string_column(row, column).parse().unwrap_or_default()
 }

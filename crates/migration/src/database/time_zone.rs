@@ -7,7 +7,7 @@ use jiff::tz::TimeZone;
 
 /// A named time zone or a fixed UTC offset.
 #[derive(Clone, Debug)]
-pub struct Zone(TimeZone);
+pub struct Zone(pub(crate) TimeZone);
 
 impl std::str::FromStr for Zone {
     type Err = String;

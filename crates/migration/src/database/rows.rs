@@ -1,38 +1,41 @@
 //! Parses rows of the Nacos database tables.
 
-use mysql_async::Row;
+use std::sync::Arc;
 
 use crate::item::{ConfigHistoryEntry, Operation, Rule};
 use client::Attributes;
 use domain::model::SecretPins;
 
+/// A row whose values are text, or NULL.
+pub(crate) struct Row {
+    pub(crate) names: Arc<[String]>,
+    pub(crate) values: Vec<Option<Vec<u8>>>,
+}
+
+impl Row {
+    pub(super) fn get(&self, column: &str) -> Option<&[u8]> {
+        self.values
+            .get(self.names.iter().position(|name| name == column)?)?
+            .as_deref()
+    }
+}
+
 /// The text in a column; empty for NULL, and if there is no such column.
 pub(super) fn string_column(row: &Row, column: &str) -> String {
-    let value = row.get_opt::<Option<String>, _>(column);
-    value.and_then(Result::ok).flatten().unwrap_or_default()
+    str::from_utf8(row.get(column).unwrap_or_default())
+        .unwrap_or_default()
+        .to_owned()
 }
 
 /// Reads the `content` column of a config row.
 pub(super) fn config_content(row: &Row) -> Result<String, String> {
-    match row.get_opt("content") {
-        Some(Ok(content)) => Ok(content),
-        Some(Err(_)) => Err("the content is not valid UTF-8".to_owned()),
-        None => Err("the table has no `content` column".to_owned()),
-    }
+    let content = row.get("content").ok_or("the row has no content")?;
+    String::from_utf8(content.to_vec()).map_err(|_| "the content is not valid UTF-8".to_owned())
 }
 
 /// Reads the enabled flag, whose column is a number, a bit or a boolean, depending on the Nacos version.
 pub(super) fn is_enabled(row: &Row) -> bool {
-    let value = row.get_opt::<Option<Vec<u8>>, _>("enabled");
-    let value = value.and_then(Result::ok).flatten();
-    let number = row
-        .get_opt::<Option<i64>, _>("enabled")
-        .and_then(Result::ok)
-        .flatten();
-    number.map_or_else(
-        || value.is_none_or(|bytes| !matches!(bytes.as_slice(), b"0" | b"\0")),
-        |number| number != 0,
-    )
+    !matches!(row.get("enabled"), Some(b"0" | b"\0"))
 }
 
 /// Reads a config's attributes, except the tags, which have their own table.
@@ -65,10 +68,8 @@ pub(super) fn parse_history_row(row: &Row) -> Option<ConfigHistoryEntry> {
         operation,
         content: config_content(row).ok()?,
         attributes: config_attributes(row),
-        at_ms: row
-            .get_opt::<Option<i64>, _>("at_ms")
-            .and_then(Result::ok)
-            .flatten()
+        at_ms: string_column(row, super::MODIFIED_MS_COLUMN)
+            .parse()
             .unwrap_or_default(),
         user: string_column(row, "src_user"),
         ip: string_column(row, "src_ip"),

@@ -1,0 +1,58 @@
+//! `rnacos dev --load`. Only warnings are printed.
+
+use crate::arguments::import::{ConflictPolicyArg, ImportCommand, MigrationOptions};
+use crate::arguments::server::ConnectionArgs;
+use crate::{Context, Exit, Failure, config, import};
+use engine::settings::{DataLocation, InitialData, Settings};
+use migration::source::PathKind;
+
+pub(super) async fn load(data: &InitialData, settings: &Settings) -> Result<(), Failure> {
+    let InitialData {
+        location,
+        namespace,
+        time_zone: timezone,
+    } = data.clone();
+    let how = MigrationOptions {
+        dry_run: false,
+        policy: ConflictPolicyArg::Overwrite,
+        ignore_base: true,
+        same_as: None,
+        without_users: false,
+        server: ConnectionArgs::default(),
+    };
+    let command = match location {
+        DataLocation::Nowhere => return Ok(()),
+        DataLocation::Mysql(url) => ImportCommand::Mysql {
+            database: url.expose().to_owned(),
+            remote_user: None,
+            remote_password: None,
+            timezone,
+            how,
+        },
+        DataLocation::Path(file) => match PathKind::detect(&file, &namespace) {
+            Ok(PathKind::Directory) => {
+                return config::load(Context::open(&how.server, settings)?, &file, &namespace).await;
+            }
+            Ok(PathKind::Zip) => ImportCommand::Zip {
+                file,
+                namespace,
+                decrypt: false,
+                how,
+            },
+            Ok(PathKind::Dump) => ImportCommand::Sql {
+                file,
+                database: None,
+                timezone,
+                how,
+            },
+            Err(error) => return Err(Failure::Failed(error.to_string())),
+        },
+    };
+    let report = import::run(command, settings).await?;
+    match report.exit {
+        Exit::Success => Ok(()),
+        _ => Err(Failure::Failed(
+            String::from_utf8_lossy(&report.text).into_owned(),
+        )),
+    }
+}

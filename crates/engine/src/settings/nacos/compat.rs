@@ -1,0 +1,308 @@
+//! The Nacos-compatible mode: derives settings from those of a Nacos container, or refuses to start if that would lose
+//! data or protection.
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+
+use super::properties::{Properties, Property, ReadFile};
+use crate::settings::{GRPC_PORT_OFFSET, Sources, value};
+use domain::model::address::split_host_port;
+
+/// The origin of the defaults of this mode.
+pub(in crate::settings) const MODE_SETTING: &str = "RNACOS_NACOS_COMPAT";
+const GUIDE: &str = "docs/guides/migrate-from-docker-compose.md";
+
+/// Settings, and the properties that have the same meaning.
+const EQUIVALENTS: &[(&str, &[&str])] = &[
+    ("RNACOS_HTTP_PORT", &["nacos.server.main.port", "server.port"]),
+    ("RNACOS_HTTP_CONSOLE_PORT", &["nacos.console.port"]),
+    (
+        "RNACOS_CONTEXT_PATH",
+        &["nacos.server.contextPath", "server.servlet.contextPath"],
+    ),
+    ("RNACOS_ENABLE_OPEN_API_AUTH", &["nacos.core.auth.enabled"]),
+    ("RNACOS_ENABLE_ADMIN_AUTH", &["nacos.core.auth.admin.enabled"]),
+    (
+        "RNACOS_API_LOGIN_TIMEOUT",
+        &[
+            "nacos.core.auth.plugin.nacos.token.expire.seconds",
+            "nacos.core.auth.default.token.expire.seconds",
+        ],
+    ),
+    ("RNACOS_PARAM_CHECK", &["nacos.core.param.check.enabled"]),
+];
+const TOKEN_KEYS: &[&str] = &[
+    "NACOS_AUTH_TOKEN",
+    "nacos.core.auth.plugin.nacos.token.secret.key",
+    "nacos.core.auth.default.token.secret.key",
+];
+
+/// Reasons why a server must not start.
+#[derive(Debug, Default)]
+pub(in crate::settings) struct Refusals {
+    pub(in crate::settings) always: Vec<String>,
+    pub(in crate::settings) without_data: Option<String>,
+}
+
+/// Adds the settings of Nacos to the sources. Outside this mode, only warns about them.
+pub(in crate::settings) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>) -> Refusals {
+    let nacos = Properties::load(sources, read_file);
+    if !sources.is_nacos_mode() {
+        let members = Some(nacos.home.join("conf/cluster.conf")).filter(|file| read_file(file).is_ok());
+        let variables = EQUIVALENTS
+            .iter()
+            .filter(|(setting, _)| !sources.is_set(setting))
+            .map(|(_, names)| *names);
+        let variables = variables
+            .chain([&["db.url.0"][..], &["nacos.member.list"]])
+            .filter_map(|names| nacos.get(names));
+        let variables = Vec::from_iter(
+            variables
+                .map(|it| it.origin)
+                .filter(|name| sources.is_set(name) && !super::is_listed(name)),
+        );
+        for source in nacos
+            .indirect_sources
+            .into_iter()
+            .chain(variables)
+            .chain(members.map(|it| it.display().to_string()))
+        {
+            sources.warn_once(format!(
+                "the Nacos settings in {source} have no effect without {MODE_SETTING}=true"
+            ));
+        }
+        return Refusals::default();
+    }
+    for (setting, names) in EQUIVALENTS {
+        // A Kubernetes Service named `nacos-console` sets NACOS_CONSOLE_PORT to a URL.
+        if let Some(Property { value, origin }) =
+            nacos.get(names).filter(|it| !it.value.starts_with("tcp://"))
+        {
+            sources.adopt(setting, &value, &origin);
+        }
+    }
+    let is_taken = sources
+        .value("RNACOS_HTTP_PORT")
+        .is_some_and(|port| port == "8080");
+    sources.adopt(
+        "RNACOS_HTTP_CONSOLE_PORT",
+        if is_taken { "0" } else { "8080" },
+        MODE_SETTING,
+    );
+    sources.adopt("RNACOS_ENABLE_ADMIN_AUTH", "true", MODE_SETTING);
+    if !sources.is_set("RNACOS_DATA_DIR") && !sources.is_set("RNACOS_CONFIG_DB_DIR") {
+        sources.adopt(
+            "RNACOS_DATA_DIR",
+            &nacos.home.join("data/rnacos").to_string_lossy(),
+            MODE_SETTING,
+        );
+        sources.adopt("RNACOS_REQUIRE_VOLUME", "true", MODE_SETTING);
+    }
+    let without_data = adopt_database(sources, &nacos, read_file).err();
+    let always = [
+        auth_refusal(sources, &nacos),
+        topology_refusal(sources, &nacos, read_file),
+    ];
+    Refusals {
+        always: nacos
+            .errors
+            .into_iter()
+            .chain(always.into_iter().flatten())
+            .collect(),
+        without_data,
+    }
+}
+
+fn auth_refusal(sources: &Sources, nacos: &Properties) -> Option<String> {
+    let kind = nacos.get(&["nacos.core.auth.system.type", "nacos.plugin.auth.type"]);
+    if let Some(Property { value, origin }) = kind.filter(|it| !it.value.eq_ignore_ascii_case("nacos"))
+        && !["RNACOS_LDAP_URL", "RNACOS_OIDC_ISSUER"]
+            .iter()
+            .any(|name| sources.is_set(name))
+    {
+        return Some(format!(
+            "the authentication type {value} ({origin}) cannot be adopted: see docs/guides/ldap.md and docs/guides/sso.md"
+        ));
+    }
+    let key = nacos
+        .get(TOKEN_KEYS)
+        .filter(|_| !sources.is_set("RNACOS_ENABLE_OPEN_API_AUTH"))?;
+    Some(format!(
+        "{} is set, but NACOS_AUTH_ENABLE is not, and its default depends on the Nacos version: set \
+         NACOS_AUTH_ENABLE=true if your applications log in, or NACOS_AUTH_ENABLE=false to let anyone connect",
+        key.origin
+    ))
+}
+
+fn topology_refusal(sources: &Sources, nacos: &Properties, read_file: ReadFile<'_>) -> Option<String> {
+    if nacos
+        .get(&["nacos.deployment.type"])
+        .is_some_and(|it| it.value == "console")
+    {
+        return Some(
+            "the console is part of the server: remove this service, and publish port 8080 of the server"
+                .to_owned(),
+        );
+    }
+    let is_standalone = sources.value("MODE").is_some_and(|mode| mode == "standalone")
+        || nacos
+            .get(&["nacos.standalone"])
+            .is_some_and(|it| value::parse_boolean(&it.value) == Ok(true));
+    if is_standalone
+        || [
+            "RNACOS_RAFT_MEMBERS",
+            "RNACOS_RAFT_JOIN_ADDR",
+            "RNACOS_RAFT_AUTO_INIT",
+        ]
+        .iter()
+        .any(|it| sources.is_set(it))
+    {
+        return None;
+    }
+    let file = read_file(&nacos.home.join("conf/cluster.conf"))
+        .ok()
+        .map(|it| String::from_utf8_lossy(&it).into_owned());
+    let lists = [
+        sources.value("NACOS_SERVERS"),
+        file,
+        nacos.get(&["nacos.member.list"]).map(|it| it.value),
+    ];
+    let port = sources
+        .value("RNACOS_HTTP_PORT")
+        .and_then(|port| port.parse().ok())
+        .unwrap_or(8848);
+    let Some(members) = lists
+        .iter()
+        .flatten()
+        .map(|list| grpc_addresses(list, port))
+        .find(|it| it.len() > 1)
+    else {
+        // On Kubernetes, a plugin writes the member list.
+        let replicas = sources.value("NACOS_REPLICAS").filter(|count| count != "1")?;
+        return Some(format!(
+            "NACOS_REPLICAS={replicas} describes a cluster: see docs/operations/kubernetes.md"
+        ));
+    };
+    let nodes = (1..)
+        .zip(&members)
+        .map(|(id, address)| format!("\n  RNACOS_RAFT_NODE_ID={id} RNACOS_RAFT_NODE_ADDR={address}"));
+    Some(format!(
+        "the settings describe a Nacos cluster. For one node, set MODE=standalone. For a cluster, set on every node\n  \
+         RNACOS_RAFT_MEMBERS={}\n  RNACOS_CLUSTER_TOKEN=(one random secret for all)\nand on each node its line:{}",
+        members.join(","),
+        String::from_iter(nodes)
+    ))
+}
+
+fn grpc_addresses(list: &str, default_port: u16) -> Vec<String> {
+    let members = list
+        .lines()
+        .filter_map(|line| line.split('#').next())
+        .flat_map(|line| line.split([',', ';', ' ', '\t']));
+    let members = members
+        .filter_map(|member| member.split('?').next())
+        .filter(|member| !member.is_empty());
+    let address = |member: &str| {
+        let port = split_host_port(member).1;
+        let host = port
+            .and_then(|port| member.strip_suffix(&format!(":{port}")))
+            .unwrap_or(member);
+        let port = port.unwrap_or(default_port);
+        format!("{host}:{}", port.saturating_add(GRPC_PORT_OFFSET))
+    };
+    members.map(address).collect()
+}
+
+/// Makes the database of Nacos the initial data.
+fn adopt_database(sources: &mut Sources, nacos: &Properties, read_file: ReadFile<'_>) -> Result<(), String> {
+    if sources.is_set("RNACOS_INIT_DATA") {
+        return Ok(());
+    }
+    let advice = format!(
+        "set RNACOS_INIT_DATA=none, and run `rnacos import nacos URL` against the old server ({GUIDE})"
+    );
+    let (url, derby) = (
+        nacos.get(&["db.url.0", "db.url"]),
+        nacos.home.join("data/derby-data"),
+    );
+    match nacos.get(&["spring.sql.init.platform", "spring.datasource.platform"]) {
+        Some(platform) if platform.value.eq_ignore_ascii_case("mysql") => {}
+        // Nacos 1 uses MySQL by default in a cluster.
+        None if url.is_some()
+            && sources.is_set("RNACOS_RAFT_MEMBERS")
+            && !sources.is_set("EMBEDDED_STORAGE") => {}
+        Some(Property { value, origin })
+            if !["derby", "embedded", "\"\""].contains(&value.to_lowercase().as_str()) =>
+        {
+            return Err(format!(
+                "the database type {value} ({origin}) cannot be imported: {advice}"
+            ));
+        }
+        _ if read_file(&derby).is_err_and(|error| error.kind() == ErrorKind::NotFound) => return Ok(()),
+        _ => {
+            return Err(format!(
+                "{} has the embedded database of Nacos, which rnacos cannot read or change: {advice}",
+                derby.display()
+            ));
+        }
+    }
+    let incomplete =
+        "the MySQL database is not specified: set MYSQL_SERVICE_HOST and MYSQL_SERVICE_DB_NAME, or db.url.0";
+    let Property { value: url, origin } = url.filter(|url| !url.value.contains("${")).ok_or(incomplete)?;
+    let (place, parameters) = url.split_once('?').unwrap_or((&url, ""));
+    let place = place
+        .strip_prefix("jdbc:mysql://")
+        .or(place.strip_prefix("jdbc:mariadb://"));
+    let needs_tls = ["requiressl=true", "sslmode=required", "sslmode=verify"]
+        .iter()
+        .any(|it| parameters.to_lowercase().contains(it));
+    let Some(place) = place.filter(|place| !needs_tls && !place.contains([',', '(', '@'])) else {
+        return Err(format!(
+            "only a single MySQL host without TLS can be imported ({origin}): set RNACOS_INIT_DATA to a dump of it"
+        ));
+    };
+    let [user, password] = [["db.user.0", "db.user"], ["db.password.0", "db.password"]].map(|names| {
+        nacos
+            .get(&names)
+            .map(|it| utf8_percent_encode(&it.value, NON_ALPHANUMERIC).to_string())
+            .unwrap_or_default()
+    });
+    sources.adopt(
+        "RNACOS_INIT_DATA",
+        &format!("mysql://{user}:{password}@{place}"),
+        &origin,
+    );
+    if let Some(zone) = parameters
+        .split('&')
+        .find_map(|it| it.strip_prefix("serverTimezone="))
+    {
+        sources.adopt("RNACOS_INIT_DATA_TIMEZONE", zone, &origin);
+    }
+    Ok(())
+}
+
+/// The refusal for a data directory that would be deleted with its container.
+pub(in crate::settings) fn volume_refusal(dir: &Path, read_file: ReadFile<'_>) -> Option<String> {
+    let (dir, mounts) = (
+        std::path::absolute(dir).ok()?,
+        read_file(Path::new("/proc/self/mountinfo")).unwrap_or_default(),
+    );
+    let mounts = String::from_utf8_lossy(&mounts);
+    let mut points = mounts.lines().filter_map(|line| line.split(' ').nth(4));
+    let target = dir
+        .parent()
+        .filter(|_| dir.ends_with("data/rnacos"))
+        .unwrap_or(&dir);
+    (!points.any(|point| point != "/" && dir.starts_with(point.replace("\\040", " ")))).then(|| {
+        format!(
+            "all changes would be lost when this container is recreated: mount a volume at {}, or set \
+             RNACOS_REQUIRE_VOLUME=false if the data is disposable",
+            target.display()
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,111 @@
+//! Settings of Nacos containers.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+
+use crate::settings::{DataLocation, Guarded, LoadedSettings, read};
+
+const VOLUME: (&str, &str) = ("mountinfo", "1 0 0:1 / / rw\n2 1 8:1 /a /home/nacos/data rw");
+
+fn load(variables: &str, files: &[(&str, &str)]) -> LoadedSettings {
+    let variables = ["RNACOS_NACOS_COMPAT=true"]
+        .into_iter()
+        .chain(variables.split_whitespace());
+    let variables = variables
+        .map(|it| it.split_once('=').unwrap())
+        .map(|(name, value)| (name.to_owned(), value.to_owned()));
+    read(BTreeMap::new(), variables.collect(), None, |path| {
+        let file = files.iter().find(|(name, _)| path.ends_with(name));
+        Ok(file.ok_or(ErrorKind::NotFound)?.1.into())
+    })
+    .unwrap()
+}
+
+#[test]
+fn each_source_overrides_the_previous_ones() {
+    let file = [(
+        "application.properties",
+        "nacos.core.auth.enabled=${A:${B:false}}\nnacos.console.port=${NACOS_CONSOLE_PORT:81}",
+    )];
+    let mut variables = String::new();
+    for (added, expected) in [
+        ("JAVA_OPT_EXT=-Dnacos.core.auth.enabled=true", Guarded::Never),
+        ("B=true", Guarded::Always),
+        ("NACOS_CORE_AUTH_ENABLED=false", Guarded::Never),
+        ("JAVA_OPT=-Dnacos.core.auth.enabled=true", Guarded::Always),
+        ("NACOS_AUTH_ENABLE=false", Guarded::Never),
+        ("JAVA_OPT_EXT=--nacos.core.auth.enabled=true", Guarded::Always),
+        ("RNACOS_ENABLE_OPEN_API_AUTH=false", Guarded::Never),
+    ] {
+        variables = format!("{variables} {added}");
+        let settings = load(&variables, &file).settings;
+        assert_eq!(settings.access.applications, Some(expected), "{variables}");
+        assert_eq!(settings.network.console.unwrap().port(), 81);
+    }
+    let outside = load("RNACOS_NACOS_COMPAT=false B=true", &file);
+    assert_eq!(
+        (
+            outside.settings.access.applications,
+            outside.settings.cluster.start_refusal
+        ),
+        (None, None)
+    );
+    assert!(
+        outside
+            .printed
+            .contains("application.properties have no effect without RNACOS_NACOS_COMPAT")
+    );
+}
+
+#[test]
+fn database_is_adopted_but_keys_are_not() {
+    let LoadedSettings {
+        settings, printed, ..
+    } = load(
+        "SPRING_DATASOURCE_PLATFORM=mysql MYSQL_SERVICE_HOST=db MYSQL_SERVICE_DB_NAME=n MYSQL_SERVICE_USER=u \
+         MYSQL_SERVICE_PASSWORD=pa55@/# MYSQL_SERVICE_DB_PARAM=a=b&serverTimezone=UTC NACOS_AUTH_ENABLE=true \
+         NACOS_AUTH_TOKEN=pa55 NACOS_AUTH_IDENTITY_KEY=k NACOS_AUTH_IDENTITY_VALUE=pa55",
+        &[VOLUME],
+    );
+    let data = settings.storage.initial_data.unwrap();
+    assert!(
+        matches!(data.location, DataLocation::Mysql(url) if url.expose() == "mysql://u:pa55%40%2F%23@db:3306/n")
+    );
+    assert_eq!(data.time_zone.as_deref(), Some("UTC"));
+    assert!(settings.access.token_keys.is_none() && settings.access.server_identity.is_none());
+    assert!(
+        !printed.contains("pa55") && printed.contains("=true  # NACOS_AUTH_ENABLE"),
+        "{printed}"
+    );
+    assert_eq!(
+        (settings.carried, settings.cluster.start_refusal),
+        (Vec::new(), None)
+    );
+}
+
+#[test]
+fn unsafe_starts_are_refused_until_the_named_setting_is_added() {
+    let refusal = |variables: &str, files: &[_]| load(variables, files).settings.cluster.start_refusal;
+    let (derby, members) = (("derby-data", ""), ("cluster.conf", "# nodes\na:8848\nb\n"));
+    for (variables, files, remedy) in [
+        ("", &[][..], "RNACOS_REQUIRE_VOLUME=false"),
+        ("NACOS_AUTH_TOKEN=a", &[VOLUME], "NACOS_AUTH_ENABLE=true"),
+        ("", &[VOLUME, derby], "RNACOS_INIT_DATA=none"),
+        (
+            "SPRING_SQL_INIT_PLATFORM=postgresql",
+            &[VOLUME],
+            "RNACOS_INIT_DATA=none",
+        ),
+        ("", &[VOLUME, members], "RNACOS_RAFT_MEMBERS=a:9848,b:9848"),
+        ("MEMBER_LIST=a:1?raft_port=2,b:1", &[VOLUME], "MODE=standalone"),
+    ] {
+        assert!(refusal(variables, files).unwrap().contains(remedy), "{remedy}");
+        assert_eq!(refusal(&format!("{variables} {remedy}"), files), None);
+    }
+    assert_eq!(refusal("", &[VOLUME, derby, ("FORMAT", "")]), None);
+    assert!(
+        refusal("NACOS_AUTH_SYSTEM_TYPE=ldap", &[VOLUME])
+            .unwrap()
+            .contains("ldap.md")
+    );
+}

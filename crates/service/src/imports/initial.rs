@@ -1,0 +1,118 @@
+//! Imports the initial data of a new cluster, which serves no clients yet.
+
+use std::sync::Arc;
+
+use super::{ImportJobs, ImportOptions, ImportSource, Outcome};
+use crate::base::caller::{Caller, Identity};
+use domain::access::{ADMINISTRATOR_ROLE, DirectoryEdit, PasswordHash};
+use engine::error::{Error, Result};
+use engine::settings::{InitialData, Secret};
+use migration::report::Report;
+
+impl ImportJobs {
+    /// Imports all data, replacing that of an interrupted attempt. The password of `administrator` overrides an
+    /// imported one.
+    ///
+    /// # Errors
+    /// The source cannot be read, or one of its configs was not imported.
+    pub async fn import_initial_data(
+        &self,
+        data: &InitialData,
+        administrator: Option<&(String, Secret)>,
+    ) -> Result<()> {
+        let caller = Caller {
+            identity: Identity::LocalCli,
+            ..Caller::default()
+        };
+        if let Some(source) = ImportSource::from_initial_data(data)
+            .await
+            .map_err(Error::Invalid)?
+        {
+            let name = source.to_string();
+            let options = ImportOptions {
+                overwrites: true,
+                message: format!("from {name}"),
+                registry: None,
+                since: None,
+                ignores_base: false,
+                caller: caller.clone(),
+                dry_run_accounts: Arc::default(),
+            };
+            let report = self.run_to_completion(source, options).await?;
+            check_report(&report).map_err(|reason| Error::Invalid(format!("{name}: {reason}")))?;
+            tracing::warn!(
+                "imported {} configs from {name}, which is no longer read or written: all changes are stored in the data \
+                 directory, so back that up",
+                report.md5s.len()
+            );
+        }
+        self.designate_administrator(administrator, &caller).await
+    }
+
+    async fn designate_administrator(
+        &self,
+        configured: Option<&(String, Secret)>,
+        caller: &Caller,
+    ) -> Result<()> {
+        let access = &self.importer.access;
+        let directory = access.user_directory();
+        let imported = directory
+            .users_with_role(ADMINISTRATOR_ROLE)
+            .find_map(|name| Some((name, directory.user(name)?)));
+        let (user, password) = match (configured.cloned(), imported) {
+            (Some((user, password)), _) => {
+                if directory.user(&user).is_some() {
+                    tracing::warn!(
+                        "RNACOS_INIT_ADMIN_PASSWORD replaces the imported password of {user}: applications that log in as this user need the new one"
+                    );
+                }
+                let hash =
+                    tokio::task::spawn_blocking(move || PasswordHash::from_password(password.expose())).await;
+                let hash = hash.map_err(|error| Error::Internal(error.to_string()))?;
+                (
+                    user.into(),
+                    hash.map_err(|error| Error::Invalid(error.to_string()))?,
+                )
+            }
+            (None, Some((name, user))) => (name.into(), user.password.clone()),
+            (None, None) => return Ok(()),
+        };
+        let edit = match directory.is_initialized() {
+            true => DirectoryEdit::SetPassword {
+                user,
+                password,
+                keep_tokens: false,
+            },
+            false => DirectoryEdit::CreateFirstAdmin { user, password },
+        };
+        access.accounts.apply_edit(edit, caller).await
+    }
+}
+
+/// Logs the remarks of a report. A missing config is an error, because SDKs would delete their copy of it.
+fn check_report(report: &Report) -> std::result::Result<(), String> {
+    for (item, result) in report.items().iter().filter(|(_, result)| !result.why.is_empty()) {
+        tracing::warn!(
+            item,
+            is_imported = result.outcome != Outcome::Refused,
+            reason = result.why,
+            "initial data"
+        );
+    }
+    for skipped in report.skipped_items() {
+        tracing::warn!(
+            item = skipped.what,
+            is_imported = false,
+            reason = skipped.why,
+            "initial data"
+        );
+    }
+    let missing = report
+        .differing
+        .iter()
+        .flatten()
+        .next()
+        .or(report.unread_config.as_ref());
+    let missing = missing.map(|name| format!("{name} was not imported; see the warnings above"));
+    report.abort_reason.clone().or(missing).map_or(Ok(()), Err)
+}

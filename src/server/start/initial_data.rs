@@ -1,0 +1,75 @@
+//! Imports `RNACOS_INIT_DATA` into a new cluster.
+//!
+//! The bootstrapping node creates a marker file before the cluster exists, and deletes it after the import. In between,
+//! it serves no client and admits no member, so nobody can see or change partial data, and a restart repeats the import.
+
+use std::fs::{self, File};
+use std::io;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use storage::platform::sync_directory;
+
+use super::wiring::ServiceBuildContext;
+use crate::server::run_blocking;
+use crate::service::Services;
+use engine::settings::{DataLocation, Storage};
+
+const MARKER_FILE: &str = "importing";
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Records that the cluster that is being bootstrapped needs its initial data.
+pub(crate) fn mark_pending(settings: &Storage) -> io::Result<()> {
+    if settings
+        .initial_data
+        .as_ref()
+        .is_some_and(|data| data.location != DataLocation::Nowhere)
+    {
+        File::create(settings.dir.join(MARKER_FILE))?.sync_all()?;
+        sync_directory(&settings.dir)?;
+    }
+    Ok(())
+}
+
+pub(super) async fn import_if_pending(
+    services: &Services,
+    from: &ServiceBuildContext<'_>,
+) -> anyhow::Result<()> {
+    let (settings, dir) = (from.settings, from.settings.storage.dir.clone());
+    let marker = dir.join(MARKER_FILE);
+    if !marker.try_exists()? {
+        if settings.storage.initial_data.is_some() {
+            tracing::info!("the initial data is not imported, because the cluster already exists");
+        }
+        return Ok(());
+    }
+    let advice = "the initial import is incomplete. Correct its source and start again, or set RNACOS_INIT_DATA=none to \
+                  start with what was imported";
+    let data = settings
+        .storage
+        .initial_data
+        .as_ref()
+        .context("RNACOS_INIT_DATA is not set")
+        .context(advice)?;
+    from.ports
+        .startup
+        .set_status("this node is importing its initial data; see its log");
+    let level = from
+        .tuning
+        .feature_level
+        .min(settings.cluster.feature_level_max.unwrap_or(u32::MAX));
+    let deadline = engine::clock::now() + crate::server::INITIAL_SETUP_TIMEOUT;
+    while from.reader.feature_level() < level || from.handle.read_index(deadline).await.is_err() {
+        anyhow::ensure!(
+            engine::clock::now() < deadline,
+            "the node accepts no writes for the initial import: check its disk"
+        );
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    let imported = services
+        .migration
+        .imports
+        .import_initial_data(data, settings.access.first_administrator.as_ref());
+    Box::pin(imported).await.context(advice)?;
+    Ok(run_blocking(move || fs::remove_file(marker).and_then(|()| sync_directory(&dir))).await??)
+}
