@@ -39,7 +39,7 @@ def image(folder: Path, layer: Path, version: str) -> Json:
     labels = {"org.opencontainers.image.title": "rnacos", "org.opencontainers.image.version": version}
     config = platform | {
         "created": created,
-        "config": runtime_config() | {"Labels": labels},
+        "config": runtime_config(version) | {"Labels": labels},
         "rootfs": {"type": "layers", "diff_ids": [digest(files)]},
         "history": [{"created": created, "created_by": "packaging/release"}],
     }
@@ -52,10 +52,11 @@ def image(folder: Path, layer: Path, version: str) -> Json:
     return store(folder, f"{OCI}.manifest.v1+json", encoded(manifest)) | {"platform": platform}
 
 
-def runtime_config() -> Json:
+def runtime_config(version: str) -> Json:
     """Converts the instructions of the Containerfile to an image configuration."""
     config: Json = {}
-    for line in Path(__file__).with_name("Containerfile").read_text().splitlines():
+    file = "Containerfile.nacos" if version.endswith("-nacos") else "Containerfile"
+    for line in Path(__file__).with_name(file).read_text().splitlines():
         instruction, _, rest = line.partition(" ")
         match instruction:
             case "" | "#" | "FROM" | "COPY":
