@@ -1,18 +1,18 @@
 """Runs every example of docs/getting-started.md as written, except that free ports replace 8848 to 8850.
 
-The packages are those that `tests/suites/sdk/run` has locked and built, in the same directory.
+Each program gets a new directory with only the files of the page, and the printed commands install its packages.
+Python uses the virtual environment of `tests/suites/sdk/run`, and Rust its target directory.
 All servers listen on loopback.
 """
 
 import argparse
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import testkit
@@ -23,7 +23,17 @@ sys.path.insert(0, str(ROOT / "tests/suites/sdk/driver"))
 import sdks  # noqa: E402
 
 PAGE = ROOT / "docs/getting-started.md"
-WITHIN = 120
+# Includes downloads, and the compilation of the Rust SDK.
+TIMEOUT_SECONDS = 600
+
+# For each language, its heading on the page and the SDK of tests/suites/sdk whose version it must use.
+LANGUAGES = {
+    "java": ("Java", "java3"),
+    "go": ("Go", "go"),
+    "python": ("Python", "python3"),
+    "js": ("Node", "node"),
+    "rust": ("Rust", "rust"),
+}
 
 
 def free_ports() -> dict[str, str]:
@@ -33,50 +43,6 @@ def free_ports() -> dict[str, str]:
         free = testkit.free_port()
         ports |= {str(written): str(free), str(written + testkit.GRPC_OFFSET): str(free + testkit.GRPC_OFFSET)}
     return ports
-
-
-def java(sdk: sdks.Sdk, folder: Path, example: str) -> list[str]:
-    (folder / "App.java").write_text(example)
-    return ["java", f"-Duser.home={folder}", "-cp", f"{sdk.folder}/lib/*", "App.java"]
-
-
-def go(sdk: sdks.Sdk, folder: Path, example: str) -> list[str]:
-    for name in ("go.mod", "go.sum"):
-        shutil.copy(Path(sdks.CLIENTS, "go", name), folder)
-    (folder / "main.go").write_text(example)
-    return ["go", "run", "."]
-
-
-def python(sdk: sdks.Sdk, folder: Path, example: str) -> list[str]:
-    (folder / "app.py").write_text(example)
-    return [f"{sdk.folder}/bin/python", "app.py"]
-
-
-def node(sdk: sdks.Sdk, folder: Path, example: str) -> list[str]:
-    (folder / "node_modules").symlink_to(Path(sdk.folder, "node_modules"))
-    (folder / "app.js").write_text(example)
-    return ["node", "app.js"]
-
-
-def rust(sdk: sdks.Sdk, folder: Path, example: str) -> list[str]:
-    # Under its own name, so that it does not replace the client of tests/suites/sdk in the shared target directory.
-    for name in ("Cargo.toml", "Cargo.lock"):
-        text = Path(sdks.CLIENTS, "rust", name).read_text()
-        (folder / name).write_text(text.replace("sdk-rust", "getting-started"))
-    (folder / "src").mkdir()
-    (folder / "src/main.rs").write_text(example)
-    return ["cargo", "run", "--quiet", "--offline", "--locked", "--target-dir", sdk.folder]
-
-
-# Language of the block, SDK of tests/suites/sdk whose packages it uses, and how the example is run.
-Runner = Callable[[sdks.Sdk, Path, str], list[str]]
-LANGUAGES: dict[str, tuple[str, Runner]] = {
-    "java": ("java3", java),
-    "go": ("go", go),
-    "python": ("python3", python),
-    "js": ("node", node),
-    "rust": ("rust", rust),
-}
 
 
 def blocks(text: str, language: str) -> list[str]:
@@ -119,27 +85,61 @@ def follow(shell: subprocess.Popen[str]) -> str:
     raise RuntimeError(f"a shell example failed after it had printed:\n{printed}")
 
 
-def run(language: str, text: str, build: Path, folder: Path) -> str:
-    """Runs an example. Returns an empty string if the output is as on the page, otherwise an explanation."""
-    name, command_of = LANGUAGES[language]
-    sdk = next(sdk for sdk in sdks.ALL if sdk.name == name)
-    sdk.prepare(str(build))
-    if sdk.version not in text:
-        return f"the page does not mention version {sdk.version}, which is tested"
-    folder.mkdir()
-    [example] = blocks(text, language)
-    done = subprocess.run(
-        command_of(sdk, folder, example),
-        cwd=folder,
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        timeout=WITHIN,
-    )
-    [promised] = blocks(text, "text")
-    if done.returncode != 0 or not done.stdout.endswith(promised):
-        return f"exit code {done.returncode}, printed:\n{done.stdout}\n{done.stderr[-2000:]}"
-    return ""
+class Example:
+    """A program of the page. Its last command runs it; the earlier ones need no server."""
+
+    def __init__(self, language: str, text: str, build: Path, folder: Path) -> None:
+        heading, name = LANGUAGES[language]
+        self.language = language
+        self.sdk = next(sdk for sdk in sdks.ALL if sdk.name == name)
+        self.section = text.split(f"\n### {heading}\n")[1].split("\n##")[0]
+        [commands] = blocks(self.section, "shell")
+        self.commands = commands.splitlines()
+        [self.expected] = blocks(text, "text")
+        self.build = build
+        self.folder = folder
+
+    def install(self) -> None:
+        if self.sdk.version not in self.section:
+            raise RuntimeError(f"the page does not mention version {self.sdk.version}, which is tested")
+        if self.language == "python":
+            self.sdk.prepare(str(self.build))
+        for name, content in re.findall(r"Save as `(\S+)`:\n\n```\w+\n(.*?)```", self.section, re.DOTALL):
+            file = self.folder / name
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_text(content)
+        for command in self.commands[:-1]:
+            self.execute(command)
+
+    def run(self) -> None:
+        printed = self.execute(self.commands[-1])
+        if not printed.endswith(self.expected):
+            raise RuntimeError(f"unexpected output:\n{printed}")
+
+    def environment(self) -> dict[str, str]:
+        """Reuses downloads and builds, and keeps the files of the Java SDK out of the home directory."""
+        cache = self.build / self.sdk.name
+        variables = {
+            "java": {"JDK_JAVA_OPTIONS": f"-DJM.LOG.PATH={self.folder} -DJM.SNAPSHOT.PATH={self.folder}"},
+            "python": {"PATH": f"{cache}/bin:{os.environ['PATH']}", "PIP_DISABLE_PIP_VERSION_CHECK": "1"},
+            "js": {"npm_config_prefer_offline": "true", "npm_config_audit": "false"},
+            "rust": {"CARGO_TARGET_DIR": str(cache)},
+        }
+        return os.environ | variables.get(self.language, {})
+
+    def execute(self, command: str) -> str:
+        done = subprocess.run(
+            ["bash", "-c", command],
+            cwd=self.folder,
+            env=self.environment(),
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT_SECONDS,
+        )
+        if done.returncode != 0:
+            raise RuntimeError(f"`{command}` exited with code {done.returncode}:\n{done.stdout}\n{done.stderr[-2000:]}")
+        return done.stdout
 
 
 def main() -> int:
@@ -147,22 +147,37 @@ def main() -> int:
     parser.add_argument("--server", type=Path, default=ROOT / "target/release/rnacos")
     parser.add_argument("--build", type=Path, default=ROOT / "target/sdk", help="directory of the built SDKs")
     parser.add_argument("--only", default=",".join(LANGUAGES), help="languages, comma separated")
+    parser.add_argument("--prepare", action="store_true", help="only fill the caches of the package managers")
     options = parser.parse_args()
     text = PAGE.read_text()
     ports = free_ports()
     text = re.sub("|".join(ports), lambda found: ports[found[0]], text)
     failed = False
-    with tempfile.TemporaryDirectory(prefix="getting-started-") as scratch:
+    with tempfile.TemporaryDirectory(prefix="getting-started-") as scratch, ThreadPoolExecutor() as pool:
+        options.build.mkdir(parents=True, exist_ok=True)
+        examples = [
+            Example(language, text, options.build.resolve(), Path(scratch, language))
+            for language in options.only.split(",")
+        ]
+        # Packages are installed while the cluster starts.
+        installations = {example: pool.submit(example.install) for example in examples}
+        if options.prepare:
+            for installation in installations.values():
+                installation.result()
+            return 0
         shell = start(text, options.server.resolve(), Path(scratch))
         try:
             print(follow(shell), flush=True)
-            for language in options.only.split(","):
+            if re.search(r"^warning: ", Path(scratch, "shell.log").read_text(), re.MULTILINE):
+                raise RuntimeError("a shell example printed a warning")
+            for example, installation in installations.items():
                 try:
-                    wrong = run(language, text, options.build.resolve(), Path(scratch, language))
-                except sdks.Skipped as reason:
-                    wrong = f"could not run: {reason}"
-                print(f"{language:7} {'FAILED ' + wrong if wrong else 'ok'}", flush=True)
-                failed |= bool(wrong)
+                    installation.result()
+                    example.run()
+                    print(f"{example.language:7} ok", flush=True)
+                except (RuntimeError, subprocess.TimeoutExpired, sdks.Skipped) as error:
+                    print(f"{example.language:7} FAILED {error}", flush=True)
+                    failed = True
         except RuntimeError as error:
             print(f"FAILED {error}\n{Path(scratch, 'shell.log').read_text()}")
             failed = True
