@@ -3,7 +3,7 @@
 //! Goal: an SDK or tool that works with Nacos works with this server. Method: every recorded request of a suite is
 //! sent in the recorded order. *Lenient* agreement covers everything that a client would notice. It is required for
 //! all cases except those in [`KNOWN_DIFFERENCES`]. The cases in that list must really differ, since
-//! docs/reference/differences-from-nacos.md is generated from it. Strict agreement is counted per suite.
+//! a table in docs/internals/nacos-protocol.md is generated from it. Strict agreement is counted per suite.
 //!
 //! `REPLAY=v1.config cargo test --test server conformance -- --nocapture` prints the strict differences of a group.
 
@@ -262,13 +262,10 @@ fn is_allowed_extra_field(case: &Case, field: &str) -> bool {
         .any(|(route, fields)| path.starts_with(route) && fields.contains(&field))
 }
 
-/// docs/reference/differences-from-nacos.md must list the accepted differences with their reasons.
+/// docs/internals/nacos-protocol.md must list the accepted differences with their reasons.
 #[test]
 fn accepted_differences_are_documented() {
-    let file = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/docs/reference/differences-from-nacos.md"
-    );
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/internals/nacos-protocol.md");
     let page = std::fs::read_to_string(file).unwrap_or_default();
     let (begin, end) = ("<!-- differences -->\n", "<!-- end of differences -->");
     let mut table = String::from("| Recorded case | Here |\n|---|---|\n");
