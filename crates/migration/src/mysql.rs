@@ -17,6 +17,8 @@ use crate::source::{Result, SourceError};
 /// MySQL error code for a table that does not exist.
 const NO_SUCH_TABLE_CODE: u16 = 1146;
 const PROBE_INTERVAL: Duration = Duration::from_secs(3);
+/// Additional probes of a database without configs, which a separate job may be about to fill.
+const EMPTY_DATABASE_PROBES: u32 = 5;
 const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Database credentials.
@@ -52,10 +54,11 @@ pub async fn read(
 }
 
 /// The number of rows in each table except the history. It changes while a script initializes the database.
-async fn row_counts(url: &str) -> Result<Vec<Option<u64>>> {
+async fn row_counts(url: &str) -> Result<Vec<(&'static str, Option<u64>)>> {
     let (mut connection, mut counts) = (connect(url, None).await?, Vec::new());
     for table in TABLES.into_iter().filter(|table| *table != HISTORY_TABLE) {
-        counts.push(
+        counts.push((
+            table,
             match connection
                 .query_first(format!("SELECT COUNT(*) FROM {table}"))
                 .await
@@ -63,13 +66,14 @@ async fn row_counts(url: &str) -> Result<Vec<Option<u64>>> {
                 Err(error) if is_optional_and_missing(table, &error) => None,
                 count => count?,
             },
-        );
+        ));
     }
     Ok(counts)
 }
 
 async fn connect(url: &str, login: Option<DatabaseCredentials>) -> Result<Conn> {
-    let mut opts = OptsBuilder::from_opts(Opts::from_url(url).map_err(Error::from)?);
+    // The library would switch to the local socket with the path that the server reports, even if that server is remote.
+    let mut opts = OptsBuilder::from_opts(Opts::from_url(url).map_err(Error::from)?).prefer_socket(false);
     if let Some(DatabaseCredentials { user, password }) = login {
         opts = opts.user(Some(user)).pass(Some(password));
     }
@@ -138,11 +142,17 @@ impl From<Error> for SourceError {
 /// The URL is invalid.
 pub async fn wait_until_initialized(url: &str, mut report: impl FnMut(String)) -> Result<()> {
     Opts::from_url(url).map_err(Error::from)?;
-    let mut before = Vec::new();
+    let (mut before, mut probes_left) = (Vec::new(), 0);
     loop {
         match tokio::time::timeout(PROBE_TIMEOUT, row_counts(url)).await {
-            Ok(Ok(counts)) if counts == before => return Ok(()),
+            Ok(Ok(counts)) if counts == before && probes_left == 0 => return Ok(()),
+            Ok(Ok(counts)) if counts == before => probes_left -= 1,
             Ok(Ok(counts)) => {
+                probes_left = if counts.contains(&(CONFIG_TABLE, Some(0))) {
+                    EMPTY_DATABASE_PROBES
+                } else {
+                    0
+                };
                 before = counts;
                 report("checking that no script is still filling its tables".to_owned());
             }

@@ -43,8 +43,8 @@ pub(super) async fn import_if_pending(
         }
         return Ok(());
     }
-    let advice = "the initial import is incomplete. Correct its source and start again, or set RNACOS_INIT_DATA=none to \
-                  start with what was imported";
+    let advice = "the initial import is incomplete. Correct its source, empty the data directory, which has the configs \
+                  and users imported so far, and start again. Or set RNACOS_INIT_DATA=none to start with them";
     let data = settings
         .storage
         .initial_data

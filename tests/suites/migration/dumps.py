@@ -40,6 +40,7 @@ def compare(options: argparse.Namespace, folder: Path) -> None:
         dumper: list[str | Path] = [
             Path(database.client).with_name("mysqldump"),
             "--no-defaults",
+            "--default-character-set=utf8mb4",
             "-uroot",
             "-S",
             database.socket,
@@ -56,7 +57,7 @@ def compare(options: argparse.Namespace, folder: Path) -> None:
             for number, dump in enumerate([file.read_bytes(), *dumps, subprocess.check_output([*dumper, "-A"])]):
                 (folder / "dump").write_bytes(dump)
                 found = items_sent(server, "sql", str(folder / "dump"))
-                assert found == expected, (file, number, set(found) ^ set(expected))
+                assert found == expected, (file, number, str(set(found) ^ set(expected))[:1000])
             database.request(f"DROP DATABASE `{name}`")
             print(f"{file.name}: the same {len(expected)} items from the database, the file and five dumps")
 

@@ -41,9 +41,13 @@ impl InitialData {
             }
             _ => ("public", text),
         };
+        // Paths are logged, so a URL without its scheme must not pass for one.
+        let has_password = source
+            .split_once(':')
+            .is_some_and(|(user, rest)| user.len() > 1 && !user.contains(['/', '\\']) && rest.contains('@'));
         let location = match source.split_once("://") {
             Some(("mysql", _)) if source == text => DataLocation::Mysql(Secret::new(source.to_owned())),
-            None if !source.is_empty() => DataLocation::Path(source.into()),
+            None if !source.is_empty() && !has_password => DataLocation::Path(source.into()),
             _ => return Err(
                 "expected an SQL dump, a mysql:// URL, or [NAMESPACE=] and a zip file or config directory"
                     .to_owned(),

@@ -13,6 +13,8 @@ pub(super) fn remove_service_link_variables(environment: &mut BTreeMap<String, S
     let services: Vec<String> = environment
         .keys()
         .filter_map(|name| name.strip_suffix(SERVICE_HOST_SUFFIX))
+        // The Nacos image reads MYSQL_SERVICE_HOST and MYSQL_SERVICE_PORT, whoever sets them.
+        .filter(|service| *service != "MYSQL")
         .filter(|service| environment.contains_key(&format!("{service}_SERVICE_PORT")))
         .map(str::to_owned)
         .collect();
@@ -74,6 +76,13 @@ mod tests {
         assert_eq!(all, stays);
         assert_eq!(remarks.len(), 1);
         assert!(remarks[0].contains("the Service rnacos-http"), "{remarks:?}");
+    }
+
+    #[test]
+    fn database_variables_of_nacos_are_kept() {
+        let mut all = environment(&[("MYSQL_SERVICE_HOST", "db"), ("MYSQL_SERVICE_PORT", "3306")]);
+        remove_service_link_variables(&mut all);
+        assert_eq!(all.len(), 2);
     }
 
     #[test]

@@ -336,7 +336,8 @@ impl Parser<'_, '_> {
             .variables
             .get("character_set_client")
             .and_then(Option::as_deref)
-            .unwrap_or_default();
+            .unwrap_or_default()
+            .to_ascii_lowercase();
         if !text.is_ascii() && !charset.starts_with("utf8") && charset != "binary" {
             return Err(not_utf8_error());
         }

@@ -26,6 +26,8 @@ pub(super) struct Lexer<'a> {
     pub(super) statement_line: usize,
     /// True within `/*! … */`, whose content is executed.
     is_in_versioned_comment: bool,
+    /// True between the header and the footer of `mysqldump`.
+    expects_footer: bool,
     pub(super) has_backslash_escapes: bool,
     pub(super) has_ansi_quotes: bool,
 }
@@ -39,6 +41,7 @@ impl Lexer<'_> {
             statement_offset: 0,
             statement_line: 1,
             is_in_versioned_comment: false,
+            expects_footer: false,
             has_backslash_escapes: true,
             has_ansi_quotes: false,
         }
@@ -52,7 +55,17 @@ impl Lexer<'_> {
             self.skip_blanks()?;
             self.statement_line = self.input.line;
             if self.input.peek()?.is_empty() && !self.is_in_versioned_comment {
-                return Ok(false);
+                return match self.expects_footer {
+                    true => Err(Fault::file(
+                        "the file is incomplete: it lacks the line `-- Dump completed`. If you shortened it on purpose, append that line",
+                    )),
+                    false => Ok(false),
+                };
+            }
+            // Between statements, the client needs no space after the dashes.
+            if self.input.peek()?.starts_with(b"--") {
+                self.read_while(|byte| byte != b'\n')?;
+                continue;
             }
             if !self.accept("delimiter")? {
                 return Ok(true);
@@ -165,7 +178,10 @@ impl Lexer<'_> {
             self.read_while(|byte| byte.is_ascii_whitespace())?;
             match self.input.peek()? {
                 [b'#', ..] | [b'-', b'-'] | [b'-', b'-', ..=b' ' | b'-', ..] => {
-                    self.read_while(|byte| byte != b'\n')?;
+                    let comment = self.read_while(|byte| byte != b'\n')?;
+                    self.expects_footer |=
+                        comment.starts_with(b"-- MySQL dump 1") || comment.starts_with(b"-- MariaDB dump 1");
+                    self.expects_footer &= !comment.starts_with(b"-- Dump completed");
                 }
                 next @ ([b'/', b'*', b'!', ..] | [b'/', b'*', b'M', b'!', ..])
                     if !next.starts_with(CLIENT_COMMENT) =>

@@ -82,22 +82,28 @@ impl<'a> Session<'a> {
                         .or_default()
                         .error
                         .get_or_insert(error);
+                    self.skip_statement(false)?;
                 }
-                (result, _) => result?,
-            }
-            while *self.lexer.peek()? != Token::End {
-                // A skipped statement may assign to a variable, whose value is then unknown.
-                if let Token::Word(name) = self.lexer.next()?
-                    && name.starts_with('@')
-                {
-                    self.variables.remove(&name);
-                }
+                (result, _) => result.and_then(|()| self.skip_statement(true))?,
             }
             if self.databases.len().max(self.variables.len()) > NAMES_MAX {
                 return Err(Fault::too_large());
             }
         }
         self.check_committed()
+    }
+
+    /// Without a delimiter, the rest of a statement includes the next one. `is_checked` rejects that if it changes Nacos.
+    fn skip_statement(&mut self, is_checked: bool) -> Parsed<()> {
+        while *self.lexer.peek()? != Token::End {
+            match self.lexer.next()? {
+                // The statement may assign to the variable, whose value is then unknown.
+                Token::Word(name) if name.starts_with('@') => drop(self.variables.remove(&name)),
+                token if is_checked => reject_next_statement(&mut self.lexer, &token)?,
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     fn execute(&mut self) -> Parsed<()> {
@@ -124,7 +130,11 @@ impl<'a> Session<'a> {
             "insert" | "replace" | "update" | "delete" => self.change_rows(&verb),
             "create" => self.create(),
             "drop" => self.drop(),
-            "alter" if self.lexer.accept("table")? => match self.nacos_table()? {
+            "alter" if self.lexer.accept("table")? => match self
+                .lexer
+                .accept_any(IF_EXISTS)
+                .and_then(|_| self.nacos_table())?
+            {
                 Some(name) => self.with_table(name, |it| it.alter()),
                 None if self.lexer.accept("rename")? => self.reject_nacos_tables(&verb, ""),
                 None => Ok(()),
@@ -188,7 +198,12 @@ impl<'a> Session<'a> {
             self.lexer.accept(":")?;
             self.lexer.accept("=")?;
             let value = match self.lexer.peek()? {
-                Token::Word(word) if !name.starts_with('@') && !word.starts_with('@') => {
+                Token::Word(word)
+                    if !name.starts_with('@')
+                        && !word.starts_with('@')
+                        && word != "concat"
+                        && word != "replace" =>
+                {
                     self.lexer.name().map(Some)
                 }
                 _ => Expression::parse_value(&mut self.lexer, &self.variables),
@@ -201,7 +216,8 @@ impl<'a> Session<'a> {
                 _ => self.variables.remove(&name),
             };
             check_size(self.variables.values().flatten().map(String::len).sum())?;
-            self.lexer.finish_element(|_, _| Ok(()))?;
+            self.lexer
+                .finish_element(|lexer, token| reject_next_statement(lexer, &token))?;
             if !self.lexer.accept(",")? || !matches!(self.lexer.peek()?, Token::Word(_)) {
                 break;
             }
@@ -318,6 +334,16 @@ impl<'a> Session<'a> {
         (database, name): TableName,
         execute: impl FnOnce(&mut TableStatement<'_, '_>) -> Parsed<()>,
     ) -> Parsed<()> {
+        let has_table = |database: &str| {
+            self.databases
+                .get(database)
+                .is_some_and(|it| it.tables.contains_key(&name))
+        };
+        if has_table("") && !has_table(&database) {
+            return Err(Fault::file(
+                "the database of the earlier tables is unknown; begin the file with a USE statement",
+            ));
+        }
         let table = match self.databases.entry(database).or_default().tables.entry(name) {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => {
@@ -333,6 +359,20 @@ impl<'a> Session<'a> {
         })?;
         self.lexer.expect_end()
     }
+}
+
+fn reject_next_statement(lexer: &mut Lexer<'_>, token: &Token) -> Parsed<()> {
+    if matches!(token, Token::Word(word) if ["into", "update", "delete"].contains(&word.as_str())) {
+        lexer.accept("from")?;
+        if matches!(lexer.peek()?, Token::Word(name) | Token::Name(name) if TABLES.contains(&name.as_str())) {
+            lexer.next()?;
+            // After ON DUPLICATE KEY UPDATE, it is a column.
+            if !lexer.accept("=")? {
+                return Err(Fault::file("this statement lacks its `;`"));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// A table for a dump without a schema, with the keys that all Nacos versions have.

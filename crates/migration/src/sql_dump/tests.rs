@@ -90,6 +90,14 @@ async fn changes_that_are_not_executed_are_rejected_with_their_line() {
         (b"ALTER TABLE config_info ADD a int FIRST;", "`first`"),
         (b"RENAME TABLE other TO config_info;", "`rename`"),
         (b"LOAD DATA INFILE 'a' INTO TABLE config_info;", "`load`"),
+        (b"ALTER TABLE IF EXISTS config_info RENAME TO other;", "`rename`"),
+        (b"-- MariaDB dump 10.19", "incomplete"),
+        (b"SET NAMES utf8 DELETE FROM config_info;", "lacks its `;`"),
+        (
+            b"DROP TABLE other INSERT INTO config_info VALUES (1, 'a', 'b');",
+            "lacks its `;`",
+        ),
+        (b"DELETE FROM nacos.config_info;", "USE statement"),
         (b"CALL change_all();", "`call`"),
         (b"source other.sql;", "`source`"),
     ];
@@ -102,6 +110,18 @@ async fn changes_that_are_not_executed_are_rejected_with_their_line() {
             "{reason}: {error}"
         );
     }
+}
+
+#[tokio::test]
+async fn computed_mode_and_quoted_character_set_apply() {
+    let file = format!(
+        "{SCHEMA}--note\nSET NAMES 'UTF8', sql_mode = CONCAT(@@sql_mode, ',NO_BACKSLASH_ESCAPES'); INSERT INTO config_info VALUES (1, 'a', '配\\n');"
+    );
+    assert_eq!(contents(file.as_bytes()).await.unwrap()["a"], "配\\n");
+}
+
+#[tokio::test]
+async fn unusable_files_are_rejected() {
     for (file, reason) in [
         ("CREATE TABLE users (a int);".to_owned(), "no Nacos tables"),
         (format!("USE a; {SCHEMA} USE b; {SCHEMA}"), "--database"),

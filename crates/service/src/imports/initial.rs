@@ -10,7 +10,7 @@ use engine::settings::{InitialData, Secret};
 use migration::report::Report;
 
 impl ImportJobs {
-    /// Imports all data, replacing that of an interrupted attempt. The password of `administrator` overrides an
+    /// Imports all data, overwriting that of an interrupted attempt. The password of `administrator` overrides an
     /// imported one.
     ///
     /// # Errors
@@ -42,7 +42,7 @@ impl ImportJobs {
             check_report(&report).map_err(|reason| Error::Invalid(format!("{name}: {reason}")))?;
             tracing::warn!(
                 "imported {} configs from {name}, which is no longer read or written: all changes are stored in the data \
-                 directory, so back that up",
+                 directory, so back that up. To copy later additions, use `rnacos import`",
                 report.md5s.len()
             );
         }

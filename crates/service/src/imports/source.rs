@@ -121,7 +121,10 @@ impl ImportSource {
     pub(super) async fn from_initial_data(
         data: &InitialData,
     ) -> std::result::Result<Option<ImportSource>, String> {
-        let options = || dump_options(data.time_zone.as_deref());
+        let options = || {
+            dump_options(data.time_zone.as_deref())
+                .map_err(|error| format!("RNACOS_INIT_DATA_TIMEZONE: {error}"))
+        };
         match &data.location {
             DataLocation::Nowhere => Ok(None),
             DataLocation::Path(path) => Ok(Some(ImportSource(ImportSourceKind::Path(

@@ -4,7 +4,7 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::properties::{Properties, Property, ReadFile};
 use crate::settings::{GRPC_PORT_OFFSET, Sources, value};
@@ -136,6 +136,13 @@ fn auth_refusal(sources: &Sources, nacos: &Properties) -> Option<String> {
     ))
 }
 
+fn is_standalone(sources: &Sources, nacos: &Properties) -> bool {
+    sources.value("MODE").is_some_and(|mode| mode == "standalone")
+        || nacos
+            .get(&["nacos.standalone"])
+            .is_some_and(|it| value::parse_boolean(&it.value) == Ok(true))
+}
+
 fn topology_refusal(sources: &Sources, nacos: &Properties, read_file: ReadFile<'_>) -> Option<String> {
     if nacos
         .get(&["nacos.deployment.type"])
@@ -146,11 +153,7 @@ fn topology_refusal(sources: &Sources, nacos: &Properties, read_file: ReadFile<'
                 .to_owned(),
         );
     }
-    let is_standalone = sources.value("MODE").is_some_and(|mode| mode == "standalone")
-        || nacos
-            .get(&["nacos.standalone"])
-            .is_some_and(|it| value::parse_boolean(&it.value) == Ok(true));
-    if is_standalone
+    if is_standalone(sources, nacos)
         || [
             "RNACOS_RAFT_MEMBERS",
             "RNACOS_RAFT_JOIN_ADDR",
@@ -229,10 +232,8 @@ fn adopt_database(sources: &mut Sources, nacos: &Properties, read_file: ReadFile
     );
     match nacos.get(&["spring.sql.init.platform", "spring.datasource.platform"]) {
         Some(platform) if platform.value.eq_ignore_ascii_case("mysql") => {}
-        // Nacos 1 uses MySQL by default in a cluster.
-        None if url.is_some()
-            && sources.is_set("RNACOS_RAFT_MEMBERS")
-            && !sources.is_set("EMBEDDED_STORAGE") => {}
+        // In cluster mode, Nacos uses MySQL by default.
+        None if url.is_some() && !is_standalone(sources, nacos) && !sources.is_set("EMBEDDED_STORAGE") => {}
         Some(Property { value, origin })
             if !["derby", "embedded", "\"\""].contains(&value.to_lowercase().as_str()) =>
         {
@@ -240,7 +241,12 @@ fn adopt_database(sources: &mut Sources, nacos: &Properties, read_file: ReadFile
                 "the database type {value} ({origin}) cannot be imported: {advice}"
             ));
         }
-        _ if read_file(&derby).is_err_and(|error| error.kind() == ErrorKind::NotFound) => return Ok(()),
+        _ if read_file(&derby).is_err_and(|error| error.kind() == ErrorKind::NotFound) => {
+            if let Some(Property { origin, .. }) = url {
+                sources.warn_once(format!("the database of {origin} is not imported, because Nacos ignores it without SPRING_DATASOURCE_PLATFORM=mysql"));
+            }
+            return Ok(());
+        }
         _ => {
             return Err(format!(
                 "{} has the embedded database of Nacos, which rnacos cannot read or change: {advice}",
@@ -248,6 +254,10 @@ fn adopt_database(sources: &mut Sources, nacos: &Properties, read_file: ReadFile
             ));
         }
     }
+    adopt_mysql(sources, nacos, url)
+}
+
+fn adopt_mysql(sources: &mut Sources, nacos: &Properties, url: Option<Property>) -> Result<(), String> {
     let incomplete =
         "the MySQL database is not specified: set MYSQL_SERVICE_HOST and MYSQL_SERVICE_DB_NAME, or db.url.0";
     let Property { value: url, origin } = url.filter(|url| !url.value.contains("${")).ok_or(incomplete)?;
@@ -263,22 +273,31 @@ fn adopt_database(sources: &mut Sources, nacos: &Properties, read_file: ReadFile
             "only a single MySQL host without TLS can be imported ({origin}): set RNACOS_INIT_DATA to a dump of it"
         ));
     };
-    let [user, password] = [["db.user.0", "db.user"], ["db.password.0", "db.password"]].map(|names| {
-        nacos
-            .get(&names)
-            .map(|it| utf8_percent_encode(&it.value, NON_ALPHANUMERIC).to_string())
-            .unwrap_or_default()
+    let parameter = |name: &str| {
+        parameters
+            .split('&')
+            .find_map(|it| it.strip_prefix(name)?.strip_prefix('='))
+            .map(|it| percent_decode_str(it).decode_utf8_lossy().into_owned())
+    };
+    let [user, password] = ["user", "password"].map(|name| {
+        let value = nacos
+            .get(&[&format!("db.{name}.0"), &format!("db.{name}")])
+            .map(|it| it.value)
+            .or_else(|| parameter(name));
+        utf8_percent_encode(&value.unwrap_or_default(), NON_ALPHANUMERIC).to_string()
     });
     sources.adopt(
         "RNACOS_INIT_DATA",
         &format!("mysql://{user}:{password}@{place}"),
         &origin,
     );
-    if let Some(zone) = parameters
-        .split('&')
-        .find_map(|it| it.strip_prefix("serverTimezone="))
-    {
-        sources.adopt("RNACOS_INIT_DATA_TIMEZONE", zone, &origin);
+    if let Some(zone) = parameter("serverTimezone") {
+        // CTT is Java's abbreviation.
+        sources.adopt(
+            "RNACOS_INIT_DATA_TIMEZONE",
+            if zone == "CTT" { "Asia/Shanghai" } else { &zone },
+            &origin,
+        );
     }
     Ok(())
 }

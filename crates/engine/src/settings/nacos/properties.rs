@@ -75,8 +75,13 @@ impl Properties {
                 DATABASE_URL.clone_into(&mut url.value);
             }
         }
-        // These follow `-jar` on the command line, where they override nothing.
+        // These follow `-jar` on the command line, where Nacos ignores them. So they must not weaken authentication.
         all.add_options(sources, "JAVA_OPT_EXT", "-D");
+        if let Some(layer) = all.layers.last_mut() {
+            layer.retain(|name, it| {
+                !(name.contains("auth") && name.ends_with("enabled")) || it.value == "true"
+            });
+        }
         all
     }
 

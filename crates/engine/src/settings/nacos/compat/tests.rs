@@ -84,12 +84,29 @@ fn database_is_adopted_but_keys_are_not() {
 }
 
 #[test]
+fn url_without_a_platform_is_used_only_in_cluster_mode() {
+    let url = "DB_URL_0=jdbc:mysql://db/n?user=u&password=a%2Fb&serverTimezone=GMT%2b8";
+    let data = load(url, &[VOLUME]).settings.storage.initial_data.unwrap();
+    assert!(matches!(data.location, DataLocation::Mysql(url) if url.expose() == "mysql://u:a%2Fb@db/n"));
+    assert_eq!(data.time_zone.as_deref(), Some("GMT+8"));
+    assert!(
+        load(&format!("{url} MODE=standalone"), &[VOLUME])
+            .printed
+            .contains("is not imported")
+    );
+}
+
+#[test]
 fn unsafe_starts_are_refused_until_the_named_setting_is_added() {
     let refusal = |variables: &str, files: &[_]| load(variables, files).settings.cluster.start_refusal;
     let (derby, members) = (("derby-data", ""), ("cluster.conf", "# nodes\na:8848\nb\n"));
     for (variables, files, remedy) in [
         ("", &[][..], "RNACOS_REQUIRE_VOLUME=false"),
-        ("NACOS_AUTH_TOKEN=a", &[VOLUME], "NACOS_AUTH_ENABLE=true"),
+        (
+            "NACOS_AUTH_TOKEN=a JAVA_OPT_EXT=-Dnacos.core.auth.enabled=false",
+            &[VOLUME],
+            "NACOS_AUTH_ENABLE=true",
+        ),
         ("", &[VOLUME, derby], "RNACOS_INIT_DATA=none"),
         (
             "SPRING_SQL_INIT_PLATFORM=postgresql",
