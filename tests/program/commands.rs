@@ -10,6 +10,7 @@ mod database;
 mod directory;
 mod doc_examples;
 mod drop_in;
+mod gray;
 mod last_synced_state;
 mod limits;
 mod migration;

@@ -49,6 +49,7 @@ fn release_changes_only_what_it_names() {
         "delayed changes",
         "undone rotations",
         "undone changes",
+        "expansions",
         "approvals",
         "restores",
         "commands",

@@ -7,6 +7,7 @@ pub(crate) mod cluster;
 pub(crate) mod config;
 pub(crate) mod dev;
 pub(crate) mod follow;
+pub(crate) mod gray;
 pub(crate) mod import;
 pub(crate) mod limit;
 pub(crate) mod naming;

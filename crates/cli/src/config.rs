@@ -4,6 +4,7 @@ mod compare;
 mod delivery;
 mod directory;
 mod edit;
+mod gray;
 pub(crate) mod plan;
 pub(crate) mod proposals;
 pub(crate) mod text_file;
@@ -20,6 +21,7 @@ use self::text_file::read_text;
 use self::write::{ChangeOptions, put_file, remove, rollback};
 use crate::ai::promotion::{Promotion, adapt_content_to_target};
 use crate::arguments::config::{ConfigCommand, ConfigName, PromoteCommand};
+use crate::arguments::gray::GrayTarget;
 use crate::arguments::server::ConnectionArgs;
 use crate::output::{format_table, warn};
 use crate::typo_hints::missing_config_message;
@@ -45,6 +47,10 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
     match command {
         ConfigCommand::Get { name, server } => get(read(server).await?, name).await,
+        ConfigCommand::Gray(command) => Box::pin(gray::run(command, settings)).await,
+        ConfigCommand::Put(command) if command.target != GrayTarget::default() => {
+            Box::pin(gray::put(open(&command.server).await?, command.clone())).await
+        }
         ConfigCommand::Put(command) => put_file(open(&command.server).await?, command).await,
         ConfigCommand::Propose {
             name,

@@ -52,6 +52,14 @@ pub(crate) fn result_json(message: &str) -> Value {
 }
 
 impl Output {
+    /// Appends the output of a later step, which determines the exit code.
+    pub(crate) fn followed_by(mut self, next: Output) -> Output {
+        self.text.extend_from_slice(&next.text);
+        self.results.extend(next.results);
+        self.exit = next.exit;
+        self
+    }
+
     pub(crate) fn text(text: impl Into<Vec<u8>>) -> Output {
         Output {
             text: text.into(),

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::attributes::REQUIRE_SECRETS_FIELD;
 use super::configs::{Condition, NewConfig};
 use super::transport::ApiRequest;
-use super::{Client, HttpResponse, Result};
+use super::{Client, HttpResponse, RemoteGrayVersion, Result};
 
 /// One publish or delete operation in an atomic batch.
 #[derive(Clone, Copy, Debug)]
@@ -21,12 +21,15 @@ pub struct ConfigChange<'a> {
     pub new: Option<NewConfig<'a>>,
     /// Precondition on the config's current version.
     pub condition: Condition<'a>,
+    /// The name and rule of the gray version to change; `None` for the stable version.
+    pub gray: Option<&'a RemoteGrayVersion>,
 }
 
 impl<'a> ConfigChange<'a> {
     /// Publishes a config, with the precondition of `new`.
     pub fn publish(group: &'a str, data_id: &'a str, new: NewConfig<'a>) -> ConfigChange<'a> {
         ConfigChange {
+            gray: None,
             group,
             data_id,
             new: Some(new),
@@ -37,6 +40,7 @@ impl<'a> ConfigChange<'a> {
     /// Deletes a config if its content has this MD5. An empty MD5 matches any content.
     pub fn delete(group: &'a str, data_id: &'a str, md5: &'a str) -> ConfigChange<'a> {
         ConfigChange {
+            gray: None,
             group,
             data_id,
             new: None,
@@ -65,7 +69,15 @@ impl<'a> ConfigChange<'a> {
             (REQUIRE_SECRETS_FIELD, Some(new)) => ("secretVersions", json!(new.attributes.secret_versions)),
             _ => (name, value.into()),
         });
-        Value::from_iter(fields)
+        let gray = self.gray.map(|RemoteGrayVersion { name, rule, .. }| {
+            [
+                ("grayName", json!(name)),
+                ("grayType", rule["type"].clone()),
+                ("grayRuleExp", rule["expr"].clone()),
+                ("grayPriority", rule["priority"].clone()),
+            ]
+        });
+        Value::from_iter(fields.chain(gray.into_iter().flatten()))
     }
 }
 

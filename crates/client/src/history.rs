@@ -26,6 +26,9 @@ pub struct Version {
     pub operation: String,
     /// Whether the change affected a gray version, such as a beta version.
     pub is_variant: bool,
+    /// Name of that gray version.
+    #[serde(skip)]
+    pub gray_name: String,
     /// Time of the change, as formatted by the server.
     pub at: String,
     /// Author of the change.
@@ -38,6 +41,40 @@ pub struct Version {
 }
 
 impl Client {
+    /// Whether the history shows that the stable version had this content when a running gray release began.
+    ///
+    /// # Errors
+    /// The server rejects the request or does not respond.
+    pub async fn is_base_of_gray_release(
+        &mut self,
+        key: ResourceKey<'_>,
+        gray_name: &str,
+        content: &str,
+    ) -> Result<bool> {
+        let mut first_change = None;
+        for page in 1.. {
+            let (versions, _) = self.history_page(key, page).await?;
+            // An undo resumes a gray release, which keeps its earlier base.
+            let is_start = |it: &Version| {
+                it.gray_name == gray_name && it.operation == "I" && !it.message.contains("undo: ")
+            };
+            let since = versions.iter().take_while(|it| !is_start(it));
+            first_change = since.filter(|it| !it.is_variant).last().cloned().or(first_change);
+            if versions.iter().any(is_start) {
+                break;
+            } else if versions.len() < HISTORY_PAGE_SIZE {
+                return Ok(false);
+            }
+        }
+        let Some(change) = first_change else {
+            return Ok(true);
+        };
+        Ok(self
+            .content_before_change(key, &change)
+            .await?
+            .is_some_and(|(base, _)| base == content))
+    }
+
     /// The latest 100 versions of a config, newest first.
     ///
     /// # Errors
@@ -65,6 +102,7 @@ impl Client {
             id: first_field_as_string(row, &["id"]),
             operation: first_field_as_string(row, &["opType"]).trim().to_owned(),
             is_variant: first_field_as_string(row, &["publishType"]) == "gray",
+            gray_name: first_field_as_string(row, &["grayName"]),
             at: first_field_as_string(row, &["modifyTime", "lastModifiedTime"]),
             user: first_field_as_string(row, &["srcUser"]),
             message: first_field_as_string(row, &["changeMessage"]),

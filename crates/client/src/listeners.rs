@@ -19,6 +19,9 @@ pub struct Listeners {
     pub listening: usize,
     /// Number of listeners that have the latest version.
     pub current: usize,
+    /// Number of listeners that are assigned to a gray version.
+    #[serde(skip_serializing)]
+    pub on_variant: usize,
     /// The listening clients; truncated if there are too many.
     pub clients: Vec<Listener>,
 }
@@ -33,6 +36,12 @@ pub struct Listener {
     pub ip: String,
     /// ID of the client's gRPC connection; empty for a long poll, or if the server does not return it.
     pub id: String,
+    /// Name of the client's gray version; empty for the stable version.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub variant: String,
+    /// MD5 of the client's version.
+    #[serde(skip_serializing)]
+    pub md5: String,
 }
 
 impl Client {
@@ -78,12 +87,13 @@ impl Client {
             .map(|(ip, has)| Listener {
                 is_current: has.as_str() == Some(&md5),
                 ip: ip.clone(),
-                id: String::new(),
+                ..Listener::default()
             })
             .collect();
         Ok(Listeners {
             md5,
             silent: Vec::new(),
+            on_variant: 0,
             listening: clients.len(),
             current: clients.iter().filter(|client| client.is_current).count(),
             clients,

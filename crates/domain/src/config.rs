@@ -20,6 +20,7 @@ pub mod gray;
 mod history;
 mod index;
 pub mod label_expression;
+pub mod percent_rule;
 mod rotation;
 mod search;
 mod store;

@@ -4,6 +4,7 @@ mod bugs;
 pub mod delivery_status;
 pub mod environments;
 pub mod find;
+pub mod gray_releases;
 mod history;
 pub mod listen;
 mod listeners;
@@ -343,8 +344,11 @@ impl Configs {
         }
     }
 
-    /// Rejects label-based gray versions until all nodes support them.
+    /// Rejects newer kinds of gray rules until all nodes support them.
     fn check_gray_feature_level(&self, gray: Option<NewGrayVersion<'_>>) -> Result<()> {
+        if gray.is_some_and(|gray| RuleKind::from_name(gray.kind) == RuleKind::Percent) {
+            return gray_releases::check_percent_feature(self.state.feature_level());
+        }
         let needed = gray.map_or(0, |gray| {
             Feature::for_gray_rule(&RuleKind::from_name(gray.kind)).level()
         });

@@ -74,6 +74,15 @@ impl Services {
                         .ok()?,
                 )
             }
+            PeerQuery::GrayCandidates {
+                namespace,
+                group,
+                data_id,
+                name,
+            } => {
+                let key = ConfigKey::new(&NamespaceId::new(&namespace), &group, &data_id);
+                encode_json(&self.configs.listeners.local_gray_candidates(&key, &name))
+            }
             PeerQuery::Listened { ip } => {
                 encode_json(&self.configs.listeners.handle_listened_configs_query(&ip))
             }

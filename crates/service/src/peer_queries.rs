@@ -75,6 +75,13 @@ pub struct RelayedConfigRead {
 pub(super) enum PeerQuery {
     /// The load of the node. Returns a [`NodeLoad`](super::cluster::nodes::NodeLoad).
     Load {},
+    /// The addresses among which a gray release by percent selects.
+    GrayCandidates {
+        namespace: String,
+        group: String,
+        data_id: String,
+        name: String,
+    },
     /// The subscribers of a service. Returns [`SubscriberList`](super::naming::subscribers::SubscriberList).
     Subscribers {
         /// ID of the namespace.

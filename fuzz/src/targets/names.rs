@@ -6,6 +6,7 @@
 //! * Config keys, MD5 digests and namespace IDs round-trip through their text form. Accepted gray rules select clients
 //!   only by the documented comparison.
 
+use domain::config::percent_rule::PercentRule;
 use domain::config::{Client, GrayRule, RuleKind};
 use domain::model::validate::{self, Attributes};
 use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId};
@@ -106,6 +107,10 @@ fn check_gray_rule(kind: &str, expression: &str, client: &str) {
         tag: Some(client),
         labels: None,
     });
+    if let Some(percent) = PercentRule::parse(expression) {
+        assert!(percent.includes(&percent));
+        assert_eq!(PercentRule::parse(&percent.to_string()), Some(percent));
+    }
     match rule.kind {
         RuleKind::Beta => {
             assert_eq!(by_ip, expression.split(',').any(|ip| ip.trim() == client));
@@ -119,6 +124,7 @@ fn check_gray_rule(kind: &str, expression: &str, client: &str) {
             !by_ip && !by_tag,
             "a client without labels sees a variant by label"
         ),
+        RuleKind::Percent => {}
         RuleKind::Other(_) => {
             assert!(!by_ip && !by_tag, "an unknown kind of rule matches");
             assert!(rule.check().is_err());

@@ -162,6 +162,11 @@ async fn check_config_routes(api: &mut ValidatingClient, server: &TestServer, ad
     api.call("listDeletedConfigs", "").await;
     api.call("listConfigListeners", &format!("{CONFIG_KEY_QUERY}&first=5"))
         .await;
+    for area in ["", "Admin"] {
+        api.call(&format!("list{area}GrayReleases"), "").await;
+        let query = format!("{CONFIG_KEY_QUERY}&grayName=percent&percent=10");
+        api.call(&format!("plan{area}GrayRelease"), &query).await;
+    }
     api.call("notifyConfigListeners", CONFIG_KEY_QUERY).await;
     api.call("getConfigPermissions", CONFIG_KEY_QUERY).await;
     api.call(

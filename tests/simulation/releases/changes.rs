@@ -1,5 +1,6 @@
 //! The operations that create a release. Each runs as a dry run first, and then immediately, as a proposal, or scheduled.
 
+use domain::config::percent_rule::PercentRule;
 use domain::model::{Md5, PageRequest};
 use rand::RngExt as _;
 use serde_json::{Value, json};
@@ -29,9 +30,16 @@ pub(super) enum Mode {
 }
 
 fn change_json((((namespace, name), gray), new): &(Slot, Option<Version>)) -> Value {
+    let (kind, rule) = match new.as_ref().map_or(0, |it| it.percent) {
+        0 => ("tag", "t".to_owned()),
+        percent => (
+            "percent",
+            PercentRule::empty(GRAY).select(percent, &[].into()).to_string(),
+        ),
+    };
     json!({
         "namespaceId": namespace, "groupName": "DEFAULT_GROUP", "dataId": name,
-        "grayName": gray, "grayType": "tag", "grayRuleExp": "t",
+        "grayName": gray, "grayType": kind, "grayRuleExp": rule,
         "content": new.as_ref().map(|it| &it.content), "desc": new.as_ref().map(|it| &it.description),
     })
 }
@@ -155,13 +163,35 @@ impl Run {
                 pick(random, &["", REFERENCE, REFERENCE])
             ),
             description: pick(random, &["d1", "d2"]).to_owned(),
+            // None of these shares includes the address that reads the stable version.
+            percent: if name == GRAY && config.0 == "prod" {
+                pick(random, &[1, 2, 3])
+            } else {
+                0
+            },
         });
         let all = match (
             random.random_range(0..10),
             self.model.versions.get(&(config, GRAY)),
         ) {
             (0..2, _) => vec![((config, name), None)],
-            (2, Some(gray)) => vec![((config, ""), Some(gray.clone())), ((config, GRAY), None)],
+            (2, Some(gray)) => vec![
+                (
+                    (config, ""),
+                    Some(Version {
+                        percent: 0,
+                        ..gray.clone()
+                    }),
+                ),
+                ((config, GRAY), None),
+            ],
+            (3, Some(gray)) if (1..5).contains(&gray.percent) => vec![(
+                (config, GRAY),
+                Some(Version {
+                    percent: gray.percent + 1,
+                    ..gray.clone()
+                }),
+            )],
             _ => vec![((config, name), Some(new))],
         };
         let mut changes = Vec::from_iter(all.iter().map(change_json));
@@ -179,6 +209,12 @@ impl Run {
             .get(&all[0].0)
             .is_some_and(|it| it.content == guess.content);
         check(!is_cas || matches, "R1: a publish has ignored its MD5")?;
+        if let (Some(old), Some(new)) = (self.model.versions.get(&all[0].0), &all[0].1)
+            && old.percent != new.percent
+        {
+            check(new.percent > old.percent, "R2: a gray release has lost clients")?;
+            self.cluster.verdict.count("expansions");
+        }
         self.accept(user, Intent::Write(all), &response, mode)
     }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use client::http::simulation::Exchange;
 use domain::access::{DirectoryEdit, PasswordHash};
+use domain::config::percent_rule::PercentRule;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::{Command, FEATURE_LEVEL_MAX, Outcome};
 use http::{Request, Response};
@@ -223,7 +224,12 @@ impl Cluster {
             let line =
                 format!("GET /v1/cs/configs?tenant={namespace}&group=DEFAULT_GROUP&dataId={name}&tag={tag}");
             let read = String::from_utf8_lossy(self.request(ADMIN, &line, None).await.body()).into_owned();
+            let rule = all
+                .grays
+                .by_name(gray)
+                .and_then(|it| PercentRule::parse(&it.rule.expression));
             let version = Version {
+                percent: rule.map_or(0, |it| it.percent),
                 content: String::from_utf8_lossy(stored.content()).into_owned(),
                 description: stored
                     .attributes()

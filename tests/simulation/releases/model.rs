@@ -28,6 +28,8 @@ pub(super) fn slots() -> impl Iterator<Item = Slot> {
 pub(super) struct Version {
     pub(super) content: String,
     pub(super) description: String,
+    /// The share of a gray version by percent; otherwise 0.
+    pub(super) percent: u8,
 }
 
 /// What a user asks for.

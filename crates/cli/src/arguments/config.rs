@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueHint};
 
+use super::gray::{GrayCommand, GrayTarget};
 use super::release_options::{ApprovalFlags, ReleaseModeFlags};
 use super::server::ConnectionArgs;
 use domain::config::Pattern;
@@ -45,6 +46,9 @@ pub(crate) enum ConfigCommand {
     },
     /// Publish a file or standard input as a config.
     Put(PutCommand),
+    /// List, expand and end gray releases. `put --percent`, `--ips` or `--label` starts one.
+    #[command(subcommand)]
+    Gray(GrayCommand),
     /// Propose a file or standard input as the new content of a config.
     ///
     /// Other users review the proposal before it is published.
@@ -309,7 +313,8 @@ impl ConfigCommand {
             Self::Compare { namespaces, .. } => namespaces.iter().collect(),
             Self::Promote(command) => vec![&command.from, &command.to],
             Self::Pull { options, .. } | Self::Push { options, .. } => vec![&options.namespace],
-            Self::Proposals { .. }
+            Self::Gray(_)
+            | Self::Proposals { .. }
             | Self::Approve { .. }
             | Self::Reject { .. }
             | Self::Withdraw { .. }
@@ -339,6 +344,8 @@ pub(crate) struct PutCommand {
     /// within this timeout (30 seconds if no value is specified).
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "30", conflicts_with_all = ["propose", "at", "dry_run"])]
     pub(crate) wait: Option<u64>,
+    #[command(flatten)]
+    pub(crate) target: GrayTarget,
     #[command(flatten)]
     pub(crate) route: ReleaseModeFlags,
     #[command(flatten)]

@@ -9,7 +9,7 @@ use crate::output::warn;
 use crate::progress::{Progress, Unit};
 use crate::typo_hints::missing_config_message;
 use crate::{CommandResult, Context, Output};
-use client::{Listener, Listeners, ResourceKey};
+use client::{Listener, Listeners, RemoteGrayVersion, ResourceKey};
 use domain::model::Md5;
 use engine::clock;
 
@@ -60,7 +60,7 @@ pub(super) async fn wait_for_listeners(
         let now = context.client.list_config_listeners(key).await?;
         progress.set_position(now.current as u64);
         // A node that has not applied the new version yet still reports the old one as the newest.
-        let is_applied = now.md5 == md5;
+        let is_applied = now.md5 == md5 || (now.md5.is_empty() && content.is_empty());
         let late = outdated_listeners(before, &now);
         let has_all = late.is_empty() && now.silent.is_empty() && is_applied;
         if has_all || clock::now() >= until {
@@ -68,6 +68,47 @@ pub(super) async fn wait_for_listeners(
             return Ok(
                 Output::success(context.json, delivery_summary(&now, &late)).with_failure_exit_code(!has_all)
             );
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Waits until all listeners of a gray version have it. They must number at least `expected`, and one if any client listens.
+pub(super) async fn wait_for_gray_listeners(
+    mut context: Context,
+    name: &ConfigName,
+    gray: &RemoteGrayVersion,
+    expected: usize,
+    seconds: u64,
+) -> CommandResult {
+    let (md5, until) = (
+        Md5::of(gray.config.content.as_bytes()).to_string(),
+        clock::now() + Duration::from_secs(seconds),
+    );
+    loop {
+        let mut now = context.client.list_config_listeners(config_key(name)).await?;
+        let late = now
+            .clients
+            .iter()
+            .filter(|it| it.variant == gray.name && !(it.is_current && it.md5 == md5));
+        let late = Vec::from_iter(late.map(listener_label));
+        // The list can be truncated, but outdated clients come first.
+        let others = now
+            .clients
+            .iter()
+            .filter(|it| !it.variant.is_empty() && it.variant != gray.name);
+        let assigned = now.on_variant.saturating_sub(others.count());
+        (now.current, now.listening) = (
+            assigned.saturating_sub(late.len()),
+            assigned.max(expected).max(now.listening.min(1)),
+        );
+        let is_done = now.current == now.listening && now.silent.is_empty();
+        if is_done || clock::now() >= until {
+            let summary = match assigned == 0 && !is_done && now.silent.is_empty() {
+                true => "the gray rule matches no listener".to_owned(),
+                false => delivery_summary(&now, &late),
+            };
+            return Ok(Output::success(context.json, summary).with_failure_exit_code(!is_done));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -136,6 +177,7 @@ mod tests {
             ip: (*ip).to_owned(),
             id: (*id).to_owned(),
             is_current: *is_current,
+            ..Listener::default()
         });
         let clients: Vec<_> = clients.collect();
         Listeners {

@@ -102,7 +102,7 @@ impl<'a> ChangeOptions<'a> {
     }
 
     /// Asks for confirmation before a change if the profile sets `RNACOS_PROTECTED`.
-    fn confirm_if_protected(self, context: &Context, shown: &str) -> Result<(), Failure> {
+    pub(super) fn confirm_if_protected(self, context: &Context, shown: &str) -> Result<(), Failure> {
         match (
             self.release_options.is_dry_run,
             self.release_options.becomes_proposal(),
@@ -162,13 +162,10 @@ pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> Comm
         return put(&mut context, name, &new, how).await;
     };
     let before = context.client.list_config_listeners(config_key(name)).await?;
-    let mut output = put(&mut context, name, &new, how).await?;
+    let output = put(&mut context, name, &new, how).await?;
     let arrived =
         delivery::wait_for_listeners(context, config_key(name), &file.text, seconds, &before).await?;
-    output.text.extend_from_slice(&arrived.text);
-    output.results.extend(arrived.results);
-    output.exit = arrived.exit;
-    Ok(output)
+    Ok(output.followed_by(arrived))
 }
 
 pub(super) async fn propose_file(

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::percent_rule::PercentRule;
 use super::{ConfigId, label_expression};
 use crate::model::address;
 use crate::model::{Attributes, ConfigKey, HttpDate, Md5, Md5Hex};
@@ -96,6 +97,8 @@ pub enum RuleKind {
     Label,
     /// Matches clients by a label expression in the Nacos 3.2 format (`tagv2`). Requires feature level 3.
     LabelTerms,
+    /// Matches a share of the clients; see [`PercentRule`]. Requires feature level 6.
+    Percent,
     /// A gray rule type unknown to this server version. It matches no client.
     Other(Box<str>),
 }
@@ -108,6 +111,7 @@ impl RuleKind {
             "tag" => RuleKind::Tag,
             "label" => RuleKind::Label,
             "tagv2" => RuleKind::LabelTerms,
+            "percent" => RuleKind::Percent,
             other => RuleKind::Other(other.into()),
         }
     }
@@ -119,6 +123,7 @@ impl RuleKind {
             RuleKind::Tag => "tag",
             RuleKind::Label => "label",
             RuleKind::LabelTerms => "tagv2",
+            RuleKind::Percent => "percent",
             RuleKind::Other(name) => name,
         }
     }
@@ -192,7 +197,10 @@ impl GrayRule {
             return Err(GrayError::RuleFormat);
         }
         let blank = self.expression.split(',').all(|part| part.trim().is_empty());
-        if blank || is_long {
+        if blank
+            || is_long
+            || (self.kind == RuleKind::Percent && PercentRule::parse(&self.expression).is_none())
+        {
             Err(GrayError::RuleFormat)
         } else {
             Ok(())
@@ -223,6 +231,9 @@ impl GrayRule {
                 let pair = pair.split_once('=');
                 pair.is_some_and(|(name, value)| client.label(name.trim()) == Some(value.trim()))
             }),
+            RuleKind::Percent => {
+                PercentRule::parse(&self.expression).is_some_and(|rule| rule.matches(client.ip))
+            }
             RuleKind::Other(_) => false,
         }
     }
@@ -389,7 +400,7 @@ mod tests {
     #[test]
     fn unknown_rule_kinds_and_versions_never_match_and_are_rejected() {
         let mut rule = GrayRule::beta("10.0.0.1");
-        rule.kind = RuleKind::from_name("percent");
+        rule.kind = RuleKind::from_name("region");
         assert!(!rule.matches(&client("10.0.0.1", None)));
         assert_eq!(rule.check(), Err(GrayError::RuleKind));
         let mut rule = GrayRule::tag("t");

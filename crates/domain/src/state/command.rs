@@ -339,6 +339,9 @@ impl Command {
 
     fn level_6_feature(&self) -> Option<Feature> {
         Some(match self {
+            Command::ConfigPut(publish) if matches!(&publish.version, VersionSelector::Gray { rule, .. } if rule.kind == RuleKind::Percent) => {
+                Feature::PercentGrayReleases
+            }
             Command::SyncWrite(_) => Feature::RegistryBases,
             Command::Follow(edit) if edit.requires_feature_level_6() => Feature::RegistryBases,
             Command::Secret(edit) if matches!(edit.1, SecretEdit::Release(..)) => Feature::RotationIntents,
@@ -689,7 +692,7 @@ fn gray_rule_entry_level(kind: &RuleKind) -> u32 {
     match kind {
         // Released versions check the level of label rules only before they propose the entry.
         RuleKind::Beta | RuleKind::Tag | RuleKind::Label | RuleKind::Other(_) => 0,
-        RuleKind::LabelTerms => Feature::for_gray_rule(kind).level(),
+        RuleKind::LabelTerms | RuleKind::Percent => Feature::for_gray_rule(kind).level(),
     }
 }
 

@@ -69,6 +69,7 @@ features! {
     RotationIntents = 6, "A rotation finds its configs when it takes effect";
     SecretEscapes = 6, "The escapes `json`, `properties` and `xml` in references to secrets";
     InstanceIds = 6, "Persistent instances keep the ID that their application sets";
+    PercentGrayReleases = 6, "Gray releases by percent";
     GrayRemoval = 6, "Deleting a config deletes its gray versions";
 }
 
@@ -77,6 +78,7 @@ impl Feature {
     pub fn for_gray_rule(kind: &RuleKind) -> Feature {
         match kind {
             RuleKind::Beta | RuleKind::Tag | RuleKind::Other(_) => Feature::Core,
+            RuleKind::Percent => Feature::PercentGrayReleases,
             RuleKind::Label => Feature::LabelGrayReleases,
             RuleKind::LabelTerms => Feature::LabelTerms,
         }

@@ -304,17 +304,7 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
         );
     }
     let token = sources.read_secret("RNACOS_CLUSTER_TOKEN", value::parse_secret);
-    let mode = |text: &str| match text.to_ascii_lowercase().as_str() {
-        "off" => Ok(None),
-        "prefer" => Ok(Some(false)),
-        "require" => Ok(Some(true)),
-        _ => Err("expected off, prefer or require".to_owned()),
-    };
-    let required = sources.read_optional("RNACOS_PEER_TLS", mode).flatten();
-    let peer_tls = required.map(|required| PeerTls {
-        required,
-        certificate: network.grpc_tls.clone(),
-    });
+    let peer_tls = read_peer_tls(sources, network);
     let level = |text: &str| value::parse_integer_in_range(text, 1, 1_000);
     let level_max = sources.read_optional("RNACOS_FEATURE_LEVEL_MAX", level);
     Cluster {
@@ -333,6 +323,20 @@ fn read_cluster_settings(sources: &mut Sources, network: &Network) -> Cluster {
         founding_refusal: None,
         start_refusal: None,
     }
+}
+
+fn read_peer_tls(sources: &mut Sources, network: &Network) -> Option<PeerTls> {
+    let mode = |text: &str| match text.to_ascii_lowercase().as_str() {
+        "off" => Ok(None),
+        "prefer" => Ok(Some(false)),
+        "require" => Ok(Some(true)),
+        _ => Err("expected off, prefer or require".to_owned()),
+    };
+    let required = sources.read_optional("RNACOS_PEER_TLS", mode).flatten();
+    required.map(|required| PeerTls {
+        required,
+        certificate: network.grpc_tls.clone(),
+    })
 }
 
 fn read_maintenance(sources: &mut Sources, node_id: u64) -> bool {

@@ -180,7 +180,11 @@ fn response_without_content(reading: &ServedVersion) -> ConfigQueryResponse<'_> 
         ServedVersion::Matched(gray) => {
             let tag = match gray.rule.kind {
                 RuleKind::Tag => Some(&*gray.rule.expression),
-                RuleKind::Beta | RuleKind::Label | RuleKind::LabelTerms | RuleKind::Other(_) => None,
+                RuleKind::Beta
+                | RuleKind::Label
+                | RuleKind::LabelTerms
+                | RuleKind::Percent
+                | RuleKind::Other(_) => None,
             };
             gray_version_response(gray, tag)
         }

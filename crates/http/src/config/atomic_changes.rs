@@ -124,6 +124,9 @@ impl ChangeJson {
             release.remove(removal, expected);
             return Ok(());
         };
+        if let Some(gray) = gray {
+            configs.check_gray_expansion(&self.key(namespace)?, gray)?;
+        }
         let new = PublishRequest {
             name: self.name(namespace),
             content: Some(Cow::Borrowed(content)),

@@ -1,5 +1,5 @@
 //! `/v3/admin/cs/config/gray`, `/v3/console/cs/config/gray`: the gray versions of a config. A gray rule selects clients
-//! by address (`beta`), tag (`tag`) or connection labels (`label`; `tagv2` in the format of Nacos 3.2).
+//! by `percent`, address (`beta`), tag (`tag`) or connection labels (`label`; `tagv2` in the format of Nacos 3.2).
 
 use super::publishing;
 use super::removal::remove_gray_version;
@@ -52,6 +52,7 @@ fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config_key()?;
     if let Some(gray) = publishing::requested_gray_version(&call.params)? {
         call.services.configs.check_gray_rule_addresses(&key, gray)?;
+        call.services.configs.check_gray_expansion(&key, gray)?;
     }
     v3::publish(call)
 }

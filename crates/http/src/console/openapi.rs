@@ -33,6 +33,7 @@ use rnacos_service::clients::request_stats::ClusterBusiestClients;
 use rnacos_service::cluster::load_history::NodeTrend;
 use rnacos_service::cluster::members::MemberState;
 use rnacos_service::config::delivery_status::ClusterDeliveryStatus;
+use rnacos_service::config::gray_releases::{PercentPlan, RunningGrayRelease};
 use rnacos_service::config::preview::GrayRuleMatches;
 use rnacos_service::follow::finish::RemainingClient;
 use rnacos_service::follow::preview::Preview;
@@ -191,6 +192,28 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
 
     /// Notifies the listeners that do not have the latest version of a config.
     Put "/v3/console/rnacos/configs/listeners" notifyConfigListeners [CONFIG_KEY_PARAMETERS] => v3_json::<NotifiedListenersJson>();
+
+    /// Lists the running gray releases.
+    Get "/v3/console/rnacos/gray" listGrayReleases {
+        Optional "namespaceId": String, "The namespace. The default is all.";
+    } => v3_json::<Vec<RunningGrayRelease>>();
+
+    /// Computes the rule that starts or expands a gray release by percent.
+    Get "/v3/console/rnacos/gray/plan" planGrayRelease [CONFIG_KEY_PARAMETERS] {
+        Required "grayName": String, "The name of the gray version.";
+        Required "percent": u8, "The share of the listeners, from 1 to 100.";
+    } => v3_json::<PercentPlan>();
+
+    /// Lists the running gray releases.
+    Get "/v3/admin/rnacos/gray" listAdminGrayReleases {
+        Optional "namespaceId": String, "The namespace. The default is all.";
+    } => v3_json::<Vec<RunningGrayRelease>>();
+
+    /// Computes the rule that starts or expands a gray release by percent.
+    Get "/v3/admin/rnacos/gray/plan" planAdminGrayRelease [CONFIG_KEY_PARAMETERS] {
+        Required "grayName": String, "The name of the gray version.";
+        Required "percent": u8, "The share of the listeners, from 1 to 100.";
+    } => v3_json::<PercentPlan>();
 
     /// Returns the listeners that a gray rule matches.
     Get "/v3/console/rnacos/configs/reach" previewGrayRule [CONFIG_KEY_PARAMETERS] {

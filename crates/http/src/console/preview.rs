@@ -29,6 +29,10 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Put  "/v3/console/rnacos/configs/listeners" ConfigWrite Log    V3 notify_outdated_listeners;
     Get  "/v3/console/rnacos/configs/reach"     ConfigRead Nothing V3 matching_gray_clients;
     Get  "/v3/console/rnacos/configs/rights"    ConfigRead Log     V3 config_permissions;
+    Get  "/v3/admin/rnacos/gray"                ConfigList Log     V3 list_gray_releases;
+    Get  "/v3/console/rnacos/gray"              ConfigList Log     V3 list_gray_releases;
+    Get  "/v3/admin/rnacos/gray/plan"           ConfigRead Leader  V3 plan_gray_release;
+    Get  "/v3/console/rnacos/gray/plan"         ConfigRead Leader  V3 plan_gray_release;
 };
 
 fn required_param<'a>(params: &'a Params<'_>, name: &'static str) -> Result<&'a str> {
@@ -224,6 +228,34 @@ fn matching_gray_clients(call: Call<'_>) -> Result<HandlerOutput> {
             .configs
             .listeners
             .gray_rule_matches(&key, &kind, &expression)
+            .await
+    })
+}
+
+fn list_gray_releases(call: Call<'_>) -> Result<HandlerOutput> {
+    let namespace = optional_namespace(&call.params);
+    let visible = call.visibility_filter(Kind::Config, namespace.as_ref())?;
+    call.reply_with_list(move |services, list| {
+        list.reply(
+            services
+                .configs
+                .running_gray_releases(namespace.as_ref(), &visible),
+        )
+    })
+}
+
+fn plan_gray_release(call: Call<'_>) -> Result<HandlerOutput> {
+    let (key, services) = (call.config_key()?, Arc::clone(call.services));
+    let name = required_param(&call.params, "grayName")?.to_owned();
+    let percent = call
+        .params
+        .number("percent", "int")?
+        .ok_or(Error::missing_parameter("percent"))?;
+    call.reply_async(async move {
+        services
+            .configs
+            .listeners
+            .plan_percent(&key, &name, percent)
             .await
     })
 }

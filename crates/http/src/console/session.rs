@@ -38,6 +38,8 @@ pub(super) struct SessionJson<'a> {
     logins_required: bool,
     version: &'static str,
     node: u64,
+    /// The HTTP port of this node for applications.
+    http_port: u16,
     cluster: &'a str,
     health_checks: String,
     /// The user's permissions; absent for administrators. The console offers only the permitted actions.
@@ -91,6 +93,7 @@ fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
             logins_required: access.requires_auth(ApiArea::Applications),
             version: env!("CARGO_PKG_VERSION"),
             node: node.id(),
+            http_port: node.http_port(),
             cluster: node.short_cluster_id(),
             health_checks: services.naming.registry.health_checks().to_string(),
             permissions: (!is_administrator).then(|| access.permission_rules(&who)),

@@ -25,6 +25,7 @@ import cases_naming_storm
 import cases_secrets
 import cases_secrets_backup
 import cases_secrets_database
+import gray
 import idle
 import refusals
 import sdks
@@ -143,7 +144,9 @@ def main():
     scratch = options.keep or tempfile.mkdtemp(prefix="rnacos-sdk-")
     os.makedirs(scratch, exist_ok=True)
     if options.together:
-        return arrival.run([sdk for sdk in ready if "config" in sdk.domains], scratch, options)
+        ready = [sdk for sdk in ready if "config" in sdk.domains]
+        gray.run(ready, scratch, options)
+        return arrival.run(ready, scratch, options)
     if steps is not CASES:
         failed = (idle if options.idles else refusals).run(ready, cases, scratch, options)
         if not failed and not options.keep:

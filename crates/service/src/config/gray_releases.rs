@@ -1,0 +1,172 @@
+//! Lists the running gray releases, and selects the clients of a release by percent.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+
+use super::{ConfigListenerReports, Configs, NewGrayVersion};
+use crate::peer_queries::PeerQuery;
+use domain::access::{Resource, VisibilityFilter};
+use domain::config::percent_rule::{PercentRule, canonical};
+use domain::config::{GrayVersion, RuleKind};
+use domain::model::{ConfigKey, NamespaceId};
+use domain::state::Feature;
+use engine::error::{Error, Result};
+
+/// The rule for a share of the present listeners. Clients at one address count as one.
+#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
+pub struct PercentPlan {
+    /// The expression to publish with the rule type `percent`.
+    pub expression: String,
+    /// Number of addresses with listeners, except those that have another gray version.
+    pub listening: usize,
+    /// Number of those addresses that the rule matches.
+    pub reached: usize,
+    /// IDs of the nodes that did not report their listeners.
+    pub silent: Vec<u64>,
+}
+
+/// A gray version, without its content.
+#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RunningGrayRelease {
+    namespace_id: String,
+    group_name: String,
+    data_id: String,
+    gray_name: String,
+    gray_type: String,
+    /// The clients that it selects, such as `10%`, addresses or labels.
+    clients: String,
+    /// Start of the release, as Unix time in milliseconds.
+    started_ms: i64,
+}
+
+fn percent_rule(gray: &GrayVersion) -> Option<PercentRule<'_>> {
+    PercentRule::parse(&gray.rule.expression).filter(|_| gray.rule.kind == RuleKind::Percent)
+}
+
+fn shrinking_error(running: &PercentRule<'_>) -> Error {
+    Error::Invalid(format!(
+        "the gray release already reaches {}% and can only expand; to reach fewer clients, stop it first",
+        running.percent
+    ))
+}
+
+impl Configs {
+    /// The visible gray versions of a namespace or of all, oldest first.
+    pub fn running_gray_releases(
+        &self,
+        namespace: Option<&NamespaceId>,
+        visible: &VisibilityFilter,
+    ) -> Vec<RunningGrayRelease> {
+        let mut keys = self.state.keys_with_gray_versions();
+        keys.retain(|key| {
+            namespace.is_none_or(|it| it.as_str() == key.namespace())
+                && visible.is_visible(&Resource::config(key))
+        });
+        let mut grays = Vec::from_iter(
+            keys.iter()
+                .flat_map(|key| self.state.gray_versions(key).as_slice().to_vec()),
+        );
+        grays.sort_by_key(|gray| gray.id);
+        let describe = |gray: &GrayVersion| RunningGrayRelease {
+            namespace_id: gray.key.public_namespace().to_owned(),
+            group_name: gray.key.group().to_owned(),
+            data_id: gray.key.data_id().to_owned(),
+            gray_name: gray.name.to_string(),
+            gray_type: gray.rule.kind.as_str().to_owned(),
+            clients: percent_rule(gray).map_or_else(
+                || gray.rule.expression.to_string(),
+                |it| format!("{}%", it.percent),
+            ),
+            started_ms: gray.created_ms,
+        };
+        grays.iter().map(|gray| describe(gray)).collect()
+    }
+
+    /// Rejects an outdated percent rule. The MD5 of a request covers only the content.
+    ///
+    /// # Errors
+    /// The rule would return clients to the stable version.
+    pub fn check_gray_expansion(&self, key: &ConfigKey, gray: NewGrayVersion<'_>) -> Result<()> {
+        let running = self.state.gray_version(key, gray.name);
+        match running
+            .as_deref()
+            .and_then(percent_rule)
+            .zip(PercentRule::parse(gray.expression))
+        {
+            Some((running, new)) if !new.includes(&running) => Err(shrinking_error(&running)),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl ConfigListenerReports {
+    /// Computes the rule that starts or expands a gray release. Changes nothing.
+    ///
+    /// # Errors
+    /// The share is invalid or smaller than the present one, or the feature level is too low.
+    pub async fn plan_percent(&self, key: &ConfigKey, name: &str, percent: u8) -> Result<PercentPlan> {
+        check_percent_feature(self.state.feature_level())?;
+        if !(1..=100).contains(&percent) {
+            return Err(Error::Invalid(
+                "the percentage must be between 1 and 100".to_owned(),
+            ));
+        }
+        let query = PeerQuery::GrayCandidates {
+            namespace: key.namespace().to_owned(),
+            group: key.group().to_owned(),
+            data_id: key.data_id().to_owned(),
+            name: name.to_owned(),
+        };
+        let (mut listeners, mut silent) = (self.local_gray_candidates(key, name), Vec::new());
+        for (member, response) in self.peers.query::<Vec<String>>(&query).await {
+            silent.extend(response.is_none().then_some(member.id.0));
+            listeners.extend(response.unwrap_or_default());
+        }
+        let running = self.state.gray_version(key, name);
+        let rule = match running.as_deref().map(percent_rule) {
+            None => PercentRule::empty(name),
+            Some(None) => {
+                return Err(Error::Invalid(format!(
+                    "the gray release {name} does not select clients by percent"
+                )));
+            }
+            Some(Some(rule)) if rule.percent > percent => return Err(shrinking_error(&rule)),
+            Some(Some(rule)) => rule,
+        };
+        let rule = rule.select(percent, &listeners);
+        let reached = listeners.iter().filter(|ip| rule.matches(ip)).count();
+        Ok(PercentPlan {
+            expression: rule.to_string(),
+            listening: listeners.len(),
+            reached,
+            silent,
+        })
+    }
+
+    /// The addresses of this node's listeners that have the stable version, or the named gray version.
+    pub(crate) fn local_gray_candidates(&self, key: &ConfigKey, name: &str) -> BTreeSet<String> {
+        let (grays, mut listeners) = (self.state.gray_versions(key), self.push.listening_clients(key));
+        listeners.retain(|(it, _)| {
+            it.with_client_properties(|client| {
+                grays
+                    .select_for_client(client)
+                    .is_none_or(|gray| *gray.name == *name)
+            })
+        });
+        listeners
+            .iter()
+            .map(|(watcher, _)| canonical(watcher.ip()))
+            .collect()
+    }
+}
+
+pub(super) fn check_percent_feature(level: u32) -> Result<()> {
+    match Feature::PercentGrayReleases.is_enabled_at_level(level) {
+        true => Ok(()),
+        false => Err(Error::FeatureLevel(
+            "gray releases by percent need feature level 6: upgrade all nodes".to_owned(),
+        )),
+    }
+}
