@@ -160,6 +160,8 @@ export interface Page<T> {
 }
 
 export interface Session {
+  /** The port for applications. */
+  httpPort?: number;
   user: string | null;
   isAdministrator: boolean;
   /** Permissions of the user's roles; absent for unrestricted users. */
@@ -200,6 +202,8 @@ export interface ConfigName {
 }
 
 export interface ConfigHit extends ConfigName {
+  /** Number of gray versions. */
+  variants: number;
   id: string;
   type: string;
   md5: string;
@@ -266,6 +270,7 @@ export interface Rule {
 }
 
 export interface HistoryRow extends ConfigName {
+  release?: number;
   id: string;
   modifyTime: number;
   srcIp: string | null;
@@ -397,4 +402,13 @@ export interface AuditRow {
   /** Set for an MCP server, an agent, a prompt or a skill. */
   name?: string;
   version?: string | null;
+}
+
+/** All rows of a paged list, from one response. */
+export async function getAll<Row>(path: string, params: Params = {}): Promise<Page<Row>> {
+  for (let pageSize = 500; ; ) {
+    const page = await get<Page<Row>>(path, { ...params, pageNo: 1, pageSize });
+    if (page.totalCount <= pageSize) return page;
+    pageSize = page.totalCount + 500;
+  }
 }

@@ -33,7 +33,8 @@ const PICTURES = {
     `config/${config}`,
     async page => {
       await change(page);
-      await page.getByRole('button', { name: 'Start gray release (1 client)' }).click();
+      await page.getByRole('button', { name: 'Start gray release (10%)…' }).click();
+      await page.getByRole('dialog').getByRole('button', { name: 'Start gray release' }).click();
       await page.getByRole('group', { name: 'Gray version' }).getByText('1 client', { exact: true }).waitFor();
       return async () => {
         await page.getByRole('button', { name: 'Stop gray release…' }).click();

@@ -25,6 +25,7 @@ export interface Fields {
   description: string;
   /** Separated by commas. */
   tags: string;
+  application: string;
 }
 
 export interface Draft extends Partial<Fields> {

@@ -10,14 +10,14 @@ export const nameOf = ({ namespaceId, groupName, dataId }: ConfigName): ConfigNa
 export type GrayKey = Pick<GrayVersion, 'grayName' | 'grayRule'>;
 
 /** Default priorities of gray versions by address, tag and label, as in Nacos. */
-const PRIORITIES: Record<string, number> = { beta: 2 ** 31 - 1, tag: 2 ** 31 - 2, label: 2 ** 31 - 3 };
+const PRIORITIES: Record<string, number> = { beta: 2 ** 31 - 1, tag: 2 ** 31 - 2, label: 2 ** 31 - 3, percent: 2 ** 31 - 4 };
 
 /** Whether this is one of the default priorities. */
 export const isUsualPriority = (priority: string): boolean => Object.values(PRIORITIES).includes(Number(priority));
 
-/** The key of the gray version for addresses (`beta`), a `tag` or a `label`. As in Nacos, there is only one for addresses. */
+/** The key of the gray version for addresses (`beta`), a `percent`, a `tag` or a `label`. The first two exist only once. */
 export const grayKeyFor = (type: string, expr: string): GrayKey => ({
-  grayName: type === 'beta' ? type : `${type}_${expr}`,
+  grayName: type === 'beta' || type === 'percent' ? type : `${type}_${expr}`,
   grayRule: JSON.stringify({ type, expr, priority: PRIORITIES[type] }),
 });
 
@@ -122,3 +122,17 @@ export function audienceOf({ listening, onVariant = 0, clients }: Listeners, gra
 /** The current listeners that a gray rule would match. */
 export const reach = (name: ConfigName, kind: string, expression: string): Promise<{ listening: number; reached: number; addresses: string[] }> =>
   get('v3/console/rnacos/configs/reach', { ...name, grayType: kind, grayRuleExp: expression });
+
+/** The rule for a share of the current listeners. Clients at one address count as one. */
+export interface PercentPlan {
+  expression: string;
+  listening: number;
+  reached: number;
+  /** Nodes that did not report their listeners. */
+  silent: number[];
+}
+
+export const planPercent = (name: ConfigName, percent: number, grayName = 'percent'): Promise<PercentPlan> => get('v3/console/rnacos/gray/plan', { ...name, grayName, percent });
+
+/** A rule expression for display. Of a rule by percent, only the share is of interest. */
+export const ruleText = (expression: string): string => expression.replace(/^(\d+);\d+;\d+;.*/, '$1%');

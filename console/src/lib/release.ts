@@ -73,11 +73,11 @@ export function grayKeyOf({ grayName, before, after }: Pick<Change, 'grayName' |
   return grayName ? { grayName, grayRule: JSON.stringify({ type: type ?? '', expr: expr ?? grayName, priority }) } : undefined;
 }
 
-/** Converts a change to a gray release. Description and tags belong to the config and are not changed. */
+/** Converts a change to a gray release. Description, tags and application belong to the config and are not changed. */
 export function asGray(change: Change, gray: GrayKey): Change {
   const { content, attributes } = change.after!;
-  const { desc, configTags } = change.before?.attributes ?? {};
-  return { ...change, grayName: gray.grayName, md5: '', after: versionOf(content, { ...attributes, desc, configTags }, gray) };
+  const { desc, configTags, appName } = change.before?.attributes ?? {};
+  return { ...change, grayName: gray.grayName, md5: '', after: versionOf(content, { ...attributes, desc, configTags, appName }, gray) };
 }
 
 /** The inverse changes, for display. */

@@ -156,6 +156,9 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
             {t('Compare namespaces')}
           </Link>
         )}
+        <Link to="/machines" className="button no-phone">
+          {t('Find by client IP')}
+        </Link>
         <Link to="/configs/deleted" className="button">
           {t('Deleted configs')}
         </Link>
@@ -182,6 +185,9 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
         </div>
         <div className="search">
           <SearchField name="content" label={t('Search content')} />
+        </div>
+        <div className="search narrow">
+          <SearchField name="tag" label={t('Exact tag')} />
         </div>
         <NamespaceFilter kind="config" onChoose={onNamespace} />
         <select aria-label={t('Type')} value={filter('type')} onChange={event => setFilters({ type: event.target.value })}>
@@ -280,8 +286,8 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
                           aria-label={t('Select {{name}}', { name: `${hit.dataId}${punct(', ')}${hit.groupName}${punct(', ')}${hit.namespaceId}` })}
                         />
                       </td>
-                      <th scope="row" className="clip linked">
-                        <Link to={configPath(hit)}>{hit.dataId}</Link>
+                      <th scope="row" className="clip">
+                        <Link to={configPath(hit)}>{hit.dataId}</Link> {hit.variants > 0 && <span className="tag gray">{t('Gray release')}</span>}
                         {hit.line && (
                           <span className="under mono">
                             {hit.line.number}: <FoundLine hit={hit} part={params.content} />
@@ -302,9 +308,9 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
                       <td className="clip no-phone wide-only second">
                         {hit.description}{' '}
                         {hit.tags.map(tag => (
-                          <span key={tag} className="tag">
+                          <button key={tag} type="button" className="tag" onClick={() => setFilters({ tag })}>
                             {tag}
-                          </span>
+                          </button>
                         ))}
                       </td>
                       <td className="no-phone">
@@ -332,7 +338,7 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
                 <button type="button" className="button" onClick={() => void runExport(() => exportConfigs(selected))}>
                   {t('Export')}
                 </button>
-                {(canImport || namespaces.filter(one => rights.any('r', 'config', one.namespace)).length > 1) && (
+                {(canCreate || namespaces.filter(one => rights.any('r', 'config', one.namespace)).length > 1) && (
                   <button type="button" className="button" onClick={() => setAsked('copy')}>
                     {t('Clone…')}
                   </button>
@@ -416,6 +422,7 @@ function Delete({ chosen, onClose, onDone }: { chosen: ConfigHit[]; onClose: () 
       title={t('Delete {{count}} configs?', { count })}
       action={t('Delete {{count}} configs', { count })}
       danger
+      namespaces={all.map(one => one.namespaceId)}
       send={route => deleteConfigs(all, route)}
       reason={t('Delete {{count}} configs', { count })}
       done={t('Deleted {{count}} configs. You can restore them under “Deleted configs”.', { count })}

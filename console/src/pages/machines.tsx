@@ -17,6 +17,7 @@ import { State } from '../ui/state';
 import { TakeOffline } from '../ui/offline';
 import { useNotify } from '../ui/notice';
 import { servicePath } from './services';
+import { ListenedConfigs } from './machines/listened';
 
 const isOf = (one: MachineInstance, other: MachineInstance): boolean =>
   one.serviceName === other.serviceName && one.groupName === other.groupName && one.namespaceId === other.namespaceId;
@@ -34,12 +35,13 @@ export function Machines() {
   const address = filter('address');
   /** Lists only offline instances, with or without an address filter. */
   const onlyOut = filter('state') === 'out';
+  const rights = useRights();
+  const seesServices = rights.any('r', 'naming');
   const query = useQuery({
     queryKey: ['machines', address, onlyOut],
-    enabled: address !== '' || onlyOut,
+    enabled: seesServices && (address !== '' || onlyOut),
     queryFn: () => get<MachineInstance[]>('v3/console/rnacos/machines', { address, out: onlyOut || undefined }),
   });
-  const rights = useRights();
   const all = (query.data ?? []).filter(one => rights.one('w', 'naming', one.namespaceId, one.groupName, one.serviceName));
   const working = all.filter(one => one.enabled);
   const out = all.filter(one => !one.enabled);
@@ -57,7 +59,7 @@ export function Machines() {
   };
   return (
     <>
-      <Head title={t('Machines')} about={t('Instances by IP address, across all services.')} />
+      <Head title={t('Machines')} about={t('Instances and config listeners by IP address.')} />
       <div className="bar row" role="search">
         <div className="search">
           <SearchField name="address" label={t('Full or partial IP address')} autoFocus />
@@ -68,8 +70,8 @@ export function Machines() {
         </label>
       </div>
       {address === '' && !onlyOut ? (
-        <Empty title={t('Search for a machine')} about={t('Enter an IP address to see its services, or to take it offline for maintenance.')} />
-      ) : (
+        <Empty title={t('Search for a machine')} about={t('Enter an IP address to see its services and configs, or to take it offline for maintenance.')} />
+      ) : seesServices && (
         <Loaded
           query={query}
           empty={found =>
@@ -121,6 +123,7 @@ export function Machines() {
           )}
         </Loaded>
       )}
+      {address !== '' && !onlyOut && rights.any('r', 'config') && <ListenedConfigs address={address.trim()} />}
       {asks && <TakeOffline working={working} onClose={() => setAsks(false)} onDo={takeOffline} />}
     </>
   );

@@ -18,7 +18,7 @@ import { Connect, useIsUnused } from './overview/connect';
 import { Hour } from './overview/hour';
 import { type Found, emptiedOf } from './overview/lost';
 import { NodeProblems } from './overview/nodes';
-import { FailingWebhooks, WaitingProposals } from './overview/notices';
+import { FailingWebhooks, RunningGrayReleases, WaitingProposals } from './overview/notices';
 import { OfflineInstances } from './overview/offline';
 import { EmptiedServices, LostServices, UnhealthyServices } from './overview/services';
 import { isFailing, useHooks } from './webhooks/hooks';
@@ -80,8 +80,8 @@ export function Overview() {
     if (problems > 0) return t('{{count}} problems need attention', { count: problems });
     if (!isKnown) return t('Overview');
     if (isEmpty) return t('Welcome to rnacos');
-    if (isRestHealthy) return t('All systems healthy');
-    return seesServices ? t('All services are healthy') : t('Overview');
+    if (isRestHealthy) return t('No problems reported');
+    return seesServices ? t('No service problems reported') : t('Overview');
   };
   const counts = [
     services.data && t('{{count}} services', { count: services.data.totalCount }),
@@ -109,6 +109,7 @@ export function Overview() {
         </>
       )}
       <WaitingProposals />
+      {seesConfigs && <RunningGrayReleases />}
       {out > 0 && <OfflineInstances count={out} />}
       <Shortcuts />
       {isUnused && <Connect config={configs.data?.pageItems[0]} isEmpty={isEmpty} onHide={hideConnect} />}

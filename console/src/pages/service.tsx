@@ -2,7 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
-import { type Instance, type Page, ApiError, type ServiceHit, get } from '../api';
+import { type Instance, type Page, ApiError, type ServiceHit, get, getAll } from '../api';
 import { withPort } from '../lib/address';
 import { type ServiceName, change, enable, idOf, summarizeAddresses } from '../lib/instances';
 import { useRefresh, useRights } from '../session';
@@ -11,7 +11,7 @@ import { Columns } from '../ui/columns';
 import { MaskedValue } from '../ui/masked';
 import { Empty, Loaded } from '../ui/loaded';
 import { Cells, Colons, Field, FormDialog, Head, Pager, Tabs, sizeOf, useFilters } from '../ui/parts';
-import { NamespaceName, UnknownNamespace } from '../ui/namespace';
+import { NamespaceName, UnknownNamespace, WriteTarget } from '../ui/namespace';
 import { State } from '../ui/state';
 import { TimeOut, secondsOf } from '../ui/timeout';
 import { AffectedCallers, ServiceDependencies } from './service/callers';
@@ -21,6 +21,8 @@ import { DnsName } from './service/dns';
 import { WhenLost } from './service/lost';
 import { MetadataField, ServiceSettings, metadataOf } from './service/settings';
 import { servicePath } from './services';
+
+const PAGE_SIZE = 200;
 
 const placeOf = (one: Instance): string => `${one.site ?? ''} ${one.clusterName}`;
 
@@ -41,8 +43,8 @@ export function ServicePage() {
   const path = servicePath(namespaceId, groupName, name);
   const instances = useQuery({
     queryKey: ['instances', service],
-    queryFn: () => get<Page<Instance>>('v3/console/ns/instance/list', { ...service, pageNo: 1, pageSize: 500 }).catch(emptyIfUnknown),
-    refetchInterval: 5_000,
+    queryFn: () => getAll<Instance>('v3/console/ns/instance/list', { ...service }).catch(emptyIfUnknown),
+    refetchInterval: ({ state }) => ((state.data?.totalCount ?? 0) > 1_000 ? 30_000 : 5_000),
   });
   const all = instances.data?.pageItems ?? [];
   const canWrite = useCanWrite(service);
@@ -86,8 +88,8 @@ export function ServicePage() {
 }
 
 function useIsProtected({ namespaceId, groupName, serviceName }: ServiceName, enabled: boolean): boolean {
-  const params = { namespaceId, name: serviceName, pageNo: 1, pageSize: 200 };
-  const { data } = useQuery({ queryKey: ['services', params], queryFn: () => get<Page<ServiceHit>>('v3/console/rnacos/services', params), enabled, retry: false });
+  const params = { namespaceId, name: serviceName };
+  const { data } = useQuery({ queryKey: ['services', params], queryFn: () => getAll<ServiceHit>('v3/console/rnacos/services', params), enabled, retry: false });
   return !!data?.pageItems.some(one => one.groupName === groupName && one.name === serviceName && one.isProtected);
 }
 
@@ -102,7 +104,14 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   const canWrite = useCanWrite(service);
   const holds = (one: Instance): boolean =>
     `${withPort(one)} ${Object.entries(one.metadata).map(([name, value]) => `${name}=${value}`).join(' ')}`.includes(typed.trim());
-  const shown = all.filter(holds);
+  const matching = all.filter(holds).sort((one, other) => placeOf(one).localeCompare(placeOf(other)));
+  const [filter, setFilters] = useFilters();
+  const page = Math.max(1, Math.min(Number(filter('page')) || 1, Math.ceil(matching.length / PAGE_SIZE)));
+  const shown = matching.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE);
+  const search = (text: string): void => {
+    setTyped(text);
+    if (filter('page')) setFilters({ page: '' });
+  };
   const weights = all.filter(receivesTraffic).reduce((sum, one) => sum + one.weight, 0);
   /** Callers choose by weight. */
   const share = (one: Instance): string => `${receivesTraffic(one) ? Math.max(1, Math.round((one.weight / weights) * 100)) : 0} %`;
@@ -125,14 +134,14 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
     <>
       <div className="bar row" role="search">
         <div className="search">
-          <input type="search" value={typed} aria-label={t('Filter instances')} placeholder={t('Address or metadata, such as version=2.8.1')} size={sizeOf(t('Address or metadata, such as version=2.8.1'))} onChange={event => setTyped(event.target.value)} />
+          <input type="search" value={typed} aria-label={t('Filter instances')} placeholder={t('Address or metadata, such as version=2.8.1')} size={sizeOf(t('Address or metadata, such as version=2.8.1'))} onChange={event => search(event.target.value)} />
         </div>
       </div>
       <table>
         <caption className="hidden">{t('Instances by cluster')}</caption>
         <Columns names={[[t('Select'), 'hidden'], t('Address'), t('Status'), [t('Weight'), 'n no-phone'], [t('Traffic'), 'n no-phone wide-only'], [t('Metadata'), 'no-phone'], [t('Action'), 'hidden']]} />
         {places.map(([place, { site, cluster }]) => {
-          const own = shown.filter(one => placeOf(one) === place);
+          const own = matching.filter(one => placeOf(one) === place);
           const some = own.filter(receivesTraffic).length;
           const out = own.filter(one => !one.enabled).length;
           const told = t('{{some}} of {{all}} receive traffic', { some, all: own.length });
@@ -143,7 +152,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
                   <b>{cluster}</b> {site && <>{t('registered at {{site}}', { site })} </>}<Cells fine={some} bad={own.length - some - out} out={out} label={told} /> {told}
                 </th>
               </tr>
-              {own.map(one => (
+              {shown.filter(one => placeOf(one) === place).map(one => (
                 <tr key={id(one)}>
                   <td style={{ width: 1 }}>
                     {canWrite && (
@@ -185,22 +194,19 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           );
         })}
       </table>
-      <div className={selected.length ? 'foot on' : 'foot'}>
-        {selected.length === 0 ? (
-          <span>{t('{{count}} instances', { count: all.length })}</span>
-        ) : (
-          <>
-            <strong>{t('{{count}} selected', { count: selected.length })}</strong>
-            <span className="grow" />
-            <button type="button" className="button" onClick={() => void attempt(() => enable(selected.map(one => ({ ...one, ...service })), true).then(refresh))}>
-              {t('Bring online')}
-            </button>
-            <button type="button" className="button danger" onClick={() => setTaking(selected)}>
-              {t('Take offline…')}
-            </button>
-          </>
-        )}
-      </div>
+      <Pager total={matching.length} size={PAGE_SIZE} what={t('{{count}} instances', { count: matching.length })} />
+      {selected.length > 0 && (
+        <div className="foot on" style={{ marginTop: 0 }}>
+          <strong>{t('{{count}} selected', { count: selected.length })}</strong>
+          <span className="grow" />
+          <button type="button" className="button" onClick={() => void attempt(() => enable(selected.map(one => ({ ...one, ...service })), true).then(refresh))}>
+            {t('Bring online')}
+          </button>
+          <button type="button" className="button danger" onClick={() => setTaking(selected)}>
+            {t('Take offline…')}
+          </button>
+        </div>
+      )}
       {edited && <EditInstance service={service} instance={edited} now={all.find(one => id(one) === id(edited)) ?? edited} onClose={() => setEdited(null)} />}
       {taking && (
         <FormDialog
@@ -214,6 +220,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
             await refresh();
           }}
         >
+          <WriteTarget />
           <p>
             <code>{summarizeAddresses(taking.map(one => withPort(one)))}</code>
           </p>
@@ -254,6 +261,7 @@ function EditInstance({ service, instance, now, onClose }: { service: ServiceNam
         await refresh();
       }}
     >
+      <WriteTarget />
       <Field name={t('Weight')} help={t('Relative share of traffic. 0 means no traffic.')}>
         <input name="weight" type="number" min={0} max={10000} step="any" defaultValue={instance.weight} required />
       </Field>

@@ -28,7 +28,8 @@ import { mask, masks, masksOf, docOf, forOneColumn, marginOf } from './editor/ma
 export type Read = () => string;
 
 const colours = HighlightStyle.define([
-  { tag: [tags.propertyName, tags.tagName, tags.definition(tags.propertyName)], color: 'var(--code-key)' },
+  { tag: [tags.propertyName, tags.tagName, tags.definition(tags.propertyName), tags.definition(tags.variableName)], color: 'var(--code-key)' },
+  { tag: [tags.literal, tags.content, tags.atom, tags.null], color: 'var(--code-literal)' },
   { tag: [tags.comment, tags.meta], color: 'var(--code-comment)' },
 ]);
 

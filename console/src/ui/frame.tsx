@@ -105,7 +105,10 @@ export function Frame({ children }: { children: ReactNode }) {
         <div className="app">
           <nav className="side" aria-label={t('Main')}>
             <p className="brand">
-              <Link to="/">rnacos</Link>
+              <Link to="/">
+                <img className="logo" src={document.querySelector<HTMLLinkElement>('link[rel=icon]')?.href} alt="" />
+                rnacos
+              </Link>
               <span title={t('Cluster {{name}}', { name: session.cluster })}>{session.clusterName || t('Cluster {{name}}', { name: session.cluster })}</span>
             </p>
             <button type="button" className="find" onClick={() => setOpen('search')}>

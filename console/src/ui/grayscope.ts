@@ -10,6 +10,7 @@ export function useGrayScope(): (gray: GrayKey) => string {
   return gray => {
     const { type, expr } = ruleOf(gray);
     if (type === 'tag') return t('Tag {{tag}}', { tag: expr });
+    if (type === 'percent') return t('{{percent}}% of clients', { percent: parseInt(expr) });
     if (type !== 'beta') return expr;
     const all = addressesOf(gray);
     return `${inList(all.slice(0, 2))}${all.length > 2 ? ` +${all.length - 2}` : ''}`;

@@ -2,7 +2,7 @@
 
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { Link } from 'react-router';
+import { Link, useParams } from 'react-router';
 import type { Namespace } from '../api';
 import { useNamespaceSettings } from '../lib/namespaces';
 import { useNamespaces } from '../session';
@@ -26,13 +26,34 @@ function useIsRechecked(id: string): boolean {
   return useQuery({ queryKey: ['namespace rechecked', id], queryFn, staleTime: 30_000 }).isSuccess;
 }
 
+const PRODUCTION = /^(prod|prd|production)$|^(生产|线上|正式)/i;
+
+/** A namespace that is named like production is red until it gets a colour. */
+export function useNamespaceColour(id: string): string | undefined {
+  const name = useNamespaceName()(id);
+  return useNamespaceSettings()(id).colour || (PRODUCTION.test(name) || PRODUCTION.test(id) ? 'red' : undefined);
+}
+
+/** The namespaces that a dialog is about to change; by default that of the page. */
+export function WriteTarget({ ids = [] }: { ids?: readonly string[] }) {
+  const { t } = useTranslation();
+  const { namespaceId = '' } = useParams();
+  const shown = [...new Set(ids.length > 0 ? ids : [namespaceId])].filter(Boolean);
+  if (shown.length === 0) return null;
+  return (
+    <p className="write-target">
+      {t('Namespace')} {shown.map(id => <NamespaceName key={id} id={id} />)}
+    </p>
+  );
+}
+
 /** The name, after a dot in the colour of the namespace if it has one. The tooltip shows the ID. */
 export function NamespaceName({ id }: { id: string }) {
   const name = useNamespaceName()(id);
-  const { colour } = useNamespaceSettings()(id);
+  const colour = useNamespaceColour(id);
   if (isUnknownIn(useNamespaces().data, id)) return <UnknownName id={id} marked={name} />;
   return (
-    <span title={name === id ? undefined : id} className={colour ? `coloured ${colour}` : undefined}>
+    <span title={name === id ? undefined : id} className={colour ? `namespace coloured ${colour}` : 'namespace'}>
       {name}
     </span>
   );

@@ -18,7 +18,9 @@ import { Dialog, Field, isTyping } from './parts';
 import { checkRelease } from './release/allowed';
 import { Preview, syntaxIssuesOf } from './release/preview';
 import { TimeField, type When, atMsOf, isSet } from './release/time';
-import { useFirstStep } from './release/firststep';
+import { FIRST_PERCENT, useFirstStep } from './release/firststep';
+import { Share } from './release/share';
+import { WriteTarget } from './namespace';
 import { useNotify } from './notice';
 
 /** The user's override of the default mode: a voluntary proposal or an emergency publish. */
@@ -34,7 +36,7 @@ export interface Typed {
 export interface Outcome<Answer> {
   answer: Answer;
   isProposed: boolean;
-  /** It was published as a gray version for one address. */
+  /** It was published as a gray version for a share of the clients. */
   startsGray: boolean;
   /** The submitted changes. */
   changes: readonly Change[];
@@ -49,6 +51,8 @@ export interface ReleaseProps<Answer> {
   changes?: readonly Change[];
   /** Sends the release with the given options. Also called for dry runs. */
   send?: (route: ReleaseOptions) => Promise<Answer>;
+  /** The namespaces that a `send` changes. */
+  namespaces?: readonly string[];
   /** Rendered above the diffs. */
   children?: ReactNode;
   /** Renders the dry run result. */
@@ -122,7 +126,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
     return way === 'now' ? { reason } : { reason, propose: true, atMs: hasTime ? atMsOf(typed.when) : undefined };
   };
 
-  const [isQuiet] = useState(Boolean(props.atOnce) && !needsOthers && startsGray === Boolean(begin?.startsGray));
+  const [isQuiet] = useState(Boolean(props.atOnce) && !needsOthers);
   const hasBegun = useRef(false);
   const makeAtOnce = useEffectEvent(() => void make(routeOf, typed));
   useEffect(() => {
@@ -157,6 +161,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
           else if (!isBarred && !blocked) void make(routeOf, typed);
         }}
       >
+        <WriteTarget ids={props.namespaces ?? changes.map(one => one.namespaceId)} />
         {children}
         <Preview changes={changes} mistakes={mistakes} />
         {dry !== undefined && preview?.(dry)}
@@ -165,9 +170,10 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
         {step && (
           <label className="pick">
             <input type="checkbox" checked={startsGray} onChange={event => setStartsGray(event.target.checked)} />
-            {t('Gray release to {{address}} first ({{reached}} of {{all}} clients)', { ...step })}
+            {t('Gray release to {{percent}}% of clients first', { percent: FIRST_PERCENT })}
           </label>
         )}
+        {step && startsGray && <Share plan={step} />}
         {!onNext && (
           <Field name={t('Reason for change')} help={way === 'propose' ? t('Shown to reviewers.') : t('Shown in the history.')}>
             <input maxLength={512} ref={focusIfFirst} value={typed.why} onChange={event => setGiven({ ...given, why: event.target.value })} />
@@ -238,9 +244,9 @@ function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, a
   const [only] = wanted;
   const canStartGray = !own && wanted.length === 1 && only?.before && only.after && !only.grayName && only.before.content !== only.after.content;
   const first = useFirstStep(canStartGray ? only : undefined);
-  const step = first && first.reached < first.all ? first : null;
+  const step = first && first.reached < first.listening ? first : null;
   const startsGray = wantsGray && step !== null;
-  const changes = frozen ?? (startsGray ? [asGray(only!, grayKeyFor('beta', step.address))] : wanted);
+  const changes = frozen ?? (startsGray ? [asGray(only!, grayKeyFor('percent', step.expression))] : wanted);
   const sendRelease = own ?? ((route: ReleaseOptions) => sendChanges(changes, route) as Promise<Answer>);
   const send = (route: ReleaseOptions): Promise<Answer> => sendRelease(isForced ? { ...route, force: true } : route);
   const mayWrite = canWrite ?? allowed?.write ?? changes.every(one => userRights.one('w', 'config', one.namespaceId, one.groupName, one.dataId));
@@ -266,7 +272,7 @@ function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, a
     dry: isCurrent ? outlook.data?.dry : undefined,
     obstacle: isCurrent ? outlook.data?.obstacle : undefined,
     mistakes: syntax.data ?? [],
-    // A gray release must not reach all clients because its address is still loading.
+    // A gray release must not reach all clients because its rule is still loading.
     isLooking: outlook.isFetching || syntax.isFetching || (wantsGray && !startsGray && frozen === null),
     lookAgain: () => setRound(before => before + 1),
     freeze,

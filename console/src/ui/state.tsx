@@ -10,7 +10,7 @@ export function State({ one }: { one: Instance }) {
   // A persistent instance counts as healthy until a check finds something else, and some are never checked.
   const isChecked = one.ephemeral || !!one.check;
   return (
-    <span className={isFailing ? 'bad' : 'second'}>
+    <span className={isFailing ? 'bad' : one.enabled && isChecked ? 'good' : 'second'}>
       {!one.enabled ? t('Offline') : !one.healthy ? t('Unhealthy') : isChecked ? t('Healthy') : t('No health check')}
       {!one.ephemeral && <span className="tag">{t('persistent')}</span>}
       {one.isKept && <span className="under warn">{t('retained after its proxy connection closed')}</span>}

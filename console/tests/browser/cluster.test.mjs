@@ -48,7 +48,7 @@ test('a peer failure is reported, and the console works while a quorum remains',
   await at.server.register('payment-callback', '10.9.0.9');
   for (const name of ['payment.yaml', 'payment-callback.json']) await at.server.publish(name, '{}');
   const { page, wrong } = await visit(at, '');
-  await page.getByRole('heading', { name: 'All services are healthy' }).waitFor();
+  await page.getByRole('heading', { name: 'No service problems reported' }).waitFor();
   await at.server.register('payment', '10.9.0.1', { healthy: false });
   await dead.end('SIGKILL');
   const node = page.getByRole('article', { name: 'Node 3 is not responding' });
@@ -121,7 +121,7 @@ test('quorum loss blocks publishing, and the draft is published after recovery',
   await publish(page);
   await page.getByText('Published to public.').waitFor();
   assert.equal(await at.server.read('majority.txt'), 'before and after');
-  await overview.page.getByRole('heading', { name: 'All services are healthy' }).waitFor();
+  await overview.page.getByRole('heading', { name: 'No service problems reported' }).waitFor();
   assert.deepEqual([...wrong, ...overview.wrong], []);
 });
 

@@ -70,7 +70,7 @@ test('a draft is shown only to the user who has written it', async () => {
   await other.goto(`${at.server.address}/nacos/#/settings`);
   await login(other);
   // This tab begins anew for the other user, too.
-  await page.getByRole('heading', { name: /^(Overview|Welcome to rnacos|All systems healthy|All services are healthy)$/ }).waitFor({ timeout: 20_000 });
+  await page.getByRole('heading', { name: /^(Overview|Welcome to rnacos|No problems reported|No service problems reported)$/ }).waitFor({ timeout: 20_000 });
   await go(page, configPage('owned.txt'));
   await editor.getByText('published and secret').waitFor();
   assert.equal(await at.server.read('owned.txt'), 'published');

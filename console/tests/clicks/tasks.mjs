@@ -141,8 +141,9 @@ async function tryOut({ page, open, press, type, click }) {
   await page.locator('.cm-content:focus').waitFor();
   await press('Control+End');
   await type('0');
-  await click('button', 'Start gray release (1 client)');
-  await page.getByRole('heading', { name: 'Gray release running on 127.0.0.11' }).waitFor();
+  await click('button', 'Start gray release (10%)…');
+  await click('button', 'Start gray release');
+  await page.getByRole('heading', { name: 'Gray release running on 10% of clients' }).waitFor();
   assert.equal(await server.read('other-3'), 'size: 3');
   await click('button', 'Release to all clients…');
   await click('button', 'Release to all clients');
@@ -365,7 +366,7 @@ export const tasks = [
   { name: 'Find out why a client has an old version of a config', limit: 3, work: explainOld },
   { name: 'Publish a change after a look at the difference', limit: 5, work: review },
   { name: 'Roll a config back', limit: 5, work: rollBack },
-  { name: 'Run a gray release on one machine, then release to all clients', limit: 4, work: tryOut },
+  { name: 'Run a gray release on one machine, then release to all clients', limit: 5, work: tryOut },
   { name: 'Copy two configs to another namespace', limit: 8, work: copy },
   { name: 'Find out why an instance fails', limit: 1, work: explainFailing },
   { name: 'Revoke a role', limit: 3, work: revoke },

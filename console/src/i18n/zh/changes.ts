@@ -1,6 +1,6 @@
 /** Proposals, releases, syntax checks and webhooks. */
 export const changes: Record<string, string> = {
-  '{{given}} of {{needed}} approvals': '已批准 {{given}}/{{needed}}',
+  '{{given}} of {{needed}} approvals': '审批进度 {{given}}/{{needed}}',
   'Approval rules for {{name}}': '{{name}} 的审批规则',
   Approve: '批准',
   'These API clients published in the last 30 days and would be rejected:': '以下程序在 30 天内发布过配置，之后会被拒绝：',
@@ -121,7 +121,6 @@ export const changes: Record<string, string> = {
   Schedule: '定时发布',
   'Propose anyway': '仍然提交审批',
   'This release is large and is published in {{parts}} batches.': '内容过多，无法同时生效，将分 {{parts}} 批完成。',
-  'Gray release to {{address}} first ({{reached}} of {{all}} clients)': '先灰度 {{address}}：{{all}} 个客户端中的 {{reached}} 个',
   'This is published immediately, without approval.': '将不经审批立即发布。',
   'You do not have write access, so this change is submitted as a proposal.': '你无权直接发布，将生成一份变更申请。',
   'Publish now instead': '改为立即发布',

@@ -7,7 +7,7 @@ export const cluster: Record<string, string> = {
   'Tolerated node failures after the removal: {{after}} (now {{before}}).': '移除后最多允许 {{after}} 个节点同时故障，目前为 {{before}} 个。',
   'All configs': '全部配置',
   'All cluster data in one file.': '集群的全部数据，合为一个文件。',
-  'All systems healthy': '一切正常',
+  'No problems reported': '一切正常',
   'All {{count}} nodes are reachable.': '{{count}} 个节点全部响应。',
   'Anyone with this file can read all configs and log in as any user. Protect it like an administrator password.': '任何人拿到此文件都可以读取所有配置，并以任何用户的身份登录。请像管理员密码一样妥善保管。',
   'Anyone with this file can read all configs.': '任何人拿到此文件都可以读取所有配置。',

@@ -2,12 +2,12 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
-import { type Page, get } from '../../api';
+import { getAll } from '../../api';
 import { Field } from '../../ui/parts';
 
 /** Names that the server knows already, offered while the user types. */
 function useKnown(path: string, field: string): string[] {
-  const query = useQuery({ queryKey: [path, 'known'], queryFn: () => get<Page<Record<string, string>>>(path, { pageNo: 1, pageSize: 500 }), staleTime: 30_000 });
+  const query = useQuery({ queryKey: [path, 'known'], queryFn: () => getAll<Record<string, string>>(path), staleTime: 30_000 });
   return [...new Set((query.data?.pageItems ?? []).map(one => one[field] ?? ''))].filter(Boolean).sort();
 }
 

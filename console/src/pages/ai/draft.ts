@@ -32,7 +32,7 @@ export function useDraftName({ namespaceId, name }: AiName): DraftName {
 export function useDraft(name: AiName, published: Published) {
   const ofTemplate = useDraftName(name);
   const ofVariables = { ...ofTemplate, gray: 'variables' };
-  const writing = useDraftState(ofTemplate, baseOf(published), { type: 'text', why: '', ...aboutOf(published.entry) });
+  const writing = useDraftState(ofTemplate, baseOf(published), { type: 'text', why: '', application: '', ...aboutOf(published.entry) });
   const [edits, showEdits] = useState(() => new Map(JSON.parse(loadDraft(ofVariables)?.text ?? '[]') as [string, Edit][]));
   const setEdits = (next: Map<string, Edit>): void => {
     showEdits(next);

@@ -18,11 +18,11 @@ import { punct } from '../../lib/punctuation';
 import { scrollIntoViewRef } from '../../lib/sight';
 import { useRights, useSession } from '../../session';
 import { useAttempt } from '../../ui/attempt';
-import { useNamespaceName } from '../../ui/namespace';
+import { useNamespaceColour, useNamespaceName } from '../../ui/namespace';
 import { Field } from '../../ui/parts';
 import { Release } from '../../ui/release';
 import { SyntaxIssueText } from '../../ui/release/preview';
-import { useFirstStep } from '../../ui/release/firststep';
+import { FIRST_PERCENT, useFirstStep } from '../../ui/release/firststep';
 import { useGrayScope } from '../../ui/grayscope';
 import type { Published } from '../config';
 import { Absent } from './absent';
@@ -143,7 +143,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
   const writing = useDraftState(
     draftName,
     { text: source?.content ?? '', md5: source?.md5 ?? '' },
-    { type: source?.type ?? params.get('type') ?? 'text', why: '', description: config?.desc ?? '', tags: config?.configTags ?? '' },
+    { type: source?.type ?? params.get('type') ?? 'text', why: '', description: config?.desc ?? '', tags: config?.configTags ?? '', application: config?.appName ?? '' },
   );
   const { text, original, fields, edition } = writing;
   const [review, setReview] = useState(false);
@@ -371,6 +371,7 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
   const { t } = useTranslation();
   const place = useNamespaceName()(name.namespaceId);
   const who = useGrayScope();
+  const colour = useNamespaceColour(name.namespaceId);
   const { fields, setField, text } = writing;
   const { busy, error, theirs } = publishing;
   const isNew = writing.base.md5 === '';
@@ -398,7 +399,7 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
       }}
     >
       <section className="stack">
-        <h2>{needsOthers ? t('Propose for {{place}}', { place }) : t('Publish to {{place}}', { place })}</h2>
+        <h2 className={colour && `coloured ${colour}`}>{needsOthers ? t('Propose for {{place}}', { place }) : t('Publish to {{place}}', { place })}</h2>
         {published.rights.approvals > 0 && <p className="second">{t('Needs {{count}} approvals', { count: published.rights.approvals })}</p>}
         {gray && <p className="second">{t('Gray version for {{who}}', { who: who(gray) })}</p>}
         {!gray && published.grayVersions.length > 0 && <p className="warn">{t('These clients stay on their gray version: {{who}}', { who: published.grayVersions.map(who).join(punct('; ')) })}</p>}
@@ -410,9 +411,14 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
             <Field name={t('Config description')}>
               <input value={fields.description} maxLength={256} onChange={event => setField('description', event.target.value)} />
             </Field>
-            <Field name={t('Tags')} help={t('Up to five, separated by commas.')}>
-              <input value={fields.tags} onChange={event => setField('tags', event.target.value)} />
-            </Field>
+            <div className="two-fields">
+              <Field name={t('Tags')} help={t('Up to five, separated by commas.')}>
+                <input value={fields.tags} onChange={event => setField('tags', event.target.value)} />
+              </Field>
+              <Field name={t('Application')}>
+                <input value={fields.application} maxLength={128} onChange={event => setField('application', event.target.value)} />
+              </Field>
+            </div>
           </>
         )}
       </section>
@@ -463,19 +469,15 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
   );
 }
 
-/** Begins a gray release with the draft: the clients at one address get it first. */
+/** Begins a gray release with the draft: a share of the clients gets it first. */
 function StartGrayRelease({ name, isDisabled, onBegin }: { name: ConfigName; isDisabled: boolean; onBegin: () => void }) {
   const { t } = useTranslation();
   const step = useFirstStep(name);
   if (!step) return null;
-  const { address, reached, all } = step;
-  if (reached === all) return <p className="help">{t('A gray release by IP address is not possible: all {{all}} clients are at {{address}}.', { all, address })}</p>;
+  if (step.listening < 2) return <p className="help">{t('A gray release by percent is not possible: all clients have the same address.')}</p>;
   return (
-    <>
-      <button type="button" className="button wide" disabled={isDisabled} onClick={onBegin}>
-        {reached === 1 ? t('Start gray release (1 client)') : t('Start gray release ({{reached}} clients)', { reached })}
-      </button>
-      <p className="help">{t('Publishes to {{address}} only ({{reached}} of {{all}} clients). You can then continue or stop the gray release.', { address, reached, all })}</p>
-    </>
+    <button type="button" className="button wide" disabled={isDisabled} onClick={onBegin}>
+      {t('Start gray release ({{percent}}%)…', { percent: FIRST_PERCENT })}
+    </button>
   );
 }

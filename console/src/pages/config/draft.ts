@@ -75,8 +75,8 @@ export function useDraftState(name: DraftName, source: Base, published: Fields):
     show(text);
   };
   const [given, setGiven] = useState<Partial<Fields>>(() => {
-    const { type, why, description, tags } = begun ?? {};
-    return Object.fromEntries(Object.entries({ type, why, description, tags }).filter(([, value]) => value !== undefined));
+    const { type, why, description, tags, application } = begun ?? {};
+    return Object.fromEntries(Object.entries({ type, why, description, tags, application }).filter(([, value]) => value !== undefined));
   });
   const [edition, setEdition] = useState(0);
   const [round, setRound] = useState(0);

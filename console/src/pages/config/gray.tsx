@@ -14,12 +14,14 @@ import { type Change, asGray, changeOf } from '../../lib/release';
 import { useRefresh, useSession } from '../../session';
 import { Field } from '../../ui/parts';
 import { Release } from '../../ui/release';
+import { FIRST_PERCENT } from '../../ui/release/firststep';
 import { UnreachableNodes } from '../clients/silent';
 import type { Published } from '../config';
 import { StopGrayRelease, ReleaseToAll } from './ending';
+import { Expand, usePercentField } from './expand';
 
 /** The same gray version for other addresses. */
-export const withAddresses = (name: ConfigName, gray: GrayVersion, addresses: string[]): Change =>
+const withAddresses = (name: ConfigName, gray: GrayVersion, addresses: string[]): Change =>
   changeOf(name, gray, gray.content, {}, { grayName: gray.grayName, grayRule: JSON.stringify({ ...ruleOf(gray), expr: [...new Set(addresses)].join(',') }) });
 
 /** Validates a gray rule, for the error beside its field. */
@@ -100,7 +102,8 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
     tag: t('Clients that send this tag (Vipserver-Tag).'),
     label: t('Labels of gRPC clients, such as env=blue. All labels must match.'),
   };
-  const given = expression.trim();
+  const share = usePercentField(name, FIRST_PERCENT, { enabled: kind === 'percent' });
+  const given = kind === 'percent' ? share.expression : expression.trim();
   const wanted = grayKeyFor(kind, kind === 'beta' ? partsOf(given).join(',') : given);
   const known = grayVersions.find(one => one.grayName === wanted.grayName);
   const ofAddresses = kind === 'beta' ? known : undefined;
@@ -123,14 +126,21 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
       <Field name={t('Select clients by')}>
         <select value={kind} onChange={event => setKind(event.target.value)}>
           <option value="beta">{t('Client IP addresses')}</option>
+          {!grayVersions.some(one => ruleOf(one).type === 'percent') && <option value="percent">{t('Percentage')}</option>}
           <option value="tag">{t('Client tag')}</option>
           <option value="label">{t('Client labels')}</option>
         </select>
       </Field>
-      <Field name={t('Gray rule')} help={help[kind]} error={error}>
-        <input name="expression" className="mono" required autoFocus aria-invalid={error !== ''} value={expression} onChange={event => setExpression(event.target.value)} />
-      </Field>
-      <Reach name={name} kind={kind} expression={expression.trim()} />
+      {kind === 'percent' ? (
+        share.field
+      ) : (
+        <>
+          <Field name={t('Gray rule')} help={help[kind]} error={error}>
+            <input name="expression" className="mono" required autoFocus aria-invalid={error !== ''} value={expression} onChange={event => setExpression(event.target.value)} />
+          </Field>
+          <Reach name={name} kind={kind} expression={expression.trim()} />
+        </>
+      )}
       {ofAddresses && <p className="second">{t('A gray release is already running on {{addresses}}. The new addresses are added to it.', { addresses: inList(addressesOf(ofAddresses)) })}</p>}
       {!ofAddresses && draft && (
         <label className="pick">
@@ -169,15 +179,15 @@ export function GrayActions({ name, published, gray, isChanged }: ActionsProps) 
         {t('Release to all clients…')}
       </button>
       {isChanged && <p className="help">{t('Publish or discard your changes first.')}</p>}
-      {isOfAddresses && (
+      {(isOfAddresses || ruleOf(gray).type === 'percent') && (
         <button type="button" className="button wide" onClick={() => setAsked('who')}>
-          {t('Edit addresses…')}
+          {isOfAddresses ? t('Edit addresses…') : t('Expand…')}
         </button>
       )}
       <button type="button" className="button danger wide" onClick={() => setAsked('end')}>
         {t('Stop gray release…')}
       </button>
-      {asked === 'who' && <ChangeAddresses {...shared} />}
+      {asked === 'who' && (isOfAddresses ? <ChangeAddresses {...shared} /> : <Expand {...shared} rights={published.rights} />)}
       {asked === 'all' && <ReleaseToAll {...shared} />}
       {asked === 'end' && <StopGrayRelease {...shared} />}
     </>

@@ -197,9 +197,6 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
   );
 }
 
-/** A locale-independent timestamp for stored messages. */
-const stamp = (ms: number): string => new Date(ms).toLocaleString('sv-SE', { dateStyle: 'short', timeStyle: 'medium' });
-
 interface RollBackProps {
   name: ConfigName;
   published: Published;
@@ -215,7 +212,7 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
   const current = gray ? published.grayVersions.find(one => one.grayName === row.grayName) : published.config;
   const place = useNamespaceName()(name.namespaceId);
   const user = row.srcUser ?? row.srcIp ?? t('another user');
-  const facts = { name: name.dataId, place, time: exact(row.modifyTime, i18n.language) };
+  const facts = { name: name.dataId, place, time: `#${row.id} (${exact(row.modifyTime, i18n.language)})` };
   return (
     <Release
       title={current ? t('Roll back {{name}} in {{place}} to {{time}}?', facts) : gray ? t('Restart the gray release for {{who}}?', { who: who(gray) }) : t('Restore {{name}}?', facts)}
@@ -223,7 +220,7 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
       // An existing gray version keeps its current rule.
       changes={[changeOf(name, current, row.content ?? '', historicalAttributes(row, current), current ? undefined : gray)]}
       allowed={published.rights}
-      reason={t('Roll back {{name}} to the version from {{time}}', { name: name.dataId, time: stamp(row.modifyTime) })}
+      reason={t('Roll back {{name}} to version {{version}}', { name: name.dataId, version: row.id })}
       done={gray ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(current && 'grayName' in current ? current : gray) }) : t('Published to {{place}}.', { place })}
       onDone={onDone}
       onClose={onClose}

@@ -121,7 +121,7 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
   };
 
   const drafted = (): Change => {
-    const own = gray ? {} : { configTags: fields.tags, desc: fields.description || undefined };
+    const own = gray ? {} : { appName: fields.application, configTags: fields.tags, desc: fields.description || undefined };
     const change = changeOf(name, source, restoreLineEndings(base.text, writing.now()), { ...own, type: fields.type });
     return { ...change, md5: base.md5, before: change.before && { ...change.before, content: base.text } };
   };
@@ -187,6 +187,7 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
     // These fields belong to the config, not to a gray release, so they remain in the draft.
     const before = changes[0]!.before?.attributes;
     if (startsGray && fields.description !== (before?.['desc'] ?? '')) writing.setField('description', fields.description);
+    if (startsGray && fields.application !== (before?.['appName'] ?? '')) writing.setField('application', fields.application);
     if (startsGray && fields.tags !== (before?.['configTags'] ?? '')) writing.setField('tags', fields.tags);
   };
 
@@ -215,7 +216,7 @@ export function usePublishing({ name, source, gray, writing, isReviewing, onRevi
     /** Publishes now. A syntax error leads to the dialog. */
     publish: () => withDraft(async text => ((await check(syntax, text)) ? ask() : send())),
     ask: (begin?: Begin) => withDraft(() => ask(begin)),
-    dialog: asked && { changes: [asked.change], begin: asked.begin, atOnce: asked.begin.startsGray, reason: fields.why, onDone, onConflict, onClose: () => setAsked(null) },
+    dialog: asked && { changes: [asked.change], begin: asked.begin, reason: fields.why, onDone, onConflict, onClose: () => setAsked(null) },
     onUndone,
     forget: () => setTheirs(null),
   };

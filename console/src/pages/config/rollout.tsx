@@ -4,22 +4,20 @@ import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName, GrayVersion } from '../../api';
 import { part } from '../../lib/part';
-import { type Audience, type Listeners, addressesOf, audienceOf, ruleOf } from '../../lib/published';
-import { expandAddresses, nextStep } from '../../lib/steps';
+import { type Audience, type Listeners, audienceOf, ruleOf } from '../../lib/published';
 import { Time } from '../../ui/parts';
-import { Release } from '../../ui/release';
 import { useGrayScope } from '../../ui/grayscope';
 import type { Published } from '../config';
 import { StopGrayRelease, ReleaseToAll } from './ending';
 import { usePublished } from './published';
-import { withAddresses } from './gray';
+import { Expand } from './expand';
 
 const Diff = part(() => import('../../ui/editor'), 'Diff');
 
 /** How often the page checks for a new stable version, ms. */
 const WATCH_MS = 5_000;
 
-type Asked = { what: 'stop' | 'all' } | { what: 'next'; addresses: string[] } | null;
+type Asked = { what: 'stop' | 'all' | 'next' } | null;
 
 export function Rollout({ name, published, gray, found }: { name: ConfigName; published: Published; gray: GrayVersion; found: Listeners }) {
   const { t } = useTranslation();
@@ -28,9 +26,6 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
   // Keep the data stable while a dialog is open.
   usePublished(name, asked === null && WATCH_MS);
   const { config, grayVersions, canWrite, rights } = published;
-  const addresses = [...new Set(found.clients.map(one => one.ip))].sort();
-  const reached = addressesOf(gray);
-  const next = ruleOf(gray).type === 'beta' ? nextStep(reached.length, addresses.length) : null;
   const shared = { name, published, gray, onClose: () => setAsked(null) };
   return (
     <section className="release" aria-label={grayVersions.length > 1 ? t('Gray version for {{who}}', { who }) : t('Gray release')}>
@@ -41,9 +36,9 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
             <button type="button" className="button danger" onClick={() => setAsked(asked ?? { what: 'stop' })}>
               {t('Stop gray release…')}
             </button>
-            {next !== null && (
-              <button type="button" className="button" onClick={() => setAsked(asked ?? { what: 'next', addresses: expandAddresses(reached, addresses, next) })}>
-                {t('Expand to {{count}} addresses', { count: next })}
+            {ruleOf(gray).type === 'percent' && (
+              <button type="button" className="button" onClick={() => setAsked(asked ?? { what: 'next' })}>
+                {t('Expand…')}
               </button>
             )}
             <button type="button" className="button main" onClick={() => setAsked(asked ?? { what: 'all' })}>
@@ -59,17 +54,7 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
       )}
       {asked?.what === 'stop' && <StopGrayRelease {...shared} />}
       {asked?.what === 'all' && <ReleaseToAll {...shared} />}
-      {asked?.what === 'next' && (
-        <Release
-          title={t('Expand to {{count}} addresses', { count: asked.addresses.length })}
-          action={t('Edit addresses')}
-          changes={[withAddresses(name, gray, asked.addresses)]}
-          allowed={rights}
-          atOnce
-          done={t('Updated the addresses of the gray release.')}
-          onClose={shared.onClose}
-        />
-      )}
+      {asked?.what === 'next' && <Expand {...shared} rights={rights} />}
       <div className="gray-sides">
         <Side title={t('Stable version')} scope={t('All other clients')} publishedMs={config?.modifyTime} audience={audienceOf(found, '', grayVersions.length)} />
         <Side title={t('Gray version')} scope={who} publishedMs={gray.modifyTime} audience={audienceOf(found, gray.grayName, grayVersions.length)} isGray />

@@ -33,7 +33,9 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
   const who = useGrayScope();
   const operations: Record<string, string> = { I: t('created'), U: t('changed'), D: t('deleted') };
   const grayOperations: Record<string, string> = { I: t('started a gray release'), U: t('updated a gray version'), D: t('stopped a gray release') };
-  const operationOf = ({ opType, publishType }: HistoryRow): string => (publishType === 'gray' ? grayOperations : operations)[opType.trim()] ?? opType;
+  const stableReleases = new Set(found.pageItems.filter(one => one.publishType !== 'gray' && one.opType.trim() !== 'D').map(one => one.release));
+  const operationOf = ({ opType, publishType, release }: HistoryRow): string =>
+    publishType === 'gray' && opType.trim() === 'D' && release && stableReleases.has(release) ? t('released a gray version to all clients') : (publishType === 'gray' ? grayOperations : operations)[opType.trim()] ?? opType;
   /** The current scope of a gray version. The row of a change has the scope from before it. */
   const clientsOf = ({ grayName = '', grayRule = '' }: HistoryRow): string => {
     const gray = published.grayVersions.find(one => one.grayName === grayName) ?? { grayName, grayRule };
@@ -86,6 +88,7 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
                 </th>
                 <td className="n">
                   <Time ms={one.modifyTime} isExact />
+                  <span className="under">#{one.id}</span>
                 </td>
               </>,
             ),

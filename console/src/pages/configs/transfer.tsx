@@ -20,6 +20,7 @@ import { Field, FormDialog, useFilters } from '../../ui/parts';
 import { Release, type ReleaseProps } from '../../ui/release';
 import { Preview } from '../../ui/release/preview';
 import { FromNacos } from '../import/link';
+import { RenamedClone } from './renamed';
 
 const Promote = part(() => import('../stages/promote'), 'Promote');
 
@@ -72,7 +73,7 @@ interface Goal {
 }
 
 /** `canStop`: "stop at the first one" is a choice. */
-function GoalFields({ label, among, goal, canStop = true, onChange }: { label: string; among: Namespace[]; goal: Goal; canStop?: boolean; onChange: (goal: Goal) => void }) {
+function GoalFields({ label, among, goal, canStop = true, onlyNew = false, onChange }: { label: string; among: Namespace[]; goal: Goal; canStop?: boolean; onlyNew?: boolean; onChange: (goal: Goal) => void }) {
   const { t } = useTranslation();
   return (
     <>
@@ -83,7 +84,7 @@ function GoalFields({ label, among, goal, canStop = true, onChange }: { label: s
         </select>
       </Field>
       <Field name={t('If a config exists')}>
-        <select value={goal.policy} onChange={event => onChange({ ...goal, policy: event.target.value })}>
+        <select disabled={onlyNew} value={onlyNew ? 'SKIP' : goal.policy} onChange={event => onChange({ ...goal, policy: event.target.value })}>
           <option value="SKIP">{t('Skip')}</option>
           <option value="OVERWRITE">{t('Overwrite')}</option>
           {canStop && <option value="ABORT">{t('Abort')}</option>}
@@ -211,6 +212,7 @@ export function Import({ onClose }: { onClose: () => void }) {
       title={t('Import configs')}
       action={t('Import')}
       send={route => upload<Transferred>('v3/console/cs/config/import', { ...goal, ...route, withRelease: true }, file!)}
+      namespaces={[goal.namespaceId]}
       asked={[turn, goal]}
       incoming={goal.policy === 'OVERWRITE' ? { namespaceId: goal.namespaceId, read: ({ group, dataId }) => configIn(file!, group, dataId) } : undefined}
       isReady={file !== undefined && goal.namespaceId !== ''}
@@ -235,6 +237,15 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   const { own } = useWritable(true);
   const [wanted, setGoal] = useState<Goal>({ namespaceId: '', policy: 'SKIP' });
   const [brings, setBrings] = useState(false);
+  const [typed, setTyped] = useState({ dataId: '', groupName: '' });
+  const renamings = chosen.map(from => ({ from, to: { namespaceId: wanted.namespaceId, groupName: typed.groupName || from.groupName, dataId: typed.dataId || from.dataId } }));
+  const isRenamed = typed.dataId !== '' || typed.groupName !== '';
+  const twice = renamings.map(({ to }) => `${to.groupName} / ${to.dataId}`).sort().find((name, at, names) => name === names[at + 1]);
+  const rename = (field: keyof typeof typed, label: string) => (
+    <Field name={label}>
+      <input value={typed[field]} placeholder={t('unchanged')} pattern="[\w.:\-]+" title={t('Letters, digits and . : _ - without spaces')} onChange={event => setTyped({ ...typed, [field]: event.target.value })} />
+    </Field>
+  );
   const ids = chosen.map(({ id }) => ({ configId: id }));
   // Only the server can copy what stores an AI entry, and only for those who may write the whole target.
   const hasAi = chosen.some(one => AI_GROUPS[one.groupName]);
@@ -242,11 +253,12 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   const isOwn = wanted.namespaceId === '' || rights.all('w', 'config', wanted.namespaceId);
   const goal = !isOwn && wanted.policy === 'ABORT' ? { ...wanted, policy: 'SKIP' } : wanted;
   // The next step shows the diffs, keeps the environment-specific keys, and proposes what the user may not write.
-  const goesOn = !hasAi && (goal.policy === 'OVERWRITE' || !isOwn);
+  const goesOn = !hasAi && (isRenamed || goal.policy === 'OVERWRITE' || !isOwn);
   const read = async ({ group, dataId }: Item): Promise<Version> => {
     const source = await newest(nameOf(chosen.findLast(one => one.groupName === group && one.dataId === dataId)!));
     return { content: source?.content ?? '', attributes: attributesOf(source) };
   };
+  if (brings && isRenamed) return <RenamedClone all={renamings} onClose={onClose} />;
   if (brings) {
     return (
       <Suspense>
@@ -260,13 +272,17 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
       action={goesOn ? t('Continue') : t('Clone')}
       onNext={goesOn ? () => setBrings(true) : undefined}
       send={route => postJson<Transferred>('v3/console/cs/config/clone', { targetNamespaceId: goal.namespaceId, policy: goal.policy, ...route, withRelease: true }, ids)}
+      namespaces={[goal.namespaceId]}
       asked={goal}
       incoming={goal.policy === 'OVERWRITE' ? { namespaceId: goal.namespaceId, read } : undefined}
-      isReady={goal.namespaceId !== ''}
+      isReady={goal.namespaceId !== '' && !twice}
       done={({ succCount: count }) => t('Cloned {{count}} configs to {{place}}.', { count, place: place(goal.namespaceId) })}
       onClose={onClose}
     >
-      <GoalFields label={t('Target namespace')} among={among} canStop={isOwn} goal={goal} onChange={setGoal} />
+      <GoalFields label={t('Target namespace')} among={among} canStop={isOwn} onlyNew={isRenamed} goal={goal} onChange={setGoal} />
+      {!hasAi && chosen.length === 1 && rename('dataId', t('New Data ID'))}
+      {!hasAi && rename('groupName', t('New group'))}
+      {twice && <p className="bad" role="alert">{t('Several selected configs would become {{name}}. Select only one of them.', { name: twice })}</p>}
     </Transfer>
   );
 }

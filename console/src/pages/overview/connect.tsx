@@ -5,9 +5,8 @@ import { useEffect, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type ConfigName, get } from '../../api';
-import { useRights, useSession } from '../../session';
+import { useReadable, useRights, useSession } from '../../session';
 import { Command } from '../../ui/copy';
-import { useMembers } from '../cluster';
 import { FromNacos } from '../import/link';
 
 /** The config that the examples read. */
@@ -27,7 +26,7 @@ const LANGUAGES: { name: string; install: string; code: (host: string, port: str
     install: 'com.alibaba.cloud:spring-cloud-starter-alibaba-nacos-config\ncom.alibaba.cloud:spring-cloud-starter-alibaba-nacos-discovery',
     code: (host, port, { namespaceId, groupName, dataId }) => `# application.properties
 spring.application.name=shop
-spring.cloud.nacos.server-addr=${host}:${port}${unlessPublic(namespaceId, `\nspring.cloud.nacos.config.namespace=${namespaceId}`)}
+spring.cloud.nacos.server-addr=${host}:${port}${unlessPublic(namespaceId, `\nspring.cloud.nacos.config.namespace=${namespaceId}\nspring.cloud.nacos.discovery.namespace=${namespaceId}`)}
 spring.config.import=optional:nacos:${dataId}${groupName === FIRST_CONFIG.groupName ? '' : `?group=${groupName}`}`,
   },
   {
@@ -65,17 +64,14 @@ const content = await configs.getConfig('${dataId}', '${groupName}');`,
       const name = `dataId=${dataId}&group=${groupName}${unlessPublic(namespaceId, `&tenant=${namespaceId}`)}`;
       // An example must not overwrite a real config.
       const publish = exists ? [] : [`curl -d '${name}&content=greeting: hello' ${api}/cs/configs`];
-      return [`curl -d 'serviceName=shop&ip=127.0.0.1&port=8080&ephemeral=false' ${api}/ns/instance`, ...publish, `curl '${api}/cs/configs?${name}'`].join('\n');
+      return [`curl -d 'serviceName=example&ip=127.0.0.1&port=8080${unlessPublic(namespaceId, `&namespaceId=${namespaceId}`)}' ${api}/ns/instance`, ...publish, `curl '${api}/cs/configs?${name}'`].join('\n');
     },
   },
 ];
 
 /** The host by which the browser reaches the server. The console may be served at a port of its own, which is not that of applications. */
 function useAddress(): [string, string] {
-  const session = useSession();
-  const members = useMembers(session.isAdministrator);
-  const own = members.data?.find(one => one.id === session.node)?.httpAddress;
-  return [location.hostname, own?.split(':').at(-1) || location.port || (location.protocol === 'https:' ? '443' : '80')];
+  return [location.hostname, String(useSession().httpPort ?? location.port)];
 }
 
 /** The listeners of this many of the newest configs are counted: HTTP clients are in no other list. */
@@ -122,6 +118,7 @@ export function Connect({ config, isEmpty, onHide }: { config?: ConfigName; isEm
   const session = useSession();
   const [chosen, setChosen] = useState(0);
   const [host, port] = useAddress();
+  const namespaceId = useReadable('config')[0]?.namespace ?? FIRST_CONFIG.namespaceId;
   const { install, code } = LANGUAGES[chosen]!;
   return (
     <>
@@ -146,7 +143,7 @@ export function Connect({ config, isEmpty, onHide }: { config?: ConfigName; isEm
         </fieldset>
       </div>
       {install && <Command text={install} />}
-      <Command text={code(host, port, { ...(config ?? FIRST_CONFIG), exists: config !== undefined })} />
+      <Command text={code(host, port, { ...(config ?? { ...FIRST_CONFIG, namespaceId }), exists: config !== undefined })} />
       <p className="pad second" style={{ paddingTop: 0 }}>
         {session.loginsRequired && <>{t('Client authentication is enabled: add a username and password.')} </>}
         {isEmpty && (

@@ -1,13 +1,16 @@
-// Proposals that need this user's attention, and failing webhooks. Users rarely open those pages by themselves.
+// Proposals that need this user's attention, running gray releases, and failing webhooks. Users rarely open those pages by themselves.
 
-import type { UseQueryResult } from '@tanstack/react-query';
+import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
+import { type ConfigName, get } from '../../api';
 import { localizeMessage } from '../../i18n/server';
+import { configPath } from '../../lib/paths';
 import { namesOf } from '../../lib/proposals';
 import { punct } from '../../lib/punctuation';
 import { useWaiting } from '../../lib/waiting';
 import { Missing } from '../../ui/loaded';
+import { NamespaceName } from '../../ui/namespace';
 import { Time } from '../../ui/parts';
 import { ProposalState, useTitleOf } from '../../ui/proposal';
 import { type Hook, isFailing } from '../webhooks/hooks';
@@ -63,4 +66,28 @@ export function FailingWebhooks({ query }: { query: UseQueryResult<Hook[]> }) {
         </Link>
       </div>
     ));
+}
+
+export function RunningGrayReleases() {
+  const { t } = useTranslation();
+  const queryFn = () => get<(ConfigName & { grayName: string; startedMs: number })[]>('v3/console/rnacos/gray');
+  const { data = [] } = useQuery({ queryKey: ['gray releases'], queryFn, refetchInterval: 60_000, retry: false });
+  if (data.length === 0) return null;
+  return (
+    <div className="note" role="status">
+      <details className="grow" open={data.length <= NAMED_MAX}>
+        <summary>
+          <strong>{t('Running gray releases: {{number}}', { number: data.length })}</strong>
+        </summary>
+        {data.map(one => (
+          <p key={`${configPath(one)} ${one.grayName}`}>
+            <Link className="in-text" to={`${configPath(one)}/readers`}>
+              {one.dataId}
+            </Link>{' '}
+            <NamespaceName id={one.namespaceId} />{punct(', ')}<Time ms={one.startedMs} />
+          </p>
+        ))}
+      </details>
+    </div>
+  );
 }

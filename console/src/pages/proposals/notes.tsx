@@ -89,7 +89,7 @@ function OtherRules({ id, namespaceId, rules }: { id: number } & NonNullable<Pro
 
 /** The id of the release that a proposal has become, which the history has; `null` below feature level 4. */
 async function releaseOf({ configs: [first], endedMs }: Proposal): Promise<number | null> {
-  const { pageItems } = await get<Page<HistoryRow & { release?: number }>>('v3/console/cs/history/list', { ...nameOf(first!), pageNo: 1, pageSize: ROWS_MAX, withMd5: true });
+  const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...nameOf(first!), pageNo: 1, pageSize: ROWS_MAX, withMd5: true });
   return pageItems.find(row => row.modifyTime === endedMs)?.release ?? null;
 }
 

@@ -20,8 +20,13 @@ export function Changes({ service }: { service: ServiceName }) {
   // The filter also finds services whose names begin so.
   const own = (all: AuditRow[]): AuditRow[] => all.filter(row => row.target === target || row.target.startsWith(`${target} `));
   return (
-    <Loaded query={query} empty={found => own(found.items).length === 0 && <Empty title={t('No changes yet')} about={t('Instance registrations by applications are not listed.')} />}>
-      {found => <AuditRows rows={own(found.items)} caption={t('Changes')} />}
+    <Loaded query={query} empty={found => found.items.length < SIZE && own(found.items).length === 0 && <Empty title={t('No changes yet')} about={t('Instance registrations by applications are not listed.')} />}>
+      {found => (
+        <>
+          <AuditRows rows={own(found.items)} caption={t('Changes')} />
+          {found.items.length >= SIZE && <p className="pad second">{t('Older changes are on the Activity page.')}</p>}
+        </>
+      )}
     </Loaded>
   );
 }

@@ -11,7 +11,7 @@ import { sentence, formatMessage } from '../../lib/format';
 import { revealed, withReturnsMarked } from '../../lib/hidden';
 import { useIsRefused } from '../../lib/namespaces';
 import { part } from '../../lib/part';
-import { isUsualPriority, nameOf, newest, grayVersionsOf } from '../../lib/published';
+import { isUsualPriority, ruleText, nameOf, newest, grayVersionsOf } from '../../lib/published';
 import { punct } from '../../lib/punctuation';
 import { type AttributeChange, type Change, changedAttributes, grayKeyOf } from '../../lib/release';
 import '../../styles/release.css';
@@ -57,7 +57,7 @@ export function Attributes({ changed: all }: { changed: readonly AttributeChange
     grayRuleExp: t('Gray rule'),
     grayPriority: t('Priority'),
   };
-  const shown = (name: string, value: string): string => (value === '' ? t('(none)') : name === 'encryptedDataKey' ? '••••••••' : revealed(value));
+  const shown = (name: string, value: string): string => (value === '' ? t('(none)') : name === 'encryptedDataKey' ? '••••••••' : revealed(name === 'grayRuleExp' ? ruleText(value) : value));
   const changed = all.filter(one => one.name !== 'grayPriority' || [one.live, one.proposed].some(value => value !== '' && !isUsualPriority(value)));
   if (changed.length === 0) return null;
   return (
