@@ -16,9 +16,10 @@ const change = async page => {
   await page.keyboard.type('# checked by two people\n');
 };
 
-/** By name: the page, and what is done there before the picture. Each returns how to revert that. */
+/** By name: the page, and what is done there before the picture. Each returns how to revert that. A name with `-zh` is in Chinese. */
 const PICTURES = {
   overview: ['', async () => undefined],
+  'overview-zh': ['', async () => undefined],
   activity: ['activity', async () => undefined],
   review: [
     `config/${config}`,
@@ -36,6 +37,7 @@ const PICTURES = {
       await page.getByRole('button', { name: 'Start gray release (10%)…' }).click();
       await page.getByRole('dialog').getByRole('button', { name: 'Start gray release' }).click();
       await page.getByRole('group', { name: 'Gray version' }).getByText('1 client', { exact: true }).waitFor();
+      await page.locator('.cm-merge-b').waitFor();
       return async () => {
         await page.getByRole('button', { name: 'Stop gray release…' }).click();
         await page.getByRole('dialog').getByRole('button', { name: 'Stop gray release' }).click();
@@ -57,13 +59,12 @@ const PICTURES = {
 mkdirSync(folder, { recursive: true });
 const browser = await startBrowser();
 try {
-  const { page, context } = await openPage(browser, address, { viewport: size, colorScheme: 'light' });
-  const answer = await context.request.post(`${address}/v3/auth/user/login`, { headers: { 'X-Rnacos-Console': '1' }, form: { username: 'nacos', password } });
-  if (!answer.ok()) throw new Error(await answer.text());
-  const protocol = await context.newCDPSession(page);
   for (const [name, [path, prepare]] of Object.entries(PICTURES)) {
     if (wanted.length > 0 && !wanted.includes(name)) continue;
-    await page.goto('about:blank');
+    const { page, context } = await openPage(browser, address, { viewport: size, colorScheme: 'light', locale: name.endsWith('-zh') ? 'zh-CN' : 'en-US' });
+    const answer = await context.request.post(`${address}/v3/auth/user/login`, { headers: { 'X-Rnacos-Console': '1' }, form: { username: 'nacos', password } });
+    if (!answer.ok()) throw new Error(await answer.text());
+    const protocol = await context.newCDPSession(page);
     await page.goto(`${address}/nacos/#/${path}`);
     await page.getByRole('heading', { level: 1 }).waitFor();
     const takeBack = await prepare(page);
@@ -74,6 +75,7 @@ try {
     writeFileSync(`${folder}${name}.webp`, Buffer.from(data, 'base64'));
     await takeBack?.();
     await page.waitForTimeout(500);
+    await context.close();
   }
 } finally {
   await browser.close();

@@ -156,7 +156,7 @@ function ConfigList({ onNamespace }: { onNamespace: (id: string) => void }) {
             {t('Compare namespaces')}
           </Link>
         )}
-        <Link to="/machines" className="button no-phone">
+        <Link to="/machines?first=configs" className="button no-phone">
           {t('Find by client IP')}
         </Link>
         <Link to="/configs/deleted" className="button">

@@ -149,7 +149,7 @@ function Sources({ from, onChoose }: { from: From; onChoose: (from: From) => voi
     ['file', t('r-nacos file')],
   ];
   return (
-    <fieldset className="segments">
+    <fieldset className="segments wraps">
       <legend className="hidden">{t('Import from')}</legend>
       {all.map(([value, name]) => (
         <label key={value}>

@@ -57,6 +57,9 @@ export function Machines() {
     setBusy(true);
     return bringOnline(out).finally(() => setBusy(false));
   };
+  const configs = address !== '' && !onlyOut && rights.any('r', 'config') && <ListenedConfigs address={address.trim()} />;
+  /** Set by links from config pages, because many instances would push the configs out of sight. */
+  const configsFirst = filter('first') === 'configs';
   return (
     <>
       <Head title={t('Machines')} about={t('Instances and config listeners by IP address.')} />
@@ -64,11 +67,19 @@ export function Machines() {
         <div className="search">
           <SearchField name="address" label={t('Full or partial IP address')} autoFocus />
         </div>
-        <label className="pick">
-          <input type="checkbox" checked={onlyOut} onChange={event => setFilters({ state: event.target.checked ? 'out' : '' })} />
-          {t('Only offline instances')}
-        </label>
+        {seesServices && (
+          <label className="pick">
+            <input type="checkbox" checked={onlyOut} onChange={event => setFilters({ state: event.target.checked ? 'out' : '' })} />
+            {t('Only offline instances')}
+          </label>
+        )}
       </div>
+      {configsFirst && configs}
+      {configsFirst && configs && seesServices && (
+        <div className="section">
+          <h2>{t('Instances')}</h2>
+        </div>
+      )}
       {address === '' && !onlyOut ? (
         <Empty title={t('Search for a machine')} about={t('Enter an IP address to see its services and configs, or to take it offline for maintenance.')} />
       ) : seesServices && (
@@ -123,7 +134,7 @@ export function Machines() {
           )}
         </Loaded>
       )}
-      {address !== '' && !onlyOut && rights.any('r', 'config') && <ListenedConfigs address={address.trim()} />}
+      {!configsFirst && configs}
       {asks && <TakeOffline working={working} onClose={() => setAsks(false)} onDo={takeOffline} />}
     </>
   );

@@ -114,7 +114,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   };
   const weights = all.filter(receivesTraffic).reduce((sum, one) => sum + one.weight, 0);
   /** Callers choose by weight. */
-  const share = (one: Instance): string => `${receivesTraffic(one) ? Math.max(1, Math.round((one.weight / weights) * 100)) : 0} %`;
+  const share = (one: Instance): string => `${receivesTraffic(one) ? Math.round((one.weight / weights) * 100) || '< 1' : 0} %`;
   // Instances of a remote registry are listed separately, after those of this cluster.
   const places = [...new Map(shown.map(one => [placeOf(one), { site: one.site ?? '', cluster: one.clusterName }]))].sort(([one], [other]) => (one < other ? -1 : 1));
   const id = (one: Instance): string => idOf(service, one);
@@ -194,19 +194,21 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           );
         })}
       </table>
-      <Pager total={matching.length} size={PAGE_SIZE} what={t('{{count}} instances', { count: matching.length })} />
-      {selected.length > 0 && (
-        <div className="foot on" style={{ marginTop: 0 }}>
-          <strong>{t('{{count}} selected', { count: selected.length })}</strong>
-          <span className="grow" />
-          <button type="button" className="button" onClick={() => void attempt(() => enable(selected.map(one => ({ ...one, ...service })), true).then(refresh))}>
-            {t('Bring online')}
-          </button>
-          <button type="button" className="button danger" onClick={() => setTaking(selected)}>
-            {t('Take offline…')}
-          </button>
-        </div>
-      )}
+      <div className="feet">
+        <Pager total={matching.length} size={PAGE_SIZE} what={t('{{count}} instances', { count: matching.length })} />
+        {selected.length > 0 && (
+          <div className="foot on">
+            <strong>{t('{{count}} selected', { count: selected.length })}</strong>
+            <span className="grow" />
+            <button type="button" className="button" onClick={() => void attempt(() => enable(selected.map(one => ({ ...one, ...service })), true).then(refresh))}>
+              {t('Bring online')}
+            </button>
+            <button type="button" className="button danger" onClick={() => setTaking(selected)}>
+              {t('Take offline…')}
+            </button>
+          </div>
+        )}
+      </div>
       {edited && <EditInstance service={service} instance={edited} now={all.find(one => id(one) === id(edited)) ?? edited} onClose={() => setEdited(null)} />}
       {taking && (
         <FormDialog

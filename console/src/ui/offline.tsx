@@ -3,6 +3,7 @@
 import { useTranslation } from 'react-i18next';
 import type { MachineInstance } from '../api';
 import { summarizeAddresses } from '../lib/instances';
+import { WriteTarget } from './namespace';
 import { FormDialog } from './parts';
 import { TimeOut, secondsOf } from './timeout';
 
@@ -30,6 +31,7 @@ export function TakeOffline({ working, seconds, onClose, onDo }: Props) {
         return onDo(some, secondsOf(form));
       }}
     >
+      <WriteTarget ids={working.map(one => one.namespaceId)} />
       <p>
         {t('Machines:')} <code>{summarizeAddresses(working.map(one => one.ip))}</code>
       </p>

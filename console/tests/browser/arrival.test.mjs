@@ -64,6 +64,15 @@ releasing('a new version is released to one client, then to all clients', async 
   await isAccessible(page);
   await looksRight(page, 'release');
   await shoot(page, 'release');
+  // The list, the overview and the page of a listener lead back to the release.
+  await go(page, 'configs');
+  await page.getByRole('rowheader', { name: 'shop.yaml Gray release' }).waitFor();
+  await page.getByRole('link', { name: 'Find by client IP' }).click();
+  await page.getByRole('heading', { name: 'Machines', level: 1 }).waitFor();
+  await page.getByRole('searchbox').fill('127.0.0.12');
+  await page.getByRole('table', { name: 'Configs that this address listens to' }).getByRole('link', { name: 'shop.yaml' }).waitFor();
+  await go(page, '');
+  await page.getByRole('status').filter({ hasText: 'Running gray releases: 1' }).getByRole('link', { name: 'shop.yaml' }).click();
   await page.getByRole('button', { name: 'Expand…' }).click();
   await page.getByText('Reaches 2 of 3 listening addresses.').waitFor();
   await release(page, 'Expand');
@@ -84,7 +93,7 @@ releasing('a new version is released to one client, then to all clients', async 
   const started = page.getByRole('row').filter({ hasText: 'started a gray release' });
   await started.filter({ hasText: 'SHOP-7' }).waitFor();
   await started.filter({ hasText: /Reverted release \d+/ }).waitFor();
-  await page.getByRole('row').filter({ hasText: 'SHOP-7; Gray release on 127.0.0.11' }).first().waitFor();
+  await page.getByRole('row').filter({ hasText: 'SHOP-7; Gray release on 50% of clients' }).first().waitFor();
 
   // Only the change whose text is published has an effect, also when a filter hides that change.
   await go(page, 'activity');
@@ -156,9 +165,9 @@ releasing('a rollback can start as a gray release to one client', async () => {
   await until('both listen', async () => (await at.server.ask('GET', '/v3/console/rnacos/configs/listeners', name)).listening === all.length);
   const { page, wrong } = await visit(at, `config/public/${GROUP}/careful.yaml/history`);
   await page.getByRole('button', { name: /^Roll back to / }).click();
-  await page.getByLabel('Gray release to 127.0.0.31 first (1 of 2 clients)').check();
-  if (await release(page, 'Start gray release')) await page.getByRole('heading', { name: 'Gray release running on 127.0.0.31' }).waitFor();
-  assert.deepEqual(await Promise.all(all.map(one => one.read())), ['size: 1', 'size: 2']);
+  await page.getByLabel('Gray release to 10% of clients first').check();
+  if (await release(page, 'Start gray release')) await page.getByRole('heading', { name: 'Gray release running on 10% of clients' }).waitFor();
+  assert.deepEqual((await Promise.all(all.map(one => one.read()))).sort(), ['size: 1', 'size: 2']);
   for (const one of all) one.end();
   assert.deepEqual(wrong, []);
 });

@@ -322,6 +322,7 @@ test('a copy to a namespace that the user may only read becomes a proposal', asy
   await page.getByText(/Skipped:.*asked-a/).waitFor();
   await confirm(page, 'Propose');
   await page.getByText('ines proposed it').waitFor();
+  await page.locator('.proposal-change h2 a').first().waitFor();
   assert.deepEqual(await page.locator('.proposal-change h2 a').allInnerTexts(), ['asked-b']);
   assert.deepEqual(wrong, []);
 });
@@ -393,5 +394,29 @@ releasing('a new gray release starts with the draft', async () => {
   await page.getByLabel('Gray rule').fill('127.0.0.1');
   await release(page, 'Start gray release');
   await until('the gray client reads the draft', async () => (await at.server.read('drafted.txt')) === 'stable and draft');
+  assert.deepEqual(wrong, []);
+});
+
+test('a config gets an application, is found by its tag, and is cloned under another name', async () => {
+  await at.server.publish('template.txt', 'size: 1', { configTags: 'starter' });
+  const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/template.txt');
+  await page.getByLabel('Application', { exact: true }).fill('billing');
+  await published(page);
+  await go(page, 'configs');
+  await page.getByLabel('Exact tag').fill('starter');
+  await page.getByRole('button', { name: 'Export all 1', exact: true }).waitFor();
+  await page.getByRole('row', { name: /template\.txt/ }).getByRole('checkbox').check();
+  await page.getByRole('button', { name: 'Clone…' }).click();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByLabel('Target namespace').selectOption('public');
+  await dialog.getByLabel('New Data ID').fill('template.txt');
+  await dialog.getByRole('button', { name: 'Continue' }).click();
+  await dialog.getByRole('button', { name: 'Choose another name' }).click();
+  await dialog.getByLabel('New Data ID').fill('billing.txt');
+  await dialog.getByLabel('New group').fill('finance');
+  await dialog.getByRole('button', { name: 'Continue' }).click();
+  await confirm(page, 'Clone');
+  const { content, appName, configTags } = await at.server.ask('GET', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'finance', dataId: 'billing.txt' });
+  assert.deepEqual([content, appName, configTags], ['size: 1', 'billing', 'starter']);
   assert.deepEqual(wrong, []);
 });

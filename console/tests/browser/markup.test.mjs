@@ -24,7 +24,7 @@ async function isShown(path, texts, prepare = async () => {}) {
     await shoot(page, `markup-${path.replace(/\W.*/, '') || 'overview'}-${path.length}-${prepare.name}-${screen}`);
     await fits(page, `${path} on a ${screen}`);
   }
-  assert.equal(await page.evaluate(() => document.querySelectorAll('img, body script').length), 0, path);
+  assert.equal(await page.evaluate(() => document.querySelectorAll('img:not(.logo), body script').length), 0, path);
   assert.equal(await page.evaluate(() => window.ran), undefined, path);
   assert.deepEqual(wrong, [], path);
   await context.close();

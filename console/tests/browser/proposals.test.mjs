@@ -283,7 +283,7 @@ test('a newly added rule updates the buttons, and emergency publishing requires 
 
   // Nobody approves it at night. On a phone, in Chinese and in the dark.
   const night = await visit(at, new URL(page.url()).hash.slice(2), { user: 'noor', locale: 'zh-CN', colorScheme: 'dark', viewport: { width: 400, height: 800 } });
-  await night.page.getByText('已批准 0/1').first().waitFor();
+  await night.page.getByText('审批进度 0/1').first().waitFor();
   await night.page.locator('.cm-content').waitFor();
   await fits(night.page, 'a proposal');
   await shoot(night.page, 'night-proposal');

@@ -195,7 +195,11 @@ export async function startBrowser() {
 async function serveBuilt(context, address) {
   const file = path => join(process.env.BUILT === '1' ? new URL('../../dist', import.meta.url).pathname : process.env.BUILT, path);
   await context.route(`${address}/nacos/`, route => route.fulfill({ path: file('index.html') }));
-  await context.route(`${address}/nacos/assets/*`, route => route.fulfill({ path: file(new URL(route.request().url()).pathname.replace('/nacos/', '')) }));
+  await context.route(`${address}/nacos/assets/*`, route => {
+    const path = file(new URL(route.request().url()).pathname.replace('/nacos/', ''));
+    // After a redirect, the browser has the embedded page, which requests its own assets.
+    return existsSync(path) ? route.fulfill({ path }) : route.continue();
+  });
 }
 
 /**

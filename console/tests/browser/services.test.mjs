@@ -152,3 +152,28 @@ test('the settings of a service keep what their form does not show', async () =>
   assert.deepEqual([now.protectThreshold, now.selector.expression, now.metadata], [0.5, selector.expression, metadata]);
   assert.deepEqual(wrong, []);
 });
+
+test('a large service is paged, and the filter searches all pages', async () => {
+  // Ephemeral instances register faster. These need no heartbeat during the test.
+  const metadata = JSON.stringify({ 'preserved.heart.beat.timeout': '600000', 'preserved.ip.delete.timeout': '600000' });
+  for (let port = 1001; port <= 1501; port += 1) await at.server.register('large', '127.0.9.1', { port, ephemeral: true, metadata });
+  const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/large?page=3');
+  await page.getByText('501 instances', { exact: true }).waitFor();
+  const addresses = page.locator('tbody th[scope=row]');
+  assert.equal(await addresses.count(), 101);
+  const [last] = /[\d.]+:\d+/.exec(await addresses.last().innerText());
+  // The actions of a selection do not cover the pager.
+  await page.locator('tbody [type=checkbox]').first().check();
+  const [pager, actions] = await Promise.all((await page.locator('.foot').all()).map(one => one.boundingBox()));
+  assert.ok(pager.y + pager.height <= actions.y + 1);
+  await page.getByText('Previous').click();
+  await page.getByText('2 of 3', { exact: true }).waitFor();
+  await page.getByLabel('Filter instances').fill(last);
+  await page.getByText('1 instance', { exact: true }).waitFor();
+  await page.getByRole('button', { name: /^Edit/ }).click();
+  await page.getByRole('dialog').getByText('Namespace public').waitFor();
+  await page.getByRole('dialog').getByLabel('Weight').fill('7');
+  await confirm(page, 'Save');
+  await page.getByRole('cell', { name: '7', exact: true }).waitFor();
+  assert.deepEqual(wrong, []);
+});

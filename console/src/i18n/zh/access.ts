@@ -199,4 +199,5 @@ export const access: Record<string, string> = {
   'Granted {{user}} read access to {{place}}.': '已授予 {{user}} 对 {{place}} 的读权限。',
   'Granted {{user}} read and write access to {{place}}.': '已授予 {{user}} 对 {{place}} 的读写权限。',
   'Added the permission to role {{role}}.': '已为角色 {{role}} 添加权限。',
+  'Enable it although a node did not report its clients': '即使有节点未上报客户端，也要开启',
 };

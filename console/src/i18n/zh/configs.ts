@@ -251,6 +251,8 @@ export const configs: Record<string, string> = {
   'Find by client IP': '按 IP 查询监听',
   'Skipped, because the name is taken or the source was deleted: {{names}}': '名称已存在或源配置已删除，已跳过：{{names}}',
   'New Data ID': '新的 Data ID',
+  'Same as the source': '与源配置相同',
+  'Choose another name': '修改名称',
   'New group': '新的分组',
   'Several selected configs would become {{name}}. Select only one of them.': '所选的多个配置都会克隆为 {{name}}，请只选择其中一个。',
   'Configs that this address listens to': '该地址监听的配置',

@@ -431,4 +431,6 @@ export const server: Record<string, string> = {
   'the file is incomplete: it lacks the line `-- Dump completed`. If you shortened it on purpose, append that line': '文件不完整：缺少 `-- Dump completed` 一行。如果是有意删减的，请在末尾补上这一行',
   'this statement lacks its `;`': '该语句缺少 `;`',
   'the database of the earlier tables is unknown; begin the file with a USE statement': '无法确定之前的表属于哪个数据库，请在文件开头添加 USE 语句',
+  'the list of clients that would be rejected is incomplete, because node {} did not respond; try again, or set force=true': '节点 {1} 没有响应，将被拒绝的客户端列表不完整；请重试，或设置 force=true',
+  'the list of clients that would be rejected is incomplete: it has only the latest {} entries; update these clients, or set force=true': '将被拒绝的客户端列表不完整：只包含最近的 {1} 条；请更新这些客户端，或设置 force=true',
 };

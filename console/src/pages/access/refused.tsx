@@ -108,10 +108,10 @@ export function Refused() {
               onDo={form => put('v3/console/rnacos/access/required', { required: !found.required, force: form.get('force') === 'on' }).then(refresh)}
             >
               <p className="second">{found.required ? t('Anyone who can reach the ports will be able to read and change configs and services.') : t('Unauthenticated requests will be rejected.')}</p>
-              {!found.required && found.requests.length > 0 && (
+              {!found.required && found.requests.length + found.silent.length > 0 && (
                 <label className="pick">
                   <input type="checkbox" name="force" />
-                  {t('Also reject the clients on this list')}
+                  {found.silent.length > 0 ? t('Enable it although a node did not report its clients') : t('Also reject the clients on this list')}
                 </label>
               )}
             </FormDialog>

@@ -126,7 +126,7 @@ function Who({ one }: { one: Listener }) {
   const facts = [applicationNamed(one.app), one.agent, connection].filter(Boolean).join(punct(', '));
   return (
     <th scope="row" className="mono">
-      <Link to={`/machines?address=${encodeURIComponent(one.ip)}`}>{one.ip}</Link>
+      <Link to={`/machines?first=configs&address=${encodeURIComponent(one.ip)}`}>{one.ip}</Link>
       <span className="under">{facts}</span>
     </th>
   );

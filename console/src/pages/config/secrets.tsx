@@ -10,7 +10,7 @@ import { changeOf, deniesListeners } from '../../lib/release';
 import { withMasks } from '../../lib/secrets';
 import { losslesslyUnescaped, passwordsIn, suggestName } from '../../lib/secrets/convert';
 import { useRefresh, useRights } from '../../session';
-import { useNamespaceName } from '../../ui/namespace';
+import { WriteTarget, useNamespaceName } from '../../ui/namespace';
 import { useNotify } from '../../ui/notice';
 import { Field, FormDialog } from '../../ui/parts';
 import { ForceField, Release } from '../../ui/release';
@@ -47,6 +47,7 @@ export function ConvertToSecret({ name, writing, line, onClose }: { name: Config
       {!password && <p>{t('The draft contains no password.')}</p>}
       {password && (
         <>
+          <WriteTarget />
           <Field name={t('Password to convert')}>
             <select autoFocus value={selected} onChange={event => select(Number(event.target.value))}>
               {passwords.map(({ key, lines }, at) => <option key={at} value={at}>{t('{{key}} in lines {{lines}}', { key, lines: inList(lines.map(String)), count: lines.length })}</option>)}

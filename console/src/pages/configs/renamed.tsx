@@ -26,7 +26,7 @@ async function plan(all: Renaming[]): Promise<{ changes: Change[]; skipped: stri
   return { changes, skipped };
 }
 
-export function RenamedClone({ all, onClose }: { all: Renaming[]; onClose: () => void }) {
+export function RenamedClone({ all, onBack, onClose }: { all: Renaming[]; onBack: () => void; onClose: () => void }) {
   const { t } = useTranslation();
   const place = useNamespaceName()(all[0]!.to.namespaceId);
   const query = useQuery({ queryKey: ['renamed clone', all], queryFn: () => plan(all), staleTime: 'static', gcTime: 0, retry: false });
@@ -43,6 +43,13 @@ export function RenamedClone({ all, onClose }: { all: Renaming[]; onClose: () =>
     >
       {query.error && <Failed error={query.error} again={() => void query.refetch()} />}
       {skipped.length > 0 && <p className="warn">{t('Skipped, because the name is taken or the source was deleted: {{names}}', { names: inList(skipped) })}</p>}
+      {(query.error || skipped.length > 0) && (
+        <p>
+          <button type="button" className="button" onClick={onBack}>
+            {t('Choose another name')}
+          </button>
+        </p>
+      )}
     </Release>
   );
 }

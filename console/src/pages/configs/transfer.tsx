@@ -243,7 +243,7 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   const twice = renamings.map(({ to }) => `${to.groupName} / ${to.dataId}`).sort().find((name, at, names) => name === names[at + 1]);
   const rename = (field: keyof typeof typed, label: string) => (
     <Field name={label}>
-      <input value={typed[field]} placeholder={t('unchanged')} pattern="[\w.:\-]+" title={t('Letters, digits and . : _ - without spaces')} onChange={event => setTyped({ ...typed, [field]: event.target.value })} />
+      <input value={typed[field]} placeholder={t('Same as the source')} pattern="[\w.:\-]+" title={t('Letters, digits and . : _ - without spaces')} onChange={event => setTyped({ ...typed, [field]: event.target.value })} />
     </Field>
   );
   const ids = chosen.map(({ id }) => ({ configId: id }));
@@ -258,7 +258,7 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
     const source = await newest(nameOf(chosen.findLast(one => one.groupName === group && one.dataId === dataId)!));
     return { content: source?.content ?? '', attributes: attributesOf(source) };
   };
-  if (brings && isRenamed) return <RenamedClone all={renamings} onClose={onClose} />;
+  if (brings && isRenamed) return <RenamedClone all={renamings} onBack={() => setBrings(false)} onClose={onClose} />;
   if (brings) {
     return (
       <Suspense>

@@ -8,6 +8,7 @@ import type { ServiceName } from '../../lib/instances';
 import * as together from '../../lib/together';
 import { useRefresh, useSession } from '../../session';
 import { Empty, Loaded } from '../../ui/loaded';
+import { WriteTarget } from '../../ui/namespace';
 import { Field, FormDialog } from '../../ui/parts';
 import { AffectedCallers } from './callers';
 
@@ -133,6 +134,7 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
                 await refresh();
               }}
             >
+              <WriteTarget />
               <p className="second">{t('Its settings are also deleted.')}</p>
               <AffectedCallers service={service} isCutOff />
             </FormDialog>
@@ -168,6 +170,7 @@ function EditCluster({ service, name, set, onClose }: { service: ServiceName; na
         await refresh();
       }}
     >
+      <WriteTarget />
       <Field name={t('Health check for persistent instances')} help={checkText(kind, false)}>
         <select value={kind} onChange={event => setKind(event.target.value)}>
           {[...kinds].map(one => (
