@@ -75,6 +75,7 @@ releasing('a new version is released to one client, then to all clients', async 
   await page.getByRole('status').filter({ hasText: 'Running gray releases: 1' }).getByRole('link', { name: 'shop.yaml' }).click();
   await page.getByRole('button', { name: 'Expand…' }).click();
   await page.getByText('Reaches 2 of 3 listening addresses.').waitFor();
+  await page.getByRole('dialog').getByLabel('Reason for change').fill('no errors');
   await release(page, 'Expand');
   await page.getByRole('group', { name: 'Gray version' }).getByText('2 clients').waitFor();
   await page.getByRole('button', { name: 'Release to all clients…' }).click();
@@ -93,7 +94,8 @@ releasing('a new version is released to one client, then to all clients', async 
   const started = page.getByRole('row').filter({ hasText: 'started a gray release' });
   await started.filter({ hasText: 'SHOP-7' }).waitFor();
   await started.filter({ hasText: /Reverted release \d+/ }).waitFor();
-  await page.getByRole('row').filter({ hasText: 'SHOP-7; Gray release on 50% of clients' }).first().waitFor();
+  // Under a rule, the reasons of the steps can have additions.
+  await page.getByRole('row').filter({ hasText: /SHOP-7.*no errors.*Gray release on 50% of clients/ }).first().waitFor();
 
   // Only the change whose text is published has an effect, also when a filter hides that change.
   await go(page, 'activity');
