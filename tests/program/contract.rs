@@ -70,6 +70,11 @@ const NEW_COMMANDS: &[&str] = &[
     "secret rm",
     "secret set",
     "config listeners",
+    "config gray expand",
+    "config gray ls",
+    "config gray promote",
+    "config gray stop",
+    "import sql",
     "version",
 ];
 

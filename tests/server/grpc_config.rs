@@ -452,7 +452,8 @@ async fn ten_thousand_keys_and_large_contents_are_accepted() {
     client.acknowledge(&push, "ConfigChangeNotifyResponse").await;
 
     let content = "é\"\\\n€😀 ".repeat(500_000);
-    assert_eq!(client.publish("large", &content).await.body["resultCode"], 200);
+    let response = client.publish("large", &content).await.body;
+    assert_eq!(response["resultCode"], 200, "{response}");
     let read = client.query("large").await;
     assert!(read.body["content"] == content, "the content comes back");
     node.stop().await;

@@ -26,9 +26,6 @@ pub struct Version {
     pub operation: String,
     /// Whether the change affected a gray version, such as a beta version.
     pub is_variant: bool,
-    /// Name of that gray version.
-    #[serde(skip)]
-    pub gray_name: String,
     /// Time of the change, as formatted by the server.
     pub at: String,
     /// Author of the change.
@@ -52,17 +49,21 @@ impl Client {
         content: &str,
     ) -> Result<bool> {
         let mut first_change = None;
-        for page in 1.. {
+        'pages: for page in 1.. {
             let (versions, _) = self.history_page(key, page).await?;
-            // An undo resumes a gray release, which keeps its earlier base.
-            let is_start = |it: &Version| {
-                it.gray_name == gray_name && it.operation == "I" && !it.message.contains("undo: ")
-            };
-            let since = versions.iter().take_while(|it| !is_start(it));
-            first_change = since.filter(|it| !it.is_variant).last().cloned().or(first_change);
-            if versions.iter().any(is_start) {
-                break;
-            } else if versions.len() < HISTORY_PAGE_SIZE {
+            for version in &versions {
+                // An undo resumes a gray release, which keeps its earlier base.
+                let is_start = version.operation == "I" && !version.message.contains("undo: ");
+                if !version.is_variant {
+                    first_change = Some(version.clone());
+                } else if is_start
+                    && let Ok(id) = version.id.parse()
+                    && self.fetch_history_row(key, id).await?["grayName"] == gray_name
+                {
+                    break 'pages;
+                }
+            }
+            if versions.len() < HISTORY_PAGE_SIZE {
                 return Ok(false);
             }
         }
@@ -102,7 +103,6 @@ impl Client {
             id: first_field_as_string(row, &["id"]),
             operation: first_field_as_string(row, &["opType"]).trim().to_owned(),
             is_variant: first_field_as_string(row, &["publishType"]) == "gray",
-            gray_name: first_field_as_string(row, &["grayName"]),
             at: first_field_as_string(row, &["modifyTime", "lastModifiedTime"]),
             user: first_field_as_string(row, &["srcUser"]),
             message: first_field_as_string(row, &["changeMessage"]),

@@ -81,6 +81,9 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("config withdraw 9", "proposal"),
     ("config publish 9", "proposal"),
     ("config diff nosuch text", "nosuch"),
+    ("config gray expand --percent 5 nosuch", "nosuch"),
+    ("config gray promote nosuch", "nosuch"),
+    ("config gray stop nosuch", "nosuch"),
     ("config rm nosuch", "nosuch"),
     ("config compare nosuch public", "nosuch"),
     ("config history nosuch --must-exist", "nosuch"),
@@ -137,6 +140,7 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("restore nosuch --data-dir new", "nosuch"),
     ("import nacos ftp://nosuch", "nosuch"),
     ("import r-nacos nosuch", "nosuch"),
+    ("import sql nosuch", "nosuch"),
     ("import zip nosuch", "nosuch"),
     ("export zip out.zip -n nosuch", "nosuch"),
     ("export nacos ftp://nosuch", "nosuch"),
@@ -160,7 +164,7 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
 /// Commands that cannot fail because of a missing object: they list, search, wait, or create what is missing.
 const COMMANDS_WITHOUT_FAILURE_CASE: &str = "config ls, config search, config watch, config edit, service ls, service lost, service watch, \
     namespace ls, mcp ls, agent ls, prompt ls, skill ls, webhook ls, limit ls, changes, clients, health, user list, role list, \
-    permission list, cluster status, completions, man, version, secret ls, secret new-key";
+    permission list, cluster status, completions, man, version, secret ls, secret new-key, config gray ls";
 
 #[test]
 fn commands_without_effect_fail() {
@@ -272,7 +276,8 @@ fn content_round_trips() {
     let lines = ROUND_TRIP_CASES
         .iter()
         .flat_map(|(.., ins, out)| ins.iter().chain([out]).copied());
-    assert_commands_covered(&["FILE", "DIR"], lines);
+    // No command writes a dump, so `drop_in` tests its content.
+    assert_commands_covered(&["FILE", "DIR"], lines.chain(["import sql"]));
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
     run(dir, &["namespace", "add", "copy"]);

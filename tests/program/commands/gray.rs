@@ -29,7 +29,7 @@ fn release_only_expands_and_never_overwrites_a_later_change() {
     server.run_ok("config gray stop a -n prod -m pause");
     server.run_ok("config put a hotfix -n prod");
     assert_eq!(read(), "hotfix");
-    server.run_ok("config undo -n prod -m pause --yes");
+    server.run_ok("config undo prod -m pause --yes");
     server
         .run("config gray promote a -n prod")
         .assert_exit(1, "has changed");

@@ -162,6 +162,13 @@ async fn check_config_routes(api: &mut ValidatingClient, server: &TestServer, ad
     api.call("listDeletedConfigs", "").await;
     api.call("listConfigListeners", &format!("{CONFIG_KEY_QUERY}&first=5"))
         .await;
+    let tagged = "group=g&dataId=a&tag=canary&content=x";
+    assert_eq!(
+        accounts::post_with_token(server, "/nacos/v1/cs/configs", tagged, admin)
+            .await
+            .status,
+        200
+    );
     for area in ["", "Admin"] {
         api.call(&format!("list{area}GrayReleases"), "").await;
         let query = format!("{CONFIG_KEY_QUERY}&grayName=percent&percent=10");

@@ -257,6 +257,19 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         invalid_config_name_cases(""),
     );
     row("GET", "/v3/console/rnacos/configs/reach", reach);
+    for [list, plan] in [
+        ["/v3/admin/rnacos/gray", "/v3/admin/rnacos/gray/plan"],
+        ["/v3/console/rnacos/gray", "/v3/console/rnacos/gray/plan"],
+    ] {
+        row("GET", list, vec![]);
+        let mut cases = invalid_config_name_cases("");
+        cases.push(case(
+            format!("{right}&grayName=a&percent=101"),
+            400,
+            "between 1 and 100",
+        ));
+        row("GET", plan, cases);
+    }
     row(
         "GET",
         "/v3/console/rnacos/configs/rights",

@@ -162,6 +162,9 @@ mod tests {
         let count = (0..10_000)
             .filter(|it| rule.matches(&format!("10.0.{}.{}", it / 100, it % 100)))
             .count();
-        assert_eq!((rule.to_string().as_str(), count), ("10;10000000;4100444342;", 1_050));
+        assert_eq!(
+            (rule.to_string().as_str(), count),
+            ("10;10000000;4100444342;", 1_050)
+        );
     }
 }
