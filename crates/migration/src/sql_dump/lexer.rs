@@ -50,8 +50,9 @@ impl Lexer<'_> {
     /// Moves to the next statement. Returns false at the end of the file.
     pub(super) fn begin_statement(&mut self) -> Parsed<bool> {
         loop {
-            (self.peeked, self.statement_offset, self.statement_line) =
-                (None, self.input.offset, self.input.line);
+            (self.peeked, self.statement_offset) = (None, self.input.offset);
+            self.read_while(|byte| byte.is_ascii_whitespace())?;
+            self.statement_line = self.input.line;
             self.skip_blanks()?;
             self.statement_line = self.input.line;
             if self.input.peek()?.is_empty() && !self.is_in_versioned_comment {
