@@ -101,13 +101,11 @@ pub(crate) async fn watch_members(handle: Handle, discovery: Arc<Discovery>) {
     }
 }
 
-/// Notifies subscribers of changed services. The unfiltered instance list, which most subscribers get, is rendered once
-/// in advance.
+/// Notifies subscribers of changed services.
 pub(crate) async fn push_to_subscribers(push: Arc<NamingPush>, discovery: Arc<Discovery>) {
-    let everything = Filter::default();
-    let render = |service: &ServiceKey| {
+    let render = |service: &ServiceKey, filter: &Filter, agent: &str| {
         discovery
-            .query_shared_json(service, &everything, ResponseFormat::Grpc)
+            .query_shared_json(service, filter, ResponseFormat::for_grpc_client(agent))
             .size_bytes()
     };
     push.run(render).await;

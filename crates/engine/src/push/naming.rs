@@ -27,6 +27,9 @@ use domain::model::ServiceKey;
 use domain::naming::{Filter, RegistryEvent};
 use domain::seeded::{self, Bug};
 
+/// Maximum number of filter and SDK combinations that are rendered in advance for one change. Clients choose both.
+const PRERENDERED_LISTS_MAX: usize = 16;
+
 /// Error: the memory budget for subscriptions is exhausted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the subscription limit of this node or connection has been reached")]
@@ -145,16 +148,16 @@ impl NamingPush {
         self.fuzzy.on_reload();
     }
 
-    /// Notifies subscribers of changes; never returns. `bytes_of` renders the instance list of a service in advance and
-    /// returns its size.
+    /// Notifies subscribers of changes; never returns. `bytes_of` renders the instance list of a service in advance, for
+    /// a filter and an SDK, and returns its size.
     ///
     /// # Cancel safety
     /// Changes that were dequeued but not delivered are lost. Drop the future only when no client is waiting any more.
-    pub async fn run(self: Arc<Self>, bytes_of: impl Fn(&ServiceKey) -> usize + Send) {
+    pub async fn run(self: Arc<Self>, bytes_of: impl Fn(&ServiceKey, &Filter, &str) -> usize + Send) {
         tokio::join!(self.run_service_push_loop(bytes_of), self.fuzzy.run());
     }
 
-    async fn run_service_push_loop(&self, bytes_of: impl Fn(&ServiceKey) -> usize + Send) {
+    async fn run_service_push_loop(&self, bytes_of: impl Fn(&ServiceKey, &Filter, &str) -> usize + Send) {
         loop {
             let wakes_at = self.lock().next_deadline();
             tokio::select! {
@@ -184,20 +187,37 @@ impl NamingPush {
         }
     }
 
-    async fn dispatch_changes(&self, bytes_of: &(impl Fn(&ServiceKey) -> usize + Send)) {
+    async fn dispatch_changes(&self, bytes_of: &(impl Fn(&ServiceKey, &Filter, &str) -> usize + Send)) {
         let due = self.lock().pacing.take_due(clock::now());
         let mut marked = 0;
         for (service, since) in due {
-            let bytes = bytes_of(&service);
-            let subscribers = self.notify_subscribers(&service, since, &mut marked).await;
+            let (mut rendered, mut bytes) = (Vec::<(Arc<Filter>, Box<str>)>::new(), 0);
+            let render = |filter: Arc<Filter>, agent: &str| {
+                if rendered.len() < PRERENDERED_LISTS_MAX
+                    && !rendered.iter().any(|it| it.0 == filter && *it.1 == *agent)
+                {
+                    bytes = bytes.max(bytes_of(&service, &filter, agent));
+                    rendered.push((filter, agent.into()));
+                }
+            };
+            let subscribers = self
+                .notify_subscribers(&service, since, &mut marked, render)
+                .await;
             let until = clock::now() + coalescing_window(subscribers, bytes);
             self.lock().pacing.record_sent(service, until);
         }
     }
 
     /// Flags a service as changed for all its subscribers and returns their number. As for config listeners, only a few
-    /// are visited per lock acquisition.
-    async fn notify_subscribers(&self, service: &ServiceKey, since: Instant, marked: &mut usize) -> usize {
+    /// are visited per lock acquisition. Each list is rendered before its subscribers wake, or they would all miss the
+    /// cache at once.
+    async fn notify_subscribers(
+        &self,
+        service: &ServiceKey,
+        since: Instant,
+        marked: &mut usize,
+        mut render: impl FnMut(Arc<Filter>, &str),
+    ) -> usize {
         let (mut below, mut subscribers) = (usize::MAX, 0);
         while below > 0 {
             let step: Vec<_> = {
@@ -207,10 +227,13 @@ impl NamingPush {
                         .listeners
                         .watches_before_position(service, below, WATCHES_PER_LOCK);
                 below = next;
-                watches.map(|(watcher, ..)| Arc::clone(watcher)).collect()
+                watches
+                    .map(|(watcher, _, filter)| (Arc::clone(watcher), Arc::clone(filter)))
+                    .collect()
             };
             subscribers += step.len();
-            for watcher in step {
+            for (watcher, filter) in step {
+                render(filter, &watcher.client.agent);
                 watcher
                     .marks
                     .mark_dirty(WatcherTask::Service(service.clone()), since);

@@ -62,7 +62,7 @@ impl TestNode {
         discovery.set_members([1].into());
         let running = tokio::spawn(Arc::clone(&discovery).run());
         let rendered = Arc::clone(&discovery);
-        let bytes_of = move |key: &ServiceKey| {
+        let bytes_of = move |key: &ServiceKey, _: &Filter, _: &str| {
             rendered
                 .query(key, &Filter::default(), ResponseFormat::Grpc)
                 .len()
