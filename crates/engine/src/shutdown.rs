@@ -2,6 +2,8 @@
 //!
 //! Every task of the server is started with [`Shutdown::spawn`] and observes the signal. No task is therefore leaked
 //! when the process exits, or when a test has started ten servers in one process.
+//!
+//! Each poll of a waiting token locks it, so every waiter has its own child token.
 
 use std::future::Future;
 use std::time::Duration;
@@ -35,7 +37,7 @@ impl Shutdown {
     /// Spawns a task that is dropped at its current `await` when the signal is triggered. For loops that can be
     /// interrupted at any `await`.
     pub fn spawn_until_shutdown(&self, task: impl Future<Output = ()> + Send + 'static) {
-        let token = self.token.clone();
+        let token = self.token.child_token();
         drop(self.spawn(async move {
             let _stopped = token.run_until_cancelled_owned(task).await;
         }));
@@ -57,7 +59,7 @@ impl Shutdown {
     /// # Cancel safety
     /// Cancel safe.
     pub fn wait_for_signal(&self) -> WaitForCancellationFutureOwned {
-        self.token.clone().cancelled_owned()
+        self.token.child_token().cancelled_owned()
     }
 
     /// Creates a child signal for a part of the server. It is triggered together with this one, or separately, and has
