@@ -33,7 +33,11 @@ impl<K: Eq + Hash> FailureLogLimiter<K> {
         let mut sources = self.0.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
         let mut key = Some(source);
         if sources.len() >= FAILURE_LOG_SOURCES_MAX && !sources.contains_key(&key) {
-            sources.retain(|_, seen| now < seen.logged + FAILURE_LOG_INTERVAL);
+            // A scan that frees nothing is not repeated until the shared line is due again.
+            let is_recent = |seen: &RecentFailures| now < seen.logged + FAILURE_LOG_INTERVAL;
+            if !sources.get(&None).is_some_and(is_recent) {
+                sources.retain(|_, seen| is_recent(seen));
+            }
             if sources.len() >= FAILURE_LOG_SOURCES_MAX {
                 key = None;
             }

@@ -12,6 +12,7 @@ use domain::model::NamespaceId;
 use engine::clock;
 use engine::error::{Error, Result};
 use rnacos_service::access::ApiArea;
+use rnacos_service::access::unauthorized_requests::LISTED_REQUESTS_MAX;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
@@ -81,7 +82,7 @@ fn get_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Sets on all nodes whether applications must authenticate. Without `force=true`, this fails while there are requests
-/// that would be rejected.
+/// that would be rejected, or their list is incomplete.
 fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
     let wanted = call
         .params
@@ -109,7 +110,17 @@ fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
                 .iter()
                 .filter(|row| row.last_ms >= since)
                 .count();
-            if rejected > 0 {
+            if let Some(node) = observed.silent.first() {
+                return Err(Error::Invalid(format!(
+                    "the list of clients that would be rejected is incomplete, because node {node} did not respond; try \
+                     again, or set force=true"
+                )));
+            } else if rejected >= LISTED_REQUESTS_MAX {
+                return Err(Error::Invalid(format!(
+                    "the list of clients that would be rejected is incomplete: it has only the latest {rejected} entries; \
+                     update these clients, or set force=true"
+                )));
+            } else if rejected > 0 {
                 return Err(Error::Invalid(format!(
                     "requests from the last 6 hours would have been rejected (distinct kinds: {rejected}); see \
                      /v3/console/rnacos/access/observed, or set force=true"

@@ -1,12 +1,12 @@
 //! Records application requests that are rejected, or would be if logins were required. This shows operators which
 //! clients must be updated before they require logins, and which still need updating afterwards.
 
-use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
+use lru::LruCache;
 use serde::{Deserialize, Serialize};
 
 use super::{Access, AccessDenied, Credentials, Identity};
@@ -15,11 +15,14 @@ use engine::clock;
 use engine::cluster::FailureLogLimiter;
 use engine::settings::Guarded;
 
-/// Maximum number of entries in the unauthorized request log. Additional requests are only counted.
+/// Maximum number of entries in the unauthorized request log. A full shard evicts its oldest entry.
 const UNAUTHORIZED_ENTRIES_MAX: usize = 10_000;
+const SHARDS: usize = 8;
+// So an eviction never removes an entry that would be listed.
+const _: () = assert!(UNAUTHORIZED_ENTRIES_MAX / SHARDS >= LISTED_REQUESTS_MAX);
 
 /// Maximum number of unauthorized request entries that a node returns, latest first.
-pub(crate) const LISTED_REQUESTS_MAX: usize = 1_000;
+pub const LISTED_REQUESTS_MAX: usize = 1_000;
 
 /// Maximum length of each string that a client reports about itself, in bytes.
 const CLIENT_FIELD_BYTES_MAX: usize = 128;
@@ -76,7 +79,7 @@ pub struct UnauthorizedRequestSummary {
 /// Unauthorized requests recorded on this node.
 #[derive(Debug)]
 pub struct UnauthorizedRequestLog {
-    rows: Mutex<HashMap<u64, UnauthorizedRequestSummary>>,
+    shards: [Mutex<LruCache<u64, UnauthorizedRequestSummary>>; SHARDS],
     hasher: RandomState,
     /// Number of served requests that would be rejected if logins were required.
     would_reject: AtomicU64,
@@ -89,7 +92,7 @@ pub struct UnauthorizedRequestLog {
 impl Default for UnauthorizedRequestLog {
     fn default() -> UnauthorizedRequestLog {
         UnauthorizedRequestLog {
-            rows: Mutex::default(),
+            shards: std::array::from_fn(|_| Mutex::new(LruCache::unbounded())),
             hasher: RandomState::default(),
             would_reject: AtomicU64::new(0),
             rejected: AtomicU64::new(0),
@@ -186,7 +189,9 @@ impl UnauthorizedRequestLog {
         let key = self
             .hasher
             .hash_one((from, client, application, user, operation, answered));
-        let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut rows = self.shards[(key % SHARDS as u64) as usize]
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         if let Some(seen) = rows.get_mut(&key) {
             seen.count += more;
             seen.last_ms = now_ms;
@@ -195,11 +200,8 @@ impl UnauthorizedRequestLog {
             }
             return;
         }
-        if rows.len() >= UNAUTHORIZED_ENTRIES_MAX {
-            rows.retain(|_, seen| now_ms - seen.last_ms < RETENTION_MS);
-            if rows.len() >= UNAUTHORIZED_ENTRIES_MAX {
-                return;
-            }
+        if rows.len() >= UNAUTHORIZED_ENTRIES_MAX / SHARDS {
+            rows.pop_lru();
         }
         let seen = UnauthorizedRequestSummary {
             address: from.to_string(),
@@ -214,14 +216,21 @@ impl UnauthorizedRequestLog {
             first_ms: now_ms,
             last_ms: now_ms,
         };
-        rows.insert(key, seen);
+        rows.put(key, seen);
     }
 
     fn list(&self, now_ms: i64) -> Vec<UnauthorizedRequestSummary> {
-        let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
-        rows.retain(|_, seen| now_ms - seen.last_ms < RETENTION_MS);
-        let mut list: Vec<_> = rows.values().cloned().collect();
-        drop(rows);
+        let mut list = Vec::new();
+        for shard in &self.shards {
+            let mut rows = shard.lock().unwrap_or_else(PoisonError::into_inner);
+            while rows
+                .peek_lru()
+                .is_some_and(|(_, seen)| now_ms - seen.last_ms >= RETENTION_MS)
+            {
+                rows.pop_lru();
+            }
+            list.extend(rows.iter().map(|(_, seen)| seen.clone()));
+        }
         sort_newest_and_truncate(&mut list);
         list
     }
@@ -328,6 +337,32 @@ mod tests {
             .collect();
         assert_eq!(rows, [("10.0.0.2", true, 1, 30), ("10.0.0.1", false, 2, 10)]);
         assert_eq!(observed.list(RETENTION_MS + 25).len(), 1);
+    }
+
+    #[test]
+    fn full_log_keeps_the_newest_requests() {
+        let log = UnauthorizedRequestLog::default();
+        for at in 0..20_000 {
+            log.record(
+                &unauthorized_request(&at.to_string(), 1),
+                RequestDisposition::Served,
+                AccessDenied::NoUser,
+                at,
+            );
+        }
+        assert!(
+            log.list(20_000)
+                .iter()
+                .map(|it| it.last_ms)
+                .eq((19_000..20_000).rev())
+        );
+        assert_eq!(
+            log.shards
+                .iter()
+                .map(|it| it.lock().unwrap().len())
+                .sum::<usize>(),
+            UNAUTHORIZED_ENTRIES_MAX
+        );
     }
 
     #[test]
