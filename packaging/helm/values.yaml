@@ -47,6 +47,7 @@ secretsKey:
 
 backup:
   # PersistentVolumeClaim for scheduled backups. All pods mount it, so it needs the mode ReadWriteMany. Empty: no backups.
+  # Do not give it the label `app` of the pods: the runbooks delete the data volumes by that label.
   existingClaim: ""
   every: 24h
   # Number of files that each node keeps.

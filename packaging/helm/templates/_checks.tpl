@@ -118,30 +118,38 @@ its old data. Volumes also outlast `kubectl scale` and `helm uninstall`.
   {{- end }}
 {{- end }}
 
+{{/* What a rollout would do to the pods as they are now, as JSON. */}}
+{{- define "rnacos.rolloutState" }}
+  {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace .Values.name }}
+  {{- $count := min .Values.replicas (dig "spec" "replicas" .Values.replicas $set) }}
+  {{- $down := list }}
+  {{- $ignored := list }}
+  {{- range until (int $count) }}
+    {{- $podName := printf "%s-%d" $.Values.name . }}
+    {{- $pod := lookup "v1" "Pod" $.Release.Namespace $podName }}
+    {{- if and (include "rnacos.isReady" $pod) (not (dig "metadata" "deletionTimestamp" "" $pod)) }}
+      {{- $ignored = $down }}
+    {{- else }}
+      {{- $down = append $down $podName }}
+    {{- end }}
+  {{- end }}
+  {{- $isChanged := ne (dig "metadata" "annotations" "checksum/pods" "" $set) (include "rnacos.podChecksum" .) }}
+  {{- $isPaused := eq (dig "spec" "updateStrategy" "type" "" $set) "OnDelete" }}
+  {{- $isAutomatic := and $isChanged (not $isPaused) (ne (toString .Values.maintenance) "true") }}
+  {{- $tolerated := div (sub $count 1) 2 }}
+  {{- /* A replaced pod becomes ready only with a quorum. */}}
+  {{- $stalls := and $isAutomatic (not (empty $set)) (gt (sub (len $down) 1) $tolerated) }}
+  {{- $stopsMajority := and $isAutomatic (not (empty $ignored)) (gt (add1 (len $ignored)) $tolerated) }}
+  {{- dict "down" $down "isPaused" $isPaused "stalls" $stalls "stopsMajority" $stopsMajority | toJson }}
+{{- end }}
+
 {{/*
 Kubernetes replaces the pods from the highest ordinal down, and waits only for those that it has already replaced. So it stops
 a ready pod although pods with lower ordinals are down. The rest must still be a majority.
 */}}
 {{- define "rnacos.checkRollout" }}
-  {{- $name := .Values.name }}
-  {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-  {{- $isChanged := ne (dig "metadata" "annotations" "checksum/pods" "" $set) (include "rnacos.podChecksum" .) }}
-  {{- $isManual := or (eq (dig "spec" "updateStrategy" "type" "" $set) "OnDelete") (eq (toString .Values.maintenance) "true") }}
-  {{- if and $isChanged (not $isManual) }}
-    {{- $count := min .Values.replicas (dig "spec" "replicas" .Values.replicas $set) }}
-    {{- $down := list }}
-    {{- $ignored := list }}
-    {{- range until (int $count) }}
-      {{- $podName := printf "%s-%d" $name . }}
-      {{- $pod := lookup "v1" "Pod" $.Release.Namespace $podName }}
-      {{- if and (include "rnacos.isReady" $pod) (not (dig "metadata" "deletionTimestamp" "" $pod)) }}
-        {{- $ignored = $down }}
-      {{- else }}
-        {{- $down = append $down $podName }}
-      {{- end }}
-    {{- end }}
-    {{- if and $ignored (le (sub $count (add1 (len $ignored))) (div $count 2)) }}
-      {{- fail (printf "The rollout would stop the majority, because these pods are not ready: %s. Wait for them. If this upgrade repairs them, see docs/operations/runbooks/kubernetes.md#repair-a-failing-pod" (join ", " $down)) }}
-    {{- end }}
+  {{- $rollout := include "rnacos.rolloutState" . | fromJson }}
+  {{- if $rollout.stopsMajority }}
+    {{- fail (printf "The rollout would stop the majority, because these pods are not ready: %s. Wait for them. If this upgrade repairs them, see docs/operations/runbooks/kubernetes.md#repair-a-failing-pod" (join ", " $rollout.down)) }}
   {{- end }}
 {{- end }}

@@ -3,6 +3,15 @@
 
 runbook() { guide=runbooks/kubernetes follow "$@"; }
 backup_guide() { guide=kubernetes-backup follow "$@"; }
+has_crashed() { kubectl logs rnacos-2 2>&1 | grep jsno; }
+
+# Upgrades. Helm must print the warning $1; then runs the command below it.
+follow_warning() {
+  helm upgrade nacos packaging/helm -f values.yaml | tee notes
+  grep -A 1 "^WARNING: $1" notes | tail -n 1 > advice
+  bash -ex advice
+  ready
+}
 
 # Deletes a pod. Its successor must have the latest write within 5 s after its start, although DNS has the old address.
 replaced_pod_is_current() {
@@ -40,7 +49,6 @@ rollout() {
   runbook 'Repair a failing pod'
 
   helm upgrade nacos packaging/helm -f values.yaml --set env.RNACOS_LOG_FORMAT=jsno
-  has_crashed() { kubectl logs rnacos-2 2>&1 | grep jsno; }
   eventually has_crashed
   upgrade "$(block Rollouts)"
   helm upgrade nacos packaging/helm -f values.yaml --set replicas=5,nodeSelector.disk=none
@@ -51,6 +59,39 @@ rollout() {
   replaced_pod_is_current
   has_members 3
   end_writes
+  leave
+}
+
+# A first installation with a mistyped setting, an abandoned repair, a recovery from the last pod, and a scheduled backup.
+repairs() {
+  enter repairs
+  secret
+  backup_claim
+  local backup='backup: { existingClaim: backups, every: 1m }'
+  values "$backup" 'env: { RNACOS_LOG_FORMAT: jsno }'
+  helm install nacos packaging/helm -f values.yaml
+  eventually has_crashed
+  values "$backup"
+  follow_warning 'most pods are not ready'
+  first_requests
+  kubectl patch statefulset rnacos -p 'spec: { updateStrategy: { type: OnDelete, rollingUpdate: null } }'
+  follow_warning 'the update strategy is OnDelete'
+
+  kubectl delete pvc data-rnacos-0 data-rnacos-1 --wait=false
+  kubectl delete pod rnacos-0 rnacos-1
+  for step in 2 3; do survivor=rnacos-2 runbook 'Recover from quorum loss' $step; done
+  has_members 3
+
+  runbook 'Access the files of a pod'
+  kubectl cp -c files values.yaml rnacos-0:/proc/1/root/data/copied
+  kubectl cp -c files rnacos-0:/proc/1/root/data/copied copied
+  cmp values.yaml copied
+  has_downloaded() { runbook 'Access the files of a pod' 2 && in_pod backup cat - first --group g < cluster.backup; }
+  eventually has_downloaded
+  answers true -X POST "$nacos/cs/configs?dataId=first&group=g&content=later"
+  for step in 1 3 4; do runbook 'Restore a backup' $step; done
+  nacos=http://$(address nacos):8848/nacos/v1
+  has_members 3
   leave
 }
 
@@ -103,7 +144,7 @@ drill() {
   eventually answers hello "$nacos/cs/configs?dataId=first&group=g"
   kubectl wait pod/rnacos-0 --for='jsonpath={.status.containerStatuses[0].started}=true'
   runbook 'Recover from quorum loss'
-  survivor=rnacos-0 runbook 'Recover from quorum loss' 2
+  for step in 2 3; do survivor=rnacos-0 runbook 'Recover from quorum loss' $step; done
   has_members 3
   application_receives recovered
 
