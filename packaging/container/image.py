@@ -63,6 +63,8 @@ def runtime_config(version: str) -> Json:
                 pass
             case "USER":
                 config["User"] = rest
+            case "WORKDIR":
+                config["WorkingDir"] = rest
             case "ENV":
                 config.setdefault("Env", []).extend(rest.split())
             case "VOLUME":
