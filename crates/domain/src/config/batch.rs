@@ -41,7 +41,8 @@ pub enum BatchStepPrecondition {
     Any,
     /// The version must not exist.
     Absent,
-    /// The version must exist, and its content must have this MD5.
+    /// The version must exist, and its content must have this MD5. To cover the rule of a gray version by percent too,
+    /// use its [`expansion_id`](super::GrayVersion::expansion_id).
     Content(Md5),
 }
 
@@ -217,7 +218,10 @@ impl BatchStep {
         match self.expected {
             BatchStepPrecondition::Any => true,
             BatchStepPrecondition::Absent => found.is_none(),
-            BatchStepPrecondition::Content(md5) => found == Some(md5),
+            BatchStepPrecondition::Content(md5) => {
+                let gray = self.gray_name().and_then(|name| stored.grays.by_name(name));
+                found == Some(md5) || gray.and_then(|it| it.expansion_id()) == Some(md5)
+            }
         }
     }
 

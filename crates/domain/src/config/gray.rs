@@ -70,6 +70,12 @@ impl GrayVersion {
     pub fn content_id(&self) -> Md5 {
         super::entry::content_id(self.md5, &self.attributes)
     }
+
+    /// The MD5 of the content and the rule of a version by percent. Unlike `md5`, it changes when the release expands.
+    pub fn expansion_id(&self) -> Option<Md5> {
+        let both = || format!("{}{}", self.md5, self.rule.expression);
+        (self.rule.kind == RuleKind::Percent).then(|| Md5::of(both().as_bytes()))
+    }
 }
 
 /// Selects the clients that see a gray version.

@@ -124,9 +124,12 @@ impl ChangeJson {
             release.remove(removal, expected);
             return Ok(());
         };
-        if let Some(gray) = gray {
-            configs.check_gray_expansion(&self.key(namespace)?, gray)?;
-        }
+        let expected = match gray {
+            Some(gray) => {
+                configs.gray_expansion_precondition(&self.key(namespace)?, gray, expected, caller)?
+            }
+            None => expected,
+        };
         let new = PublishRequest {
             name: self.name(namespace),
             content: Some(Cow::Borrowed(content)),

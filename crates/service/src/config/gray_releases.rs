@@ -1,12 +1,15 @@
 //! Lists the running gray releases, and selects the clients of a release by percent.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use serde::Serialize;
 
 use super::{ConfigListenerReports, Configs, NewGrayVersion};
+use crate::base::caller::Caller;
 use crate::peer_queries::PeerQuery;
 use domain::access::{Resource, VisibilityFilter};
+use domain::config::batch::BatchStepPrecondition;
 use domain::config::percent_rule::{PercentRule, canonical};
 use domain::config::{GrayVersion, RuleKind};
 use domain::model::{ConfigKey, NamespaceId};
@@ -84,11 +87,15 @@ impl Configs {
         grays.iter().map(|gray| describe(gray)).collect()
     }
 
-    /// Rejects an outdated percent rule. The MD5 of a request covers only the content.
+    /// Rejects an outdated percent rule. Returns the running version by percent that the rule was compared with.
     ///
     /// # Errors
     /// The rule would return clients to the stable version.
-    pub fn check_gray_expansion(&self, key: &ConfigKey, gray: NewGrayVersion<'_>) -> Result<()> {
+    pub fn check_gray_expansion(
+        &self,
+        key: &ConfigKey,
+        gray: NewGrayVersion<'_>,
+    ) -> Result<Option<Arc<GrayVersion>>> {
         let running = self.state.gray_version(key, gray.name);
         match running
             .as_deref()
@@ -96,8 +103,31 @@ impl Configs {
             .zip(PercentRule::parse(gray.expression))
         {
             Some((running, new)) if !new.includes(&running) => Err(shrinking_error(&running)),
-            _ => Ok(()),
+            Some(_) => Ok(running),
+            None => Ok(None),
         }
+    }
+
+    /// Checks a percent rule, and extends the precondition to the running rule, which a concurrent request can expand.
+    ///
+    /// # Errors
+    /// Same as [`Configs::check_gray_expansion`].
+    pub fn gray_expansion_precondition(
+        &self,
+        key: &ConfigKey,
+        gray: NewGrayVersion<'_>,
+        expected: BatchStepPrecondition,
+        caller: &Caller,
+    ) -> Result<BatchStepPrecondition> {
+        let id = self
+            .check_gray_expansion(key, gray)?
+            .filter(|it| {
+                [BatchStepPrecondition::Any, BatchStepPrecondition::Content(it.md5)].contains(&expected)
+            })
+            // A proposal becomes outdated if the rule changes.
+            .filter(|_| caller.release_options.proposal.is_none())
+            .and_then(|it| it.expansion_id());
+        Ok(id.map_or(expected, BatchStepPrecondition::Content))
     }
 }
 
