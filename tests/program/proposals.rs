@@ -200,7 +200,7 @@ async fn all_proposal_effects_are_shown() {
         ),
         (
             json!({"grayName": "b"}),
-            &["/a, gray version b\nthe config would be deleted"],
+            &["/a, gray version b\nthe gray release would end"],
         ),
     ] {
         let id = site.save_proposal(&site.rita, None, change).await;

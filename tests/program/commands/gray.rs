@@ -1,6 +1,12 @@
 //! `rnacos config gray`. The SDK suite tests the share of listeners.
 
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+
+use domain::model::Md5;
+
 use super::auth_server::TestServer;
+use support::wait::wait_until_blocking;
 
 fn server_with_gray_release() -> TestServer {
     let server = TestServer::start();
@@ -70,4 +76,91 @@ fn steps_obey_permissions_and_approval_rules() {
         server.run_ok(&format!("config gray {step} a -n prod --propose -m why"));
     }
     assert_eq!(server.run_json("config gray ls")[0]["clients"], "10%");
+    let proposal = server.run_json("config gray expand a -n prod --percent 30 --propose -m why");
+    let shown = server.run_ok(&format!("config proposals {}", proposal["proposal"]));
+    assert!(shown.contains("(30% of the clients)"), "{shown}");
+}
+
+#[test]
+fn concurrent_step_does_not_revert_an_expansion() {
+    let server = server_with_gray_release();
+    for round in 0..10 {
+        let percent = 20 + 2 * round;
+        let expand = |percent| format!("config gray expand a -n prod --percent {percent}");
+        let other = match round % 2 {
+            0 => expand(percent - 1),
+            _ => "config put a gray -n prod --gray percent".to_owned(),
+        };
+        let outcome = std::thread::scope(|scope| {
+            scope.spawn(|| server.run(&other));
+            server.run(&expand(percent))
+        });
+        if outcome.code != 0 {
+            outcome.assert_exit(1, "nothing was changed");
+            server.run_ok(&expand(percent));
+        }
+        assert_eq!(
+            server.run_json("config gray ls")[0]["clients"],
+            format!("{percent}%")
+        );
+    }
+}
+
+#[test]
+fn name_keeps_its_kind_of_rule() {
+    let server = server_with_gray_release();
+    for flags in [
+        "--ips 10.0.0.1 --gray percent",
+        "--label a=b --gray beta",
+        "--label a=b --gray tag_a",
+    ] {
+        server
+            .run(&format!("config put a gray -n prod {flags}"))
+            .assert_exit(1, "choose another name");
+    }
+    server.run_ok("config put a gray -n prod --ips 10.0.0.1");
+    server.run_ok("config gray expand a -n prod --percent 50");
+    server.run("config gray stop a -n prod").assert_exit(1, "--gray");
+}
+
+#[test]
+fn wait_counts_a_long_poll_that_does_not_return() {
+    let server = server_with_gray_release();
+    server.run_ok("config gray expand a -n prod --percent 100");
+    let form = format!(
+        "Listening-Configs=a%02DEFAULT_GROUP%02{}%02prod%01",
+        Md5::of(b"gray")
+    );
+    let mut poll = TcpStream::connect(server.node.http_address()).expect("a connection");
+    write!(
+        poll,
+        "POST /nacos/v1/cs/configs/listener HTTP/1.1\r\nHost: test\r\nLong-Pulling-Timeout: 90000\r\nConnection: close\r\n\
+         Content-Type: application/x-www-form-urlencoded\r\nContent-Length: {}\r\n\r\n{form}",
+        form.len()
+    )
+    .expect("a request");
+    wait_until_blocking("the client listens", || {
+        server.run_json("config listeners a -n prod")["listening"] == 1
+    });
+    let printed = server
+        .run("config put a hotfix -n prod --gray percent --wait 1")
+        .assert_exit(1, "");
+    assert!(printed.contains("0 of 1"), "{printed}");
+    let mut response = String::new();
+    poll.read_to_string(&mut response).expect("a response");
+    assert!(response.contains("DEFAULT_GROUP"), "{response}");
+}
+
+#[test]
+fn export_skips_a_release_by_percent() {
+    let (server, target) = (server_with_gray_release(), TestServer::start());
+    let printed = server.run_ok(&format!(
+        "export nacos {} --remote-token {} --without-users",
+        target.url(),
+        target.token
+    ));
+    assert!(
+        printed.contains("does not support gray releases by percent"),
+        "{printed}"
+    );
 }

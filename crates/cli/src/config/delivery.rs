@@ -10,6 +10,7 @@ use crate::progress::{Progress, Unit};
 use crate::typo_hints::missing_config_message;
 use crate::{CommandResult, Context, Output};
 use client::{Listener, Listeners, RemoteGrayVersion, ResourceKey};
+use domain::config::gray::{Client, GrayRule, RuleKind};
 use domain::model::Md5;
 use engine::clock;
 
@@ -73,6 +74,29 @@ pub(super) async fn wait_for_listeners(
     }
 }
 
+/// The listeners that a gray version will reach, as far as their addresses and present versions show. A long poll is
+/// not listed while its client fetches the new version, so they must be counted before the publish.
+pub(super) fn count_gray_listeners(before: &Listeners, gray: &RemoteGrayVersion) -> usize {
+    let text = |field: &str| gray.rule[field].as_str().unwrap_or_default();
+    let rule = GrayRule {
+        kind: RuleKind::from_name(text("type")),
+        ..GrayRule::beta(text("expr"))
+    };
+    let is_reached = |it: &&Listener| match rule.kind {
+        RuleKind::Beta | RuleKind::Percent => {
+            let client = Client {
+                ip: &it.ip,
+                ..Client::default()
+            };
+            (it.variant.is_empty() || it.variant == gray.name) && rule.matches(&client)
+        }
+        RuleKind::Tag => it.variant == gray.name,
+        // Only gRPC clients have labels, and they stay listed.
+        RuleKind::Label | RuleKind::LabelTerms | RuleKind::Other(_) => false,
+    };
+    before.clients.iter().filter(is_reached).count()
+}
+
 /// Waits until all listeners of a gray version have it. They must number at least `expected`, and one if any client listens.
 pub(super) async fn wait_for_gray_listeners(
     mut context: Context,
@@ -104,7 +128,7 @@ pub(super) async fn wait_for_gray_listeners(
         );
         let is_done = now.current == now.listening && now.silent.is_empty();
         if is_done || clock::now() >= until {
-            let summary = match assigned == 0 && !is_done && now.silent.is_empty() {
+            let summary = match assigned == 0 && expected == 0 && !is_done && now.silent.is_empty() {
                 true => "the gray rule matches no listener".to_owned(),
                 false => delivery_summary(&now, &late),
             };

@@ -13,7 +13,7 @@ use crate::output::warn;
 use crate::release::{release_summary, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, RemoteGrayVersion};
-use domain::config::{GrayRule, LABEL_PRIORITY};
+use domain::config::gray::{BETA_GRAY_NAME, GrayRule, LABEL_PRIORITY, TAG_PREFIX};
 use domain::model::format_date_time;
 use engine::settings::Settings;
 use engine::terminal::print_error;
@@ -35,7 +35,11 @@ pub(super) async fn run(command: &GrayCommand, settings: &Settings) -> CommandRe
         .check_namespaces(&[&step.name.place.namespace])
         .await?;
     let running = context.client.list_gray_versions(config_key(&step.name)).await?;
-    let mut gray = select(&running, &step.name, step.gray.as_deref())?.clone();
+    let expandable = running
+        .iter()
+        .find(|it| matches!(command, GrayCommand::Expand { .. }) && it.rule["type"] == "percent");
+    let name = step.gray.as_deref().or(expandable.map(|it| it.name.as_str()));
+    let mut gray = select(&running, &step.name, name)?.clone();
     let GrayCommand::Expand { percent, .. } = command else {
         return end(context, step, &gray, matches!(command, GrayCommand::Promote(_))).await;
     };
@@ -166,10 +170,9 @@ pub(super) async fn put(mut context: Context, command: PutCommand) -> CommandRes
     );
     let running = context.client.list_gray_versions(config_key(&name)).await?;
     let (gray_name, rule, expected) = rule_for_target(&mut context, &name, &target, &running).await?;
-    let known = running
-        .iter()
-        .find(|it| it.name == gray_name)
-        .map(|it| &it.config);
+    let known = running.iter().find(|it| it.name == gray_name);
+    check_name(&gray_name, &rule, known)?;
+    let known = known.map(|it| &it.config);
     let before = known.unwrap_or(&stable);
     if if_md5.is_some_and(|md5| !before.has_md5(&md5.to_ascii_lowercase())) {
         return Err(ClientError::Conflict(
@@ -213,6 +216,22 @@ pub(super) async fn put(mut context: Context, command: PutCommand) -> CommandRes
         verbs,
     )
     .await
+}
+
+/// Rejects a name that belongs to another kind of rule: Nacos tools recognize beta and tag versions by name, and
+/// changing the kind of a running release would return its clients to the stable version.
+fn check_name(name: &str, rule: &Value, known: Option<&RemoteGrayVersion>) -> Result<(), Failure> {
+    let kind = match known {
+        Some(known) => known.rule["type"].as_str(),
+        None if name == BETA_GRAY_NAME => Some("beta"),
+        None => name.starts_with(TAG_PREFIX).then_some("tag"),
+    };
+    match kind.filter(|kind| rule["type"] != *kind) {
+        Some(kind) => Err(Failure::Failed(format!(
+            "the name {name} belongs to a gray release of type {kind}; choose another name with --gray"
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// The name and rule of a gray version, and the least number of listeners that it reaches.
@@ -289,10 +308,15 @@ async fn publish(
         gray: Some(gray),
         ..replacement(&step.name, &gray.config)
     };
-    let output = send(&mut context, step, gray, &[change], description).await?;
     let Some(seconds) = step.wait else {
-        return Ok(output);
+        return send(&mut context, step, gray, &[change], description).await;
     };
+    let before = context
+        .client
+        .list_config_listeners(config_key(&step.name))
+        .await?;
+    let expected = expected.max(delivery::count_gray_listeners(&before, gray));
+    let output = send(&mut context, step, gray, &[change], description).await?;
     Ok(output
         .followed_by(delivery::wait_for_gray_listeners(context, &step.name, gray, expected, seconds).await?))
 }

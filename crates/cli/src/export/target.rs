@@ -70,6 +70,9 @@ impl TargetRegistry {
             Item::Variant(_) if self.kind == SourceProduct::RNacos => {
                 Some("r-nacos does not support gray releases")
             }
+            Item::Variant(it) if it.rule.kind == "percent" => {
+                Some("Nacos does not support gray releases by percent")
+            }
             Item::Resource(_) if self.kind == SourceProduct::RNacos => {
                 Some(migration::r_nacos::PROMPTS_AND_SKILLS_UNSUPPORTED)
             }

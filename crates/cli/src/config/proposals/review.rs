@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use crate::config::unified_diff;
 use crate::output::{field_or_empty, format_count};
+use domain::config::percent_rule::PercentRule;
 use domain::model::format_date_time;
 
 /// One revision of a proposal, as the server describes it.
@@ -83,8 +84,12 @@ fn render_change(config: &Value, proposed: &Value, has_ended: bool) -> String {
         text.push_str(" (outdated)");
     }
     text.push('\n');
+    let (created, deleted) = match variant.is_empty() {
+        true => ("the config would be created\n", "the config would be deleted\n"),
+        false => ("the gray release would start\n", "the gray release would end\n"),
+    };
     let Some(content) = proposed["content"].as_str() else {
-        return text + "the config would be deleted\n";
+        return text + deleted;
     };
     let from = |before: &Value| escape_lines(&unified_diff(before.as_str().unwrap_or_default(), content));
     if proposed["syntaxError"].is_string() {
@@ -96,7 +101,7 @@ fn render_change(config: &Value, proposed: &Value, has_ended: bool) -> String {
         return text + &from(&proposed["base"]);
     }
     if proposed["live"].is_null() {
-        text.push_str("the config would be created\n");
+        text.push_str(created);
     }
     text.push_str(&render_attributes(proposed));
     text.push_str(&from(&proposed["live"]));
@@ -117,8 +122,12 @@ fn render_attributes(proposed: &Value) -> String {
     };
     let lines = changes.iter().map(|change| {
         let (live, proposed) = (escaped_field(change, "live"), escaped_field(change, "proposed"));
+        let share = PercentRule::parse(&proposed)
+            .filter(|_| change["name"] == "grayRuleExp")
+            .map(|rule| format!(" ({}% of the clients)", rule.percent))
+            .unwrap_or_default();
         format!(
-            "{}: \"{live}\" -> \"{proposed}\"\n",
+            "{}: \"{live}\" -> \"{proposed}\"{share}\n",
             escaped_field(change, "name")
         )
     });
