@@ -4,8 +4,8 @@ import shutil
 import subprocess
 from pathlib import Path
 
-import testkit
-from testkit import GRPC_OFFSET, HOST, wait
+import testkit_old as testkit
+from testkit_old import GRPC_OFFSET, HOST, wait
 
 TOKEN = "a secret of this test alone"
 

@@ -17,7 +17,7 @@ from pathlib import Path
 from cluster import Cluster, Node, replace
 from monitor import Monitor
 from relay import Relays
-from testkit import GRPC_OFFSET, HOST, wait
+from testkit_old import GRPC_OFFSET, HOST, wait
 
 # As in jepsen/src/disk.rs.
 FS_IOC_SHUTDOWN = 0x8004587D

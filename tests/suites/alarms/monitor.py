@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster import Node
-from testkit import HOST, Process, free_port, wait
+from testkit_old import HOST, Process, free_port, wait
 
 RULES = Path(__file__).resolve().parents[3] / "packaging/prometheus/rules.yaml"
 SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from cluster import Cluster, Node
 from monitor import Monitor
-from testkit import wait
+from testkit_old import wait
 
 INSTANCES = 20
 # Interval at which SDKs send the heartbeat of an instance.

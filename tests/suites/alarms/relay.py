@@ -13,7 +13,7 @@ from functools import partial
 from pathlib import Path
 
 from cluster import Node
-from testkit import HOST
+from testkit_old import HOST
 
 PIECE_BYTES = 1 << 16
 

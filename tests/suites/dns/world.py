@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-import testkit
+import testkit_old as testkit
 
 ROOT = Path(__file__).resolve().parents[3]
 PORT = 5353

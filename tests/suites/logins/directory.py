@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 from typing import Self
 
-import testkit
+import testkit_old as testkit
 from node import create_certificate
 
 BASE = "dc=example,dc=com"

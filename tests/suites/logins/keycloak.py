@@ -13,7 +13,7 @@ import urllib.parse
 from pathlib import Path
 from typing import Any
 
-import testkit
+import testkit_old as testkit
 from node import Node, create_certificate, documented_settings, until_listening
 
 VERSION = "26.4.7"

@@ -11,7 +11,7 @@ import urllib.parse
 from pathlib import Path
 from typing import Any
 
-import testkit
+import testkit_old as testkit
 
 ROOT = Path(__file__).resolve().parents[3]
 

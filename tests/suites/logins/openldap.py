@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 import directory
-import testkit
+import testkit_old as testkit
 from node import Node, documented_settings
 
 FLEET = 500

@@ -9,7 +9,7 @@ import subprocess
 import threading
 from pathlib import Path
 
-import testkit
+import testkit_old as testkit
 from node import Node, create_certificate, documented_settings, until_listening
 
 DOMAIN = "DC=corp,DC=example,DC=com"

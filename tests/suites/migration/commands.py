@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import testkit
+import testkit_old as testkit
 
 
 @dataclass

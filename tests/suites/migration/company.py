@@ -2,7 +2,7 @@
 
 from contextlib import ExitStack
 
-import testkit
+import testkit_old as testkit
 from registry import GROUP, PUBLIC, Registry, tenant, wait
 
 PROD = "shop-prod"

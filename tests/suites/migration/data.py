@@ -7,7 +7,7 @@ from typing import Any
 
 import company
 import inventory
-import testkit
+import testkit_old as testkit
 from findings import Findings
 from inventory import Inventory, Key
 from nodes import ADMIN, Cluster

@@ -6,7 +6,7 @@ import subprocess
 import time
 from pathlib import Path
 
-import testkit
+import testkit_old as testkit
 
 HERE = Path(__file__).resolve().parent
 MYSQL = HERE.parents[2] / "target/migration/mysql/bin"

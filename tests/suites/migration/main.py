@@ -11,7 +11,7 @@ from urllib.parse import quote
 import database
 import move
 import peer
-import testkit
+import testkit_old as testkit
 from commands import must, peak_mib, run
 from faults import running
 

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import database
 import peer
-import testkit
+import testkit_old as testkit
 from commands import must
 
 ROOT = Path(__file__).resolve().parents[3]

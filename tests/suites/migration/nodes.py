@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
-import testkit
+import testkit_old as testkit
 from commands import must
 from registry import Registry, wait
 

@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-import testkit
+import testkit_old as testkit
 from commands import must, run
 
 SAMPLES = Path(__file__).resolve().parents[2] / "fixtures/migration/samples.tar.gz"

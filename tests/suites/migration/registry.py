@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlencode, urlsplit
 
-import testkit
+import testkit_old as testkit
 
 PAGE = 100
 PUBLIC = "public"

@@ -14,7 +14,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import applications
-import testkit
+import testkit_old as testkit
 from applications import Framework, Host
 from commands import must
 from company import PROD

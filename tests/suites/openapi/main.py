@@ -8,7 +8,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from testkit import HOST, PASSWORD, Server
+from testkit_old import HOST, PASSWORD, Server
 
 ROOT = Path(__file__).resolve().parents[3]
 PACKAGE = "rnacos_client"

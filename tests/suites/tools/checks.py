@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from testkit import Relay
+from testkit_old import Relay
 
 
 def differences(found: Any, wanted: Any, where: str = "") -> list[str]:

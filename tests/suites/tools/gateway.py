@@ -24,7 +24,7 @@ from v2.nacos.ai.model.ai_param import RegisterMcpServerEndpointParam, ReleaseMc
 from v2.nacos.ai.nacos_ai_service import NacosAIService
 
 from checks import Checks
-from testkit import HOST, Server
+from testkit_old import HOST, Server
 
 SUMMARIES, VERSIONS, TOOLS = "mcp-server-versions", "mcp-server", "mcp-tools"
 SERVED = ("mcp-sse", "mcp-streamable")

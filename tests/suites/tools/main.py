@@ -15,7 +15,7 @@ import nacos_mcp_server
 import prometheus
 import scripts
 from checks import Checks
-from testkit import Server
+from testkit_old import Server
 
 
 async def check(checks: Checks, binary: Path, programs: Path, folder: Path, login: bool) -> None:

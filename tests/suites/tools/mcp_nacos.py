@@ -12,7 +12,7 @@ from mcp.client.stdio import stdio_client
 from mcp.types import ElicitRequestParams, ElicitResult
 
 from checks import Checks
-from testkit import HOST, Relay, Server
+from testkit_old import HOST, Relay, Server
 
 CONFIG = {"data_id": "menu.yaml", "group_name": "KITCHEN", "namespace_id": "cafe"}
 FIRST, SECOND = "soup: 1", "soup: 2 €\nname: 汤 'x' \"y\" & + %\n"

@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 
 from checks import Checks
-from testkit import HOST, Relay, Server
+from testkit_old import HOST, Relay, Server
 
 SKILL = "---\nname: tidy-up\ndescription: Tidies a folder\n---\nSort files by type.\n"
 CONTENT = "soup: 1\nname: 汤 'x' & + %\n"

@@ -15,7 +15,7 @@ from mcp.client.stdio import stdio_client
 from mcp.types import TextContent
 
 from checks import Checks
-from testkit import HOST, Relay, Server, free_port
+from testkit_old import HOST, Relay, Server, free_port
 
 # An MCP server with one tool. It must speak the version of the protocol that the router knows.
 WEATHER = """

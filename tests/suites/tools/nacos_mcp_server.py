@@ -21,7 +21,7 @@ from v2.nacos import (
 )
 
 from checks import Checks
-from testkit import HOST, Relay, Server
+from testkit_old import HOST, Relay, Server
 
 NAMESPACE = {"namespaceId": "shop"}
 PAGE = {"pageNo": 1, "pageSize": 100}

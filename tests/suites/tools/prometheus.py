@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from checks import Checks, differences
-from testkit import HOST, PASSWORD, Handler, Process, Relay, Server, Web, free_port
+from testkit_old import HOST, PASSWORD, Handler, Process, Relay, Server, Web, free_port
 
 WITHIN = 30
 

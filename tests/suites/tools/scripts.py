@@ -6,7 +6,7 @@ import urllib.parse
 from typing import Any
 
 from checks import Checks
-from testkit import HOST, PASSWORD, Server
+from testkit_old import HOST, PASSWORD, Server
 
 # More than any list of Nacos' console has on a page.
 MANY = 1_100

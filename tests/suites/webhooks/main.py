@@ -17,7 +17,7 @@ from pathlib import Path
 
 from standardwebhooks.webhooks import Webhook
 
-import testkit
+import testkit_old as testkit
 
 ROOT = Path(__file__).resolve().parents[3]
 IMPORTED = 10_000

@@ -8,7 +8,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-import testkit
+import testkit_old as testkit
 from commands import must
 from mock.configs import Config, ConfigKey
 from mock.naming import Service, ServiceKey

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Self
 from urllib.parse import urlsplit
 
-import testkit
+import testkit_old as testkit
 
 DELAY_S_MAX = 0.2
 # Requests that write are rare, and the ones whose timing matters most.

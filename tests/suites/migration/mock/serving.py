@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any, Self
 from urllib.parse import parse_qsl, urlsplit
 
-import testkit
+import testkit_old as testkit
 
 from . import grpc, health, web
 from .routing import Request

@@ -6,7 +6,7 @@ import random
 import time
 from pathlib import Path
 
-import testkit
+import testkit_old as testkit
 
 
 class Node(testkit.Node):

@@ -11,7 +11,7 @@ import subprocess
 import threading
 import urllib.parse
 
-import testkit
+import testkit_old as testkit
 from client import Client
 from cluster import Cluster
 from harness import Run, check, equal

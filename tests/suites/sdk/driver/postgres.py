@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 from collections.abc import Iterator
 
-from testkit import free_port
+from testkit_old import free_port
 
 # PostgreSQL refuses to run as root.
 OS_USER = "postgres" if os.geteuid() == 0 else None

@@ -1,21 +1,56 @@
-"""The harness of the Python suites. `tests/support/python/path` makes it importable."""
+"""The harness of the Python suites. Their scripts source `tests/support/python/path`, which makes it importable."""
 
-from .node import PASSWORD, Node, Server
-from .ports import GRPC_OFFSET, HOST, free_port, is_free
-from .process import Process, wait
-from .web import Handler, Relay, Web
+from .api import Api, Refused, Reply, send
+from .certificates import certificate
+from .checks import CheckFailed, WaitTimeout, check, equal, eventually, parallel, repeating, short, wait
+from .manual import blocks, page
+from .node import ADMIN, CLUSTER_TOKEN, LOGINS, PASSWORD, Cluster, Node, Server
+from .ports import GRPC_OFFSET, HOST, free_port
+from .process import Output, Process, Prometheus, execute
+from .suite import ROOT, TARGET, Case, Skipped, Suite, choose, parser
+from .web import Relay, Request, TcpRelay, TcpServer, Web
 
 __all__ = [
+    "ADMIN",
+    "CLUSTER_TOKEN",
     "GRPC_OFFSET",
     "HOST",
+    "LOGINS",
     "PASSWORD",
-    "Handler",
+    "ROOT",
+    "TARGET",
+    "Api",
+    "Case",
+    "CheckFailed",
+    "Cluster",
     "Node",
+    "Output",
     "Process",
+    "Prometheus",
+    "Refused",
     "Relay",
+    "Reply",
+    "Request",
     "Server",
+    "Skipped",
+    "Suite",
+    "TcpRelay",
+    "TcpServer",
+    "WaitTimeout",
     "Web",
+    "blocks",
+    "certificate",
+    "check",
+    "choose",
+    "equal",
+    "eventually",
+    "execute",
     "free_port",
-    "is_free",
+    "page",
+    "parallel",
+    "parser",
+    "repeating",
+    "send",
+    "short",
     "wait",
 ]

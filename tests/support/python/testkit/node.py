@@ -1,34 +1,46 @@
-"""A server process: its settings, its restarts, and requests to it."""
+"""Server processes: one node, or a cluster."""
 
-import http.client
-import json
 import os
-import subprocess
-import urllib.parse
+import random
 from collections.abc import Mapping
 from pathlib import Path
+from typing import Any, Self
 
+from .api import NO_TOKEN, Api
+from .checks import equal, wait
 from .ports import GRPC_OFFSET, HOST, free_port
-from .process import Process, wait
+from .process import Output, Process, execute
 
+Settings = Mapping[str, str]
 PASSWORD = "correct horse"
+# Settings for an administrator, for one whose login all clients need, and for nodes that authenticate each other.
+ADMIN = {"RNACOS_INIT_ADMIN_PASSWORD": PASSWORD}
+LOGINS = ADMIN | {"RNACOS_ENABLE_OPEN_API_AUTH": "true"}
+CLUSTER_TOKEN = {"RNACOS_CLUSTER_TOKEN": "a secret of this test alone"}
 
 
-class Node(Process):
-    """A node in its own directory, which survives restarts. It runs only after `start`."""
+class Node(Process, Api):
+    """A node in its own directory, which survives restarts. It runs only after `start`.
 
-    def __init__(self, binary: Path, folder: Path, number: int = 1, host: str = HOST, port: int = 0) -> None:
+    If its settings create an administrator, requests have that login.
+    """
+
+    def __init__(
+        self, binary: Path, folder: Path, number: int = 1, host: str = HOST, port: int = 0, **settings: str
+    ) -> None:
+        password = settings.get("RNACOS_INIT_ADMIN_PASSWORD", "")
+        user = settings.get("RNACOS_INIT_ADMIN_USERNAME", "nacos") if password else ""
+        Api.__init__(self, f"http://{host}:{port or free_port()}", user, password)
         self.binary, self.folder, self.number = binary.absolute(), folder.absolute(), number
-        self.host, self.port, self.log = host, port or free_port(), self.folder / "server.log"
-        self.peer_address = f"{host}:{self.port + GRPC_OFFSET}"
-        self.token = ""
+        self.log, self.grpc_port = self.folder / "server.log", self.port + GRPC_OFFSET
+        self.address, self.peer_address = f"{host}:{self.port}", f"{host}:{self.grpc_port}"
         self.settings = {
             "RNACOS_SDK_HOST": host,
             "RNACOS_HTTP_PORT": str(self.port),
-            "RNACOS_GRPC_PORT": str(self.port + GRPC_OFFSET),
+            "RNACOS_GRPC_PORT": str(self.grpc_port),
             "RNACOS_HTTP_CONSOLE_PORT": "0",
             "RNACOS_DATA_DIR": str(self.folder / "db"),
-        }
+        } | settings
         folder.mkdir(parents=True, exist_ok=True)
 
     def __str__(self) -> str:
@@ -41,77 +53,123 @@ class Node(Process):
             self.settings["RNACOS_RAFT_JOIN_ADDR"] = first.peer_address
 
     @property
+    def data(self) -> Path:
+        return Path(self.settings["RNACOS_DATA_DIR"])
+
+    @property
     def environment(self) -> dict[str, str]:
         """The environment of the server, and of commands on its machine."""
         return {name: value for name, value in os.environ.items() if not name.startswith("RNACOS_")} | self.settings
 
-    def start(self) -> None:
+    def start(self) -> Self:
         assert not self.is_running, f"node {self} is already running"
-        super().__init__([str(self.binary)], self.log, self.environment, self.folder)
-
-    def exchange(
-        self, method: str, path: str, fields: Mapping[str, object], timeout: float = 10
-    ) -> tuple[int, str, dict[str, str]]:
-        """Returns status, body and headers, or status 0 and the error. Fields that are None are left out."""
-        fields = {"accessToken": self.token or None, **fields}
-        texts = {name: str(it).lower() if isinstance(it, bool) else it for name, it in fields.items() if it is not None}
-        form = urllib.parse.urlencode(texts)
-        connection = http.client.HTTPConnection(self.host, self.port, timeout=timeout)
-        try:
-            if method == "POST":
-                connection.request(method, f"/nacos{path}", form, {"Content-Type": "application/x-www-form-urlencoded"})
-            else:
-                connection.request(method, f"/nacos{path}?{form}")
-            response = connection.getresponse()
-            return response.status, response.read().decode(errors="replace"), dict(response.headers)
-        except (OSError, http.client.HTTPException) as error:
-            return 0, str(error), {}
-        finally:
-            connection.close()
-
-    def must(self, method: str, path: str, **fields: object) -> str:
-        """Returns the body. Any status other than 200 raises an error."""
-        status, body, _ = self.exchange(method, path, fields, timeout=20)
-        if status != 200:
-            raise RuntimeError(f"{method} {path} {fields}: {status} {body}")
-        return body
-
-    def is_ready(self) -> bool:
-        return self.exchange("GET", "/v2/console/health/readiness", {}, timeout=5)[0] == 200
+        Process.__init__(self, [self.binary], self.log, self.environment, self.folder)
+        return self
 
     def wait_ready(self) -> None:
-        wait(f"node {self} is ready", lambda: not self.is_running or self.is_ready())
-        self.must_run()
+        self.wait(f"node {self} is ready", lambda: self.request("GET", "/v2/console/health/readiness"))
+        self.wait(f"node {self} accepts the login", lambda: self.token() != NO_TOKEN)
 
-    def run_remotely(self, *words: str) -> subprocess.CompletedProcess[str]:
-        """Runs a command with only the cluster token, as on another machine."""
-        environment = {"RNACOS_CLUSTER_TOKEN": self.settings["RNACOS_CLUSTER_TOKEN"], "HOME": str(self.folder)}
-        return subprocess.run([self.binary, *words], env=environment, capture_output=True, text=True)
+    def wait_writable(self, within: float = 90) -> None:
+        """Waits until the node returns a config that was just written through it. This also works with r-nacos."""
+        key, stamp = {"dataId": f"ready-{self}", "group": "READY"}, str(random.random())
+
+        def serves() -> bool:
+            is_written = self.token(5) != NO_TOKEN and self.try_publish(key["dataId"], key["group"], stamp)
+            is_read = is_written and self.request("GET", "/v1/cs/configs", **key) == stamp
+            return is_read and bool(self.request("DELETE", "/v1/cs/configs", **key))
+
+        self.wait(f"node {self} accepts writes", serves, within)
+
+    def wait_features(self) -> None:
+        """A new cluster raises its feature level shortly after it is ready."""
+        self.wait("the highest feature level", lambda: len(set(self.samples("rnacos_feature_level(_known)? "))) == 1)
+
+    def try_publish(self, data_id: str, group: str, content: str, **more: object) -> bool:
+        fields = {"dataId": data_id, "group": group, "content": content, **more}
+        return self.exchange("POST", "/v1/cs/configs", fields, timeout=5)[:2] == (200, "true")
+
+    def run_locally(self, *words: str | Path, **options: Any) -> Output:
+        """Runs the command line on the machine of this node."""
+        return execute(self.binary, *words, env=options.pop("env", self.environment), cwd=self.folder, **options)
+
+    def run_remotely(self, *words: str | Path, **options: Any) -> Output:
+        """Runs the command line as on another machine, with the URL and the administrator's token."""
+        token = {"RNACOS_TOKEN": self.token()} if self.user else {}
+        return self.run_locally(*words, env={"HOME": str(self.folder), "RNACOS_URL": self.url} | token, **options)
+
+    def cluster(self, *words: str, code: int | None = None) -> Output:
+        """Runs `rnacos cluster` as on another machine, with only the cluster token."""
+        token = {name: self.settings[name] for name in CLUSTER_TOKEN if name in self.settings}
+        at = f"{self.host}:{self.grpc_port}"
+        return self.run_locally("cluster", *words, "--at", at, env={"HOME": str(self.folder)} | token, code=code)
+
+    def is_healthy(self) -> bool:
+        """True if this node sees a leader and all members are healthy, so the next node may be restarted."""
+        return self.cluster("status").code == 0
 
 
 class Server(Node):
     """A started single node. Either all routes require a login, or none."""
 
     def __init__(self, binary: Path, folder: Path, login: bool) -> None:
-        super().__init__(binary, folder)
-        self.login = {"username": "nacos", "password": PASSWORD} if login else {}
-        if login:
-            self.settings |= {"RNACOS_ENABLE_OPEN_API_AUTH": "true", "RNACOS_INIT_ADMIN_PASSWORD": PASSWORD}
-        else:
-            # By default /v3/console requires a login even if no other route does.
-            self.settings["RNACOS_ENABLE_CONSOLE_AUTH"] = "false"
+        # By default /v3/console requires a login even if no other route does.
+        super().__init__(binary, folder, 1, HOST, 0, **(LOGINS if login else {"RNACOS_ENABLE_CONSOLE_AUTH": "false"}))
         self.start()
 
-    request = Node.must
-
     def wait_ready(self) -> None:
-        """Waits until the node accepts a write, and a login if it requires one."""
-
-        def accepts_writes() -> str:
-            if self.login:
-                self.token = json.loads(self.must("POST", "/v3/auth/user/login", **self.login))["accessToken"]
-            self.must("POST", "/v1/cs/configs", dataId="ready", group="READY", content="yes")
-            return self.must("DELETE", "/v1/cs/configs", dataId="ready", group="READY")
-
         super().wait_ready()
-        wait("a first write", accepts_writes, retried=(RuntimeError,))
+        self.wait_writable()
+
+
+class Cluster:
+    """New nodes. The `with` block starts them, and kills them when it exits."""
+
+    node_class = Node
+
+    def __init__(self, binary: Path, folder: Path, count: int, **settings: str) -> None:
+        self.binary, self.folder, self.settings = binary, folder, settings
+        self.nodes = [self.new_node(number) for number in range(1, count + 1)]
+
+    def new_node(self, number: int) -> Node:
+        return self.node_class(self.binary, self.folder / f"node{number}", number, HOST, 0, **self.settings)
+
+    def start(self) -> None:
+        # r-nacos can only join a cluster that has a leader, and no node can be joined over TLS before it is ready.
+        for node in self.nodes:
+            if len(self.nodes) > 1:
+                node.join(self.nodes[0])
+            node.start().wait_ready()
+
+    def __enter__(self) -> Self:
+        try:
+            self.start()
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for node in self.nodes:
+            node.kill()
+
+    def wait_healthy(self) -> None:
+        wait("a healthy cluster", lambda: all(node.is_healthy() for node in self.nodes))
+
+    def heal(self) -> None:
+        """Starts the nodes that are down, and then waits until all are ready."""
+        if [node.start() for node in self.nodes if not node.is_running]:
+            for node in self.nodes:
+                node.wait_ready()
+
+    def restart(self, *nodes: Node) -> None:
+        """Restarts these nodes in turn. Each must exit with code 0."""
+        for node in nodes:
+            equal(node.stop(), 0, f"exit code of node {node}")
+            self.heal()
+
+    def leader(self) -> Node | None:
+        def leads(node: Node) -> bool:
+            return 'rnacos_raft_role{role="leader"} 1' in node.exchange("GET", f"{node.url}/metrics", timeout=5).text
+
+        return next((node for node in self.nodes if node.is_running and leads(node)), None)
