@@ -3,22 +3,14 @@
 Each must pass its one test, and leave no data directory. The SDKs are those of `tests/suites/sdk/run`.
 """
 
-import argparse
 import os
-import re
 import shutil
-import subprocess
-import sys
-import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(ROOT / "tests/suites/sdk/driver"))
+import sdks
+import testkit
 
-import sdks  # noqa: E402
-
-PAGE = ROOT / "docs/guides/dev-server.md"
 WITHIN = 600
 
 
@@ -37,7 +29,7 @@ def go(sdk: sdks.Sdk, folder: Path, example: str) -> list[str]:
 
 
 def pytest(sdk: sdks.Sdk, folder: Path, example: str) -> list[str]:
-    sdk.fetch(f"{sdk.folder}/bin/pip", "install", "--quiet", "--target", str(folder / "lib"), "pytest==8.3.4")
+    testkit.execute(f"{sdk.folder}/bin/pip", "install", "--quiet", "--target", str(folder / "lib"), "pytest==8.3.4")
     (folder / "test_greeting.py").write_text(example)
     return ["env", f"HOME={folder}", "PYTHONPATH=lib", f"{sdk.folder}/bin/python", "-m", "pytest", "test_greeting.py"]
 
@@ -53,52 +45,28 @@ LANGUAGES: dict[str, tuple[str, Runner, str]] = {
 
 def first_block(language: str) -> str:
     """The first block in a language among the examples."""
-    examples = PAGE.read_text().split("\n## Tests of an application\n")[1]
-    blocks: list[str] = re.findall(rf"^```{language}\n(.*?)^```$", examples, re.MULTILINE | re.DOTALL)
-    return blocks[0]
+    return testkit.blocks(testkit.page("guides/dev-server"), language, "Tests of an application")[0]
 
 
-def run(language: str, server: Path, build: Path, folder: Path) -> str:
-    """Runs an example. Returns an empty string if it passes, otherwise an explanation."""
+def run(language: str, server: Path, build: Path, folder: Path) -> None:
     name, command_of, passed = LANGUAGES[language]
     sdk = next(sdk for sdk in sdks.ALL if sdk.name == name)
-    sdk.prepare(str(build))
+    sdk.prepare(build)
     for made in ("bin", "tmp"):
         (folder / made).mkdir()
     (folder / "bin/rnacos").symlink_to(server)
-    subprocess.run(["bash", "-ec", first_block("sh")], cwd=folder, check=True)
-    done = subprocess.run(
-        command_of(sdk, folder, first_block(language)),
-        cwd=folder,
-        env=os.environ | {"PATH": f"{folder}/bin:{os.environ['PATH']}", "TMPDIR": f"{folder}/tmp"},
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        timeout=WITHIN,
-    )
-    if done.returncode != 0 or passed not in done.stdout:
-        return f"exit code {done.returncode}, printed:\n{done.stdout[-4000:]}\n{done.stderr[-2000:]}"
-    return "".join(f"{left} was not deleted" for left in folder.glob("tmp/rnacos-dev-*"))
-
-
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", type=Path, default=ROOT / "target/debug/rnacos")
-    parser.add_argument("--build", type=Path, default=ROOT / "target/sdk", help="directory of the built SDKs")
-    parser.add_argument("--only", default=",".join(LANGUAGES), help="languages, comma separated")
-    options = parser.parse_args()
-    options.build.mkdir(parents=True, exist_ok=True)
-    failed = False
-    for language in options.only.split(","):
-        with tempfile.TemporaryDirectory(prefix="dev-server-") as folder:
-            try:
-                wrong = run(language, options.server.resolve(), options.build.resolve(), Path(folder))
-            except sdks.Skipped as reason:
-                wrong = f"could not run: {reason}"
-        print(f"{language:7} {'FAILED ' + wrong if wrong else 'ok'}", flush=True)
-        failed |= bool(wrong)
-    return int(failed)
+    testkit.execute("bash", "-ec", first_block("sh"), cwd=folder)
+    environment = os.environ | {"PATH": f"{folder}/bin:{os.environ['PATH']}", "TMPDIR": f"{folder}/tmp"}
+    done = testkit.execute(*command_of(sdk, folder, first_block(language)), cwd=folder, env=environment, timeout=WITHIN)
+    testkit.check(passed in done.out, f"the test did not pass: {done}")
+    testkit.equal(list(folder.glob("tmp/rnacos-dev-*")), [], "data directories that were not deleted")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    parser = testkit.parser(__doc__, "debug", LANGUAGES)
+    parser.add_argument("--build", type=Path, default=testkit.ROOT / "target/sdk", help="directory of the built SDKs")
+    options = parser.parse_args()
+    with testkit.Suite("dev-server") as suite:
+        for language in options.only:
+            with suite.case(language) as case:
+                run(language, options.server, options.build.resolve(), case.folder)

@@ -5,24 +5,16 @@ Python uses the virtual environment of `tests/suites/sdk/run`, and Rust its targ
 All servers listen on loopback.
 """
 
-import argparse
 import os
 import re
-import signal
-import subprocess
-import sys
-import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
 
-import testkit_old as testkit
+import sdks
+import testkit
+from testkit import blocks, check
 
-ROOT = Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(ROOT / "tests/suites/sdk/driver"))
-
-import sdks  # noqa: E402
-
-PAGE = ROOT / "docs/getting-started.md"
 # Includes downloads, and the compilation of the Rust SDK.
 TIMEOUT_SECONDS = 600
 
@@ -45,12 +37,8 @@ def free_ports() -> dict[str, str]:
     return ports
 
 
-def blocks(text: str, language: str) -> list[str]:
-    return re.findall(rf"^```{language}\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
-
-
-def start(text: str, server: Path, folder: Path) -> subprocess.Popen[str]:
-    """Runs the shell examples in one shell. The caller must kill its process group, which includes the servers."""
+def start(text: str, server: Path, folder: Path) -> testkit.Process:
+    """Runs the shell examples in one shell. The caller must kill it with its children, which are the servers."""
     (folder / "bin").mkdir()
     (folder / "bin/rnacos").symlink_to(server)
     environment = {name: value for name, value in os.environ.items() if not name.startswith("RNACOS_")}
@@ -60,29 +48,22 @@ def start(text: str, server: Path, folder: Path) -> subprocess.Popen[str]:
         "RNACOS_SDK_HOST": "127.0.0.1",
         "RNACOS_HTTP_CONSOLE_PORT": "0",
     }
-    script = "set -e\n" + "".join(blocks(text, "sh")) + "\necho every shell example ran\nwait\n"
-    with (folder / "shell.log").open("w") as log:
-        return subprocess.Popen(
-            ["bash", "-c", script],
-            cwd=folder,
-            env=environment,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=log,
-            text=True,
-            start_new_session=True,
-        )
+    # The shell stays after a failure, so that its servers can still be found.
+    script = "trap 'echo end of the examples: $?; wait' EXIT; set -e\n" + "".join(blocks(text, "sh"))
+    return testkit.Process(["bash", "-c", script], folder / "shell.log", environment, folder, is_piped=True)
 
 
-def follow(shell: subprocess.Popen[str]) -> str:
-    """Output of the shell examples. The servers keep the pipe open, so a separate line marks the end."""
-    printed = ""
-    assert shell.stdout is not None
-    for line in shell.stdout:
-        if line.startswith("every shell example ran"):
-            return printed
-        printed += line
-    raise RuntimeError(f"a shell example failed after it had printed:\n{printed}")
+def follow(shell: testkit.Process) -> None:
+    """Prints the output of the shell examples. The servers keep the pipe open, so a separate line marks the end."""
+    line = ""
+    for line in shell.child.stdout or []:
+        if "end of the examples" in line:
+            break
+        print(line, end="")
+    check(line.endswith("end of the examples: 0\n"), f"a shell example failed:\n{shell.logged}")
+    check(
+        not re.search(r"^warning: ", shell.logged, re.MULTILINE), f"a shell example printed a warning:\n{shell.logged}"
+    )
 
 
 class Example:
@@ -100,10 +81,11 @@ class Example:
         self.folder = folder
 
     def install(self) -> None:
-        if self.sdk.version not in self.section:
-            raise RuntimeError(f"the page does not mention version {self.sdk.version}, which is tested")
+        check(
+            self.sdk.version in self.section, f"the page does not mention version {self.sdk.version}, which is tested"
+        )
         if self.language == "python":
-            self.sdk.prepare(str(self.build))
+            self.sdk.prepare(self.build)
         for name, content in re.findall(r"Save as `(\S+)`:\n\n```\w+\n(.*?)```", self.section, re.DOTALL):
             file = self.folder / name
             file.parent.mkdir(parents=True, exist_ok=True)
@@ -113,8 +95,7 @@ class Example:
 
     def run(self) -> None:
         printed = self.execute(self.commands[-1])
-        if not printed.endswith(self.expected):
-            raise RuntimeError(f"unexpected output:\n{printed}")
+        check(printed.endswith(self.expected), f"unexpected output:\n{printed}")
 
     def environment(self) -> dict[str, str]:
         """Reuses downloads and builds, and keeps the files of the Java SDK out of the home directory."""
@@ -128,64 +109,31 @@ class Example:
         return os.environ | variables.get(self.language, {})
 
     def execute(self, command: str) -> str:
-        done = subprocess.run(
-            ["bash", "-c", command],
-            cwd=self.folder,
-            env=self.environment(),
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            timeout=TIMEOUT_SECONDS,
-        )
-        if done.returncode != 0:
-            raise RuntimeError(f"`{command}` exited with code {done.returncode}:\n{done.stdout}\n{done.stderr[-2000:]}")
-        return done.stdout
+        environment = self.environment()
+        return testkit.execute("bash", "-c", command, cwd=self.folder, env=environment, timeout=TIMEOUT_SECONDS).out
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", type=Path, default=ROOT / "target/release/rnacos")
-    parser.add_argument("--build", type=Path, default=ROOT / "target/sdk", help="directory of the built SDKs")
-    parser.add_argument("--only", default=",".join(LANGUAGES), help="languages, comma separated")
+def main() -> None:
+    parser = testkit.parser(__doc__, "release", LANGUAGES)
+    parser.add_argument("--build", type=Path, default=testkit.ROOT / "target/sdk", help="directory of the built SDKs")
     parser.add_argument("--prepare", action="store_true", help="only fill the caches of the package managers")
     options = parser.parse_args()
-    text = PAGE.read_text()
     ports = free_ports()
-    text = re.sub("|".join(ports), lambda found: ports[found[0]], text)
-    failed = False
-    with tempfile.TemporaryDirectory(prefix="getting-started-") as scratch, ThreadPoolExecutor() as pool:
-        options.build.mkdir(parents=True, exist_ok=True)
-        examples = [
-            Example(language, text, options.build.resolve(), Path(scratch, language))
-            for language in options.only.split(",")
-        ]
+    text = re.sub("|".join(ports), lambda found: ports[found[0]], testkit.page("getting-started"))
+    with testkit.Suite("getting-started") as suite, ThreadPoolExecutor() as pool, ExitStack() as cleanup:
+        examples = [Example(it, text, options.build.resolve(), suite.folder / it) for it in options.only]
         # Packages are installed while the cluster starts.
         installations = {example: pool.submit(example.install) for example in examples}
-        if options.prepare:
-            for installation in installations.values():
+        if not options.prepare:
+            shell = start(text, options.server, suite.folder)
+            cleanup.callback(shell.kill_family)
+            follow(shell)
+        for example, installation in installations.items():
+            with suite.case(example.language):
                 installation.result()
-            return 0
-        shell = start(text, options.server.resolve(), Path(scratch))
-        try:
-            print(follow(shell), flush=True)
-            if re.search(r"^warning: ", Path(scratch, "shell.log").read_text(), re.MULTILINE):
-                raise RuntimeError("a shell example printed a warning")
-            for example, installation in installations.items():
-                try:
-                    installation.result()
+                if not options.prepare:
                     example.run()
-                    print(f"{example.language:7} ok", flush=True)
-                except (RuntimeError, subprocess.TimeoutExpired, sdks.Skipped) as error:
-                    print(f"{example.language:7} FAILED {error}", flush=True)
-                    failed = True
-        except RuntimeError as error:
-            print(f"FAILED {error}\n{Path(scratch, 'shell.log').read_text()}")
-            failed = True
-        finally:
-            os.killpg(shell.pid, signal.SIGKILL)
-            shell.wait()
-    return int(failed)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

@@ -1,13 +1,11 @@
 """Builds and starts applications that find each other through the server."""
 
 import glob
-import os
 import re
-import shutil
 
-from sdks import HERE, Sdk
+from sdks import HERE, Sdk, java
 
-APPS = os.path.join(HERE, "apps")
+APPS = HERE / "apps"
 
 
 class App(Sdk):
@@ -19,49 +17,20 @@ class App(Sdk):
     # Directory in `apps/`, if it is not the name, and additional arguments for Maven.
     source = ""
     maven_arguments: tuple[str, ...] = ()
+    uses_line_protocol = True
+
+    def sources(self):
+        source = APPS / (self.source or self.name)
+        return [source / "pom.xml", source / "Application.java", APPS / "LineProtocol.java"]
 
     def build(self):
-        source = os.path.join(APPS, self.source or self.name)
-        pom, program = os.path.join(source, "pom.xml"), os.path.join(source, "Application.java")
-        protocol = os.path.join(APPS, "LineProtocol.java")
-        if self.current(pom, program, protocol):
-            return
-        library, classes = os.path.join(self.folder, "lib"), os.path.join(self.folder, "classes")
-        shutil.rmtree(self.folder, ignore_errors=True)
-        self.fetch(
-            "mvn",
-            "-B",
-            "-ntp",
-            "-q",
-            "-f",
-            pom,
-            *self.maven_arguments,
-            "dependency:copy-dependencies",
-            "-DincludeScope=runtime",
-            f"-DoutputDirectory={library}",
-        )
-        self.run(
-            "javac", "-parameters", "-d", classes, "-cp", os.path.join(library, "*"), program, *self.shared(protocol)
-        )
-        self.done()
-
-    def shared(self, protocol: str) -> list[str]:
-        """Further source files."""
-        return [protocol]
+        pom, *files = self.sources()
+        self.copy_dependencies(pom, *self.maven_arguments)
+        options = ["-parameters", "-d", self.folder / "classes", "-cp", self.folder / "lib/*"]
+        self.run("javac", *options, *(files if self.uses_line_protocol else files[:1]))
 
     def java(self, scratch):
-        return [
-            "java",
-            "-Xmx256m",
-            "-XX:+UseSerialGC",
-            "-XX:TieredStopAtLevel=1",
-            f"-Duser.home={scratch}",
-            f"-DJM.LOG.PATH={scratch}/log",
-            f"-DJM.SNAPSHOT.PATH={scratch}",
-            "-cp",
-            f"{self.folder}/classes:{self.folder}/lib/*",
-            "app.Application",
-        ]
+        return [*java(scratch, "256m"), "-cp", f"{self.folder}/classes:{self.folder}/lib/*", "app.Application"]
 
 
 class Spring(App):
@@ -108,10 +77,8 @@ class SpringJdbc(Spring):
 
 class Dubbo(App):
     configured = False
-
-    def shared(self, protocol: str) -> list[str]:
-        """Dubbo has its own JSON library."""
-        return []
+    # Dubbo has its own JSON library.
+    uses_line_protocol = False
 
     def start(self, scratch, role, name, service, servers):
         registry = f"nacos://{servers[0]}"

@@ -2,12 +2,12 @@
 
 import base64
 import io
-import json
 import time
 import zipfile
 
 from client import SdkError
-from harness import CheckFailed, check, equal, short
+from harness import Session
+from testkit import CheckFailed, equal
 
 # Clients poll their subscriptions every 10 s.
 POLL = 10
@@ -17,6 +17,7 @@ QUIET = 30
 # Time without a heartbeat after which an address is removed.
 EXPIRE = 30
 
+IP = "198.51.100.3"
 OLD_CARD = {
     "protocolVersion": "0.3.0",
     "url": "http://198.51.100.1:9000/",
@@ -39,15 +40,13 @@ TOOLS = {
 }
 
 
-class Registry:
-    """A client for the AI registry in an SDK's process. Its methods are the calls of the line protocol."""
+class Registry(Session):
+    """A client for the AI registry."""
+
+    kind = {"domain": "ai"}
 
     def __init__(self, run, name, nodes, process=None, **settings):
-        self.run = run
-        self.name = f"{run.name}-{name}"
-        self.process = process or run.process
-        servers = [node.address for node in nodes]
-        self.call("connect", within=60, servers=servers, namespace="", timeoutMs=10000, **run.login, **settings)
+        super().__init__(run, name, [node.address for node in nodes], process, **settings)
 
     def call(self, op, within=30, **fields):
         return self.process.call(op, within * self.run.patience, client=self.name, domain="ai", **fields)
@@ -59,19 +58,20 @@ class Registry:
         return lambda: [event["value"] for event in self.process.events(listener)]
 
     def eventually(self, what, read, holds, within=5):
-        """Reads until it is as expected, since other nodes may be slightly behind."""
-        deadline = time.monotonic() + within * self.run.patience
-        while True:
-            try:
-                found = read()
-            except SdkError as error:
-                found = str(error)
-            else:
-                if holds(found):
-                    return found
-            if time.monotonic() > deadline:
-                raise CheckFailed(f"{self.name}: {what}: {short(found)}")
-            time.sleep(0.1)
+        return self.run.eventually(f"{self.name}: {what}", read, holds, within, retried=(SdkError,))
+
+    def find(self, kind, name, holds=bool, **fields):
+        """Reads an item until it is as expected."""
+        return self.eventually(f"the {kind}", lambda: self.call(kind, name=name, **fields), holds)
+
+    def addresses(self, name):
+        return addresses(self.call("server", name=name))
+
+    def expect_ports(self, name, ports, within=5):
+        self.eventually("the addresses", lambda: self.addresses(name), [f"{IP}:{port}" for port in ports], within)
+
+    def serve(self, name, port, op="serve"):
+        self.call(op, name=name, version="1.0.0", address=IP, port=port)
 
 
 def server(name, version="1.0.0"):
@@ -100,9 +100,7 @@ def card(name, form):
 
 def operator(node, method, path, **fields):
     """Sends a request of an operator and returns its data."""
-    status, body, _ = node.request(method, f"/v3/admin/ai/{path}", **fields)
-    check(status == 200, f"{method} {path}: {status} {body[:300]}")
-    return json.loads(body)["data"]
+    return node.json(method, f"/v3/admin/ai/{path}", **fields)
 
 
 def name_of(run, prefix):
@@ -117,19 +115,18 @@ def mcp(run):
     """Every node returns a released server with the same tools. A known version is rejected, a new one added."""
     a, b, name = Registry(run, "a", [run.node(0)]), Registry(run, "b", [run.node(1)]), name_of(run, "weather")
     id_ = a.call("release", server=server(name), tools=TOOLS)
-    found = b.eventually("the server", lambda: b.call("server", name=name), lambda found: found["id"] == id_)
+    found = b.find("server", name, lambda found: found["id"] == id_)
     for wanted, got in zip(TOOLS["tools"], found["toolSpec"]["tools"], strict=True):
         equal({key: got[key] for key in wanted}, wanted, "a tool")
-    try:
+    with run.tolerating():
         a.call("release", server=server(name), tools=TOOLS)
         raise CheckFailed("a known version was released again")
-    except SdkError as error:
-        run.record_error(error)
     a.call("release", server=server(name, "1.1.0"), tools=TOOLS)
-    b.eventually(
-        "the new version",
-        lambda: b.call("server", name=name, version="1.1.0"),
-        lambda found: found["versionDetail"]["version"] == "1.1.0" and len(found["allVersions"]) == 2,
+    b.find(
+        "server",
+        name,
+        lambda it: (it["versionDetail"]["version"], len(it["allVersions"])) == ("1.1.0", 2),
+        version="1.1.0",
     )
     equal(b.call("server", name=name)["versionDetail"]["version"], "1.0.0", "the latest version")
 
@@ -144,11 +141,9 @@ def cards(run):
         if by == "sdk":
             a.call("release-card", card=sent, type="URL")
         else:
-            operator(run.node(0), "POST", "a2a", agentCard=json.dumps(sent))
+            operator(run.node(0), "POST", "a2a", agentCard=sent)
         url = sent.get("url") or sent["supportedInterfaces"][0]["url"]
-        found = b.eventually(
-            "the card", lambda name=name: b.call("card", name=name), lambda found, url=url: found["url"] == url
-        )
+        found = b.find("card", name, lambda found, url=url: found["url"] == url)
         equal(found["preferredTransport"], "JSONRPC", "the transport")
         if "old cards" not in run.sdk.quirks:
             equal(found["supportedInterfaces"][0]["url"], url, "the address in the new form")
@@ -163,7 +158,7 @@ def prompts(run):
     """A published prompt is read, and a subscriber is notified of the next version."""
     b, name = Registry(run, "b", [run.node(1)]), name_of(run, "greeting")
     publish_prompt(run, name, "Hello {{name}}")
-    b.eventually("the prompt", lambda: b.call("prompt", name=name), lambda found: found["template"] == "Hello {{name}}")
+    b.find("prompt", name, lambda found: found["template"] == "Hello {{name}}")
     told = b.subscribe("prompt", name)
     publish_prompt(run, name, "Good morning {{name}}")
     b.eventually(
@@ -177,9 +172,9 @@ def skills(run):
     main = f"---\nname: {name}\ndescription: Tidies a folder\n---\nSort files by type.\n"
     files = {"scripts::run.sh": {"name": "run.sh", "type": "scripts", "content": "ls\n"}}
     sent = {"name": name, "description": "Tidies a folder", "skillMd": main, "resource": files}
-    version = operator(run.node(0), "POST", "skills/draft", skillName=name, skillCard=json.dumps(sent))
+    version = operator(run.node(0), "POST", "skills/draft", skillName=name, skillCard=sent)
     operator(run.node(0), "POST", "skills/submit", skillName=name, version=version)
-    packed = b.eventually("the skill", lambda: b.call("skill", name=name), bool)
+    packed = b.find("skill", name)
     with zipfile.ZipFile(io.BytesIO(base64.b64decode(packed))) as found:
         equal(sorted(found.namelist()), [f"{name}/SKILL.md", f"{name}/scripts/run.sh"], "the files")
 
@@ -191,18 +186,14 @@ def quiet(run):
     a.call("release", server=server(weather), tools=TOOLS)
     for port in (8001, 8002, 8003):
         # A client has one address of each server, and keeps it.
-        Registry(run, f"serves-{port}", [run.node(port)]).call(
-            "serve", name=weather, version="1.0.0", address="198.51.100.3", port=port
-        )
+        Registry(run, f"serves-{port}", [run.node(port)]).serve(weather, port)
     a.call("release-card", card=card(travel, OLD_CARD), type="SERVICE")
     for port in (9001, 9002):
-        Registry(run, f"serves-{port}", [run.node(port)]).call(
-            "serve-agent", name=travel, version="1.0.0", address="198.51.100.3", port=port
-        )
+        Registry(run, f"serves-{port}", [run.node(port)]).serve(travel, port, "serve-agent")
     publish_prompt(run, greeting, "Hello")
-    b.eventually("the addresses", lambda: addresses(b.call("server", name=weather)), lambda found: len(found) == 3)
-    b.eventually("the card", lambda: b.call("card", name=travel), lambda found: "198.51.100.3" in found["url"])
-    b.eventually("the prompt", lambda: b.call("prompt", name=greeting), bool)
+    b.eventually("the addresses", lambda: b.addresses(weather), lambda found: len(found) == 3)
+    b.find("card", travel, lambda found: IP in found["url"])
+    b.find("prompt", greeting)
     subscribed = {"server": weather, "card": travel, "prompt": greeting}
     heard = {kind: b.subscribe(kind, name) for kind, name in subscribed.items()}
     # Some SDKs report the first value too, some with their first poll.
@@ -210,38 +201,26 @@ def quiet(run):
     before = {kind: len(told()) for kind, told in heard.items()}
     time.sleep(QUIET)
     equal({kind: len(told()) for kind, told in heard.items()}, before, "events while nothing changed")
-    Registry(run, "late", [run.node(0)]).call("serve", name=weather, version="1.0.0", address="198.51.100.3", port=8004)
-    b.eventually(
-        "the new address",
-        heard["server"],
-        lambda all_: all_ and "198.51.100.3:8004" in addresses(all_[-1]),
-        within=2 * POLL,
-    )
+    Registry(run, "late", [run.node(0)]).serve(weather, 8004)
+    b.eventually("the address", heard["server"], lambda all_: all_ and f"{IP}:8004" in addresses(all_[-1]), 2 * POLL)
 
 
 def provider(run):
     """After kill -9 of a program its address is gone from every node within 5 s. Another one stays."""
     a, name = Registry(run, "a", [run.node(0)]), name_of(run, "weather")
     a.call("release", server=server(name), tools=TOOLS)
-    a.call("serve", name=name, version="1.0.0", address="198.51.100.3", port=8001)
+    a.serve(name, 8001)
     process = run.another("provider")
     victim = Registry(run, "victim", [run.node(1)], process)
-    victim.eventually("the server", lambda: victim.call("server", name=name), bool)
-    victim.call("serve", name=name, version="1.0.0", address="198.51.100.3", port=8002)
+    victim.find("server", name)
+    victim.serve(name, 8002)
     readers = [Registry(run, f"reads-{number}", [node]) for number, node in enumerate(run.cluster.nodes)]
-
-    def lists(*ports):
-        for reader in readers:
-            reader.eventually(
-                "the addresses",
-                lambda reader=reader: addresses(reader.call("server", name=name)),
-                lambda found: found == [f"198.51.100.3:{port}" for port in ports],
-            )
-
-    lists(8001, 8002)
+    for reader in readers:
+        reader.expect_ports(name, [8001, 8002])
     process.kill()
     killed = time.monotonic()
-    lists(8001)
+    for reader in readers:
+        reader.expect_ports(name, [8001])
     run.note(f"gone after {time.monotonic() - killed:.1f} s")
 
 
@@ -251,22 +230,16 @@ def heartbeats(run):
     a.call("release", server=server(name), tools=TOOLS)
     process = run.another("program")
     program = Registry(run, "program", run.cluster.nodes, process, transport="http")
-    program.eventually("the server", lambda: program.call("server", name=name), bool)
-    program.call("serve", name=name, version="1.0.0", address="198.51.100.3", port=8001)
-    listed = ["198.51.100.3:8001"]
-    a.eventually("the address", lambda: addresses(a.call("server", name=name)), lambda found: found == listed)
+    program.find("server", name)
+    program.serve(name, 8001)
+    a.expect_ports(name, [8001])
     ends = time.monotonic() + EXPIRE + 5
     while time.monotonic() < ends:
-        equal(addresses(a.call("server", name=name)), listed, "addresses while the program runs")
+        equal(a.addresses(name), [f"{IP}:8001"], "addresses while the program runs")
         time.sleep(0.5)
     process.kill()
     killed = time.monotonic()
-    a.eventually(
-        "the address of the dead program",
-        lambda: addresses(a.call("server", name=name)),
-        lambda found: found == [],
-        within=EXPIRE,
-    )
+    a.expect_ports(name, [], within=EXPIRE)
     run.note(f"gone after {time.monotonic() - killed:.1f} s")
 
 
@@ -276,33 +249,23 @@ def moved(run):
     Registry(run, "a", [nodes[0]]).call("release", server=server(name), tools=TOOLS)
     process = run.another("program")
     program = Registry(run, "program", nodes, process)
-    program.eventually("the server", lambda: program.call("server", name=name), bool)
-    program.call("serve", name=name, version="1.0.0", address="198.51.100.3", port=8001)
+    program.find("server", name)
+    program.serve(name, 8001)
     told = program.subscribe("server", name)
-    victim = run.connected_node(program, process)
+    victim = run.connected_node(process)
     others = [node for node in nodes if node is not victim]
     reader = Registry(run, "reader", others)
-    reader.eventually("the address", lambda: addresses(reader.call("server", name=name)), lambda found: len(found) == 1)
+    reader.eventually("the address", lambda: reader.addresses(name), lambda found: len(found) == 1)
     victim.kill()
-    try:
-        # The records of a lost node are kept for 45 s. The program must have registered elsewhere by then.
-        ends, missing = time.monotonic() + 60, 0
-        while time.monotonic() < ends:
-            status, body, _ = others[0].request("GET", "/v3/admin/ai/mcp", mcpName=name)
-            if status != 200 or addresses(json.loads(body)["data"]) != ["198.51.100.3:8001"]:
-                missing += 1
-            time.sleep(0.2)
-        equal(missing, 0, "answers without the address of the running program")
-        operator(others[0], "PUT", "mcp/status", mcpName=name, enabled="false")
-        program.eventually(
-            "the change",
-            told,
-            lambda all_: all_ and all_[-1].get("enabled") is False,
-            within=3 * POLL,
-        )
-    finally:
-        victim.start()
-        run.cluster.wait_ready()
+    # The records of a lost node are kept for 45 s. The program must have registered elsewhere by then.
+    ends, missing = time.monotonic() + 60, 0
+    while time.monotonic() < ends:
+        reply = others[0].exchange("GET", "/v3/admin/ai/mcp", {"mcpName": name}, timeout=5)
+        missing += reply.status != 200 or addresses(reply.json()["data"]) != [f"{IP}:8001"]
+        time.sleep(0.2)
+    equal(missing, 0, "answers without the address of the running program")
+    operator(others[0], "PUT", "mcp/status", mcpName=name, enabled="false")
+    program.eventually("the change", told, lambda all_: all_ and all_[-1].get("enabled") is False, within=3 * POLL)
 
 
 # Name, function, test tier, required number of nodes (0: any).

@@ -3,50 +3,46 @@
 import json
 import time
 
-from client import Client, SdkError
-from harness import check, equal
+from testkit import equal
 
 
 class AppGroup:
     """The application processes of one case."""
 
-    def __init__(self, run, servers=None):
+    def __init__(self, run):
         self.run = run
-        self.servers = servers or run.cluster.addresses
         # Dubbo registers applications by their interface. All cases use the same one, so they see each other's
         # providers.
         self.service = f"greeter-{run.key().data_id}"
 
     def start_app(self, role, name):
-        scratch = self.run.folder(name)
-        process = Client(self.run.sdk.start(scratch, role, name, self.service, self.servers), scratch)
-        self.run.others.append(process)
-        return process
+        run = self.run
+        return run.another(
+            name, lambda scratch: run.sdk.start(scratch, role, name, self.service, run.cluster.addresses)
+        )
+
+    def set_greeting(self, word):
+        if self.run.sdk.configured:
+            self.run.cluster.publish(
+                f"{self.service}.properties", "DEFAULT_GROUP", f"greeting={word}", type="properties"
+            )
 
     def answers(self, consumer, calls=8):
         """Sends this number of calls. Returns the number of answers by provider, and the number of failures."""
-        found, failed = set(), 0
+        found = []
         for _ in range(calls):
-            try:
-                found.add(consumer.call("call", service=self.service, within=15))
-            except SdkError as error:
-                self.run.record_error(error)
-                failed += 1
-        return found, failed
+            with self.run.tolerating():
+                found.append(consumer.call("call", service=self.service, within=15))
+        return set(found), calls - len(found)
 
     def until(self, consumer, wanted, within=15):
         """Calls until exactly these providers answer and no call fails. Returns the time in seconds."""
         began = time.monotonic()
-        while True:
-            found, failed = self.answers(consumer)
-            if found == wanted and not failed:
-                return time.monotonic() - began
-            check(
-                time.monotonic() < began + within * self.run.patience,
-                f"answers are {sorted(found)}, {failed} of 8 calls failed, wanted {sorted(wanted)}; "
-                f"{self.run.heard[-1:]}",
-            )
-            time.sleep(0.2)
+        what = "answers, failed calls and the last error"
+        self.run.eventually(
+            what, lambda: (*self.answers(consumer), self.run.heard[-1:]), lambda it: it[:2] == (wanted, 0), within, 0.2
+        )
+        return time.monotonic() - began
 
 
 def greeting(name, word="hello"):
@@ -57,8 +53,7 @@ def meet(run):
     """A consumer finds one provider, then a second one. It notices when one is killed and the other is stopped."""
     group = AppGroup(run)
     word = "hello"
-    if run.sdk.configured:
-        run.cluster.publish(f"{group.service}.properties", "DEFAULT_GROUP", "greeting=hello", type="properties")
+    group.set_greeting("hello")
     first, consumer = group.start_app("provider", "first"), group.start_app("consumer", "consumer")
     took = group.until(consumer, {greeting("first")})
     run.note(f"found {took:.1f} s after the start")
@@ -66,7 +61,7 @@ def meet(run):
     run.note(f"second {group.until(consumer, {greeting('first'), greeting('second')}):.1f} s")
     if run.sdk.configured:
         word = "good morning"
-        run.cluster.publish(f"{group.service}.properties", "DEFAULT_GROUP", f"greeting={word}", type="properties")
+        group.set_greeting(word)
         group.until(consumer, {greeting("first", word), greeting("second", word)})
     first.kill()
     run.note(f"one killed {group.until(consumer, {greeting('second', word)}):.1f} s")
@@ -78,8 +73,7 @@ def meet(run):
 def lose(run):
     """Three nodes are killed and started in turn. Meanwhile the consumer must always find the providers."""
     group = AppGroup(run)
-    if run.sdk.configured:
-        run.cluster.publish(f"{group.service}.properties", "DEFAULT_GROUP", "greeting=hello", type="properties")
+    group.set_greeting("hello")
     group.start_app("provider", "first")
     group.start_app("provider", "second")
     consumer = group.start_app("consumer", "consumer")
@@ -96,8 +90,7 @@ def lose(run):
             equal((found, failed), (wanted, 0), f"answers while node {node.number} was gone or new; {run.heard[-1:]}")
             time.sleep(0.1)
             if not started and time.monotonic() > until:
-                node.start()
-                run.cluster.wait_ready()
+                run.cluster.heal()
                 started, until = True, time.monotonic() + 5
     run.note(f"{calls} calls")
     # A provider that starts now must be found, too.
@@ -118,7 +111,7 @@ def rules(run):
     group.until(consumer, {5})
     allow(0)
     group.until(consumer, {0})
-    restart_all(run)
+    run.cluster.restart(*run.cluster.nodes)
     allow(12)
     run.note(f"after a restart {group.until(consumer, {12}, 45):.1f} s")
 
@@ -130,18 +123,11 @@ def transactions(run):
     coordinator = group.start_app("provider", "coordinator")
     consumer = group.start_app("consumer", "consumer")
     group.until(consumer, {"Committed"}, 30)
-    restart_all(run)
+    run.cluster.restart(*run.cluster.nodes)
     # The next server has another port, which the client can only learn from the registry.
     coordinator.kill()
     group.start_app("provider", "successor")
     run.note(f"successor found {group.until(consumer, {'Committed'}, 60):.1f} s")
-
-
-def restart_all(run):
-    for node in run.cluster.nodes:
-        node.stop()
-        node.start()
-        run.cluster.wait_ready()
 
 
 # Name, function, test tier, required number of nodes (0: any).

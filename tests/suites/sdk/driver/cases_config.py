@@ -2,25 +2,26 @@
 
 import hashlib
 import string
-import threading
 import time
 
 from client import ClientUnavailable, SdkError
 from cluster import TOKEN_SECONDS
-from harness import CheckFailed, Listener, check, equal
+from harness import Listener
+from testkit import check, equal, eventually, repeating
 
 
 def basics(run):
     """Publishes, reads, overwrites and removes a config. It must not exist before and after."""
     a, key = run.client("a"), run.key()
     equal(a.get(key), None, "a config that was never published")
-    check(a.publish(key, "one"), "publish failed")
+    a.publish(key, "one")
     equal(a.get(key), "one", "read after publish")
-    check(a.publish(key, "two"), "the second publish failed")
+    a.publish(key, "two")
     equal(a.get(key), "two", "read after the second publish")
-    check(a.remove(key), "remove failed")
+    a.remove(key)
     equal(a.get(key), None, "read after remove")
-    check(a.remove(key), "removing a missing config failed")
+    # Removing a missing config succeeds.
+    a.remove(key)
 
 
 def unicode(run):
@@ -34,18 +35,15 @@ def unicode(run):
             " leading and trailing spaces, trailing newline \n",
         )
     ):
-        check(a.publish(key, content), "publish failed")
+        a.publish(key, content)
         equal(a.get(key), content, f"text {number}")
-        equal(b.eventually(key, content), content, f"text {number} read by another client")
-        status, body, headers = run.node(0).request("GET", "/v1/cs/configs", dataId=key.data_id, group=key.group)
+        b.eventually(key, content, f"text {number} read by another client")
+        status, _, headers = run.node(0).exchange("GET", "/v1/cs/configs", {"dataId": key.data_id, "group": key.group})
         equal(status, 200, "read over HTTP")
-        headers = {name.lower(): value for name, value in headers.items()}
-        if "content-md5" in headers:
-            equal(headers["content-md5"], md5(content), "Content-MD5")
-    listener = b.listen(key)
-    run.settle(b)
+        equal(headers.get("content-md5", md5(content)), md5(content), "Content-MD5")
+    listener = b.watch(key)
     last = "settled 😀\r\n汉字"
-    check(a.publish(key, last), "publish failed")
+    a.publish(key, last)
     listener.wait_notified(last)
     time.sleep(2)
     equal(listener.contents().count(last), 1, "notifications for one change")
@@ -53,32 +51,27 @@ def unicode(run):
 
 def refused(run, act, what):
     """Checks that `act` is rejected. Some SDKs report this with an error, others with an empty result."""
-    try:
+    with run.tolerating(ClientUnavailable):
         answer = act()
-    except (SdkError, ClientUnavailable) as error:
-        run.record_error(error)
-        return
-    check(not answer, f"{what} was allowed: {answer!r}")
+        check(not answer, f"{what} was allowed: {answer!r}")
 
 
 def login(run):
     """Permissions apply to each client, wrong passwords are rejected, and a revoked permission ends within seconds."""
     admin, key = run.client("admin"), run.key()
-    check(admin.publish(key, "one"), "the administrator may not publish")
+    admin.publish(key, "one")
     name = f"reader-{key.data_id}"
     resource = f"public:{key.group}:config/{key.data_id}"
     reader = run.client("reader", node=1, login=run.cluster.user(name, resource, "r"))
-    equal(reader.eventually(key, "one"), "one", "read by a read-only user")
-    listener = reader.listen(key)
-    run.settle(reader)
-    refused(run, lambda: reader.publish(key, "two"), "a write by a read-only user")
+    reader.eventually(key, "one", "read by a read-only user")
+    listener = reader.watch(key)
+    refused(run, lambda: reader.try_publish(key, "two"), "a write by a read-only user")
     refused(run, lambda: reader.get(run.key()), "a read of another config")
-    check(admin.publish(key, "three"), "the administrator may not publish")
+    admin.publish(key, "three")
     listener.wait_notified("three")
     wrong = {"username": f"nobody-{key.data_id}", "password": "wrong"}
     refused(run, lambda: run.client("wrong", login=wrong).get(key), "a read with a wrong password")
-    said = run.node(0).request("DELETE", "/v1/auth/permissions", role=name, resource=resource, action="r")
-    equal(said[0], 200, "revoking the permission")
+    run.node(0).request("DELETE", "/v1/auth/permissions", role=name, resource=resource, action="r")
     time.sleep(1.5)
     if not {"first", "snapshot"} & set(run.sdk.quirks):
         # The Rust SDK reads configs with a listener from memory. The Node SDK reads a local file if the server refuses.
@@ -90,12 +83,11 @@ def expired(run):
     admin, key = run.client("admin"), run.key()
     name = f"worker-{key.data_id}"
     worker = run.client("worker", node=1, login=run.cluster.user(name, f"public:{key.group}:config/*", "rw"))
-    listener = admin.listen(key)
-    run.settle(admin)
+    listener = admin.watch(key)
     begun, number = time.monotonic(), 0
     while time.monotonic() - begun < 1.1 * TOKEN_SECONDS:
         number += 1
-        check(worker.publish(key, f"change {number}"), "a write was refused")
+        worker.publish(key, f"change {number}")
         check(worker.get(key) is not None, "a read was refused")
         time.sleep(1)
     listener.wait_notified(f"change {number}")
@@ -108,25 +100,28 @@ def size(bytes_):
         # Line breaks are rare, because each takes two bytes in JSON, and a message is limited to 10 MiB.
         alphabet = (string.ascii_letters + string.digits + " " if bytes_ < 1 << 20 else "abcdef " * 9) + "\n"
         content = "".join(run.random.choices(alphabet, k=bytes_)) + "€"
-        check(a.publish(key, content, within=60), "publish failed")
-        found = b.eventually(key, content)
-        equal(md5(found or ""), md5(content), f"md5 of {bytes_:,} bytes")
+        a.publish(key, content, within=60)
+        b.eventually(key, content)
 
     case.__doc__ = f"A content of {bytes_:,} bytes is published and read back."
     return case
 
 
+def writer_and_listener(run, content):
+    """A client that has published a config, its key, and a listener on another node."""
+    (a, b), key = run.pair(), run.key()
+    a.publish(key, content)
+    return a, key, b.watch(key)
+
+
 def listen(run):
     """A listener is notified of changes of its config only. In a cluster writer and listener use different nodes."""
-    a, b, key, other = run.client("a", 0), run.client("b", 1), run.key(), run.key()
-    a.publish(key, "before")
+    (a, key, listener), other = writer_and_listener(run, "before"), run.key()
     a.publish(other, "other")
-    listener = b.listen(key)
-    run.settle(b)
     for number in range(3):
         content = f"change {number}"
         a.publish(other, f"other {number}")
-        check(a.publish(key, content), "publish failed")
+        a.publish(key, content)
         run.note(f"{listener.wait_notified(content) * 1000:.0f} ms")
     check(
         all(not text or not text.startswith("other") for text in listener.contents()),
@@ -136,10 +131,10 @@ def listen(run):
 
 def created(run):
     """A listener of a config that does not exist yet is notified when it is created."""
-    a, b, key = run.client("a", 0), run.client("b", 1), run.key()
+    (a, b), key = run.pair(), run.key()
     listener = b.listen(key)
     # The SDK's listen request must come before the publish. Otherwise its answer would contain the change.
-    run.settle(b, keys=1)
+    run.settle(keys=1)
     # The Java SDK 1.4 needs some seconds until it begins its second poll.
     time.sleep(8 if run.sdk.http else 1.5)
     a.publish(key, "born")
@@ -148,7 +143,7 @@ def created(run):
 
 def between(run):
     """Configs change while listeners are being added. In the end every listener must have the last content."""
-    a, b = run.client("a", 0), run.client("b", 1)
+    a, b = run.pair()
     keys = [run.key() for _ in range(30)]
     run.fill(keys, "old")
     for key in keys:
@@ -158,14 +153,8 @@ def between(run):
         listener = Listener(b, f"{b.name}/{key.data_id}")
         # Both requests run at the same time. So the change can come before the read, between read and listen, or
         # after both.
-        calls.append(
-            (
-                key,
-                listener,
-                b.begin("listen", key, listener=listener.name, known="old"),
-                a.begin("publish", key, content="new", type="text"),
-            )
-        )
+        listening = b.begin("listen", key, listener=listener.name, known="old")
+        calls.append((key, listener, listening, a.begin("publish", key, content="new", type="text")))
     for _, _, listening, publishing in calls:
         b.finish(listening)
         check(a.finish(publishing), "publish failed")
@@ -177,7 +166,7 @@ def between(run):
         if "first" in run.sdk.quirks:
             # This SDK does not report the first content, which may already be the new one. It reads from memory
             # instead.
-            equal(b.eventually(key, "new", within=left), "new", f"what the listener of {key.data_id} has")
+            b.eventually(key, "new", f"what the listener of {key.data_id} has", within=left)
             told += "new" in listener.contents()
         else:
             listener.wait_notified("new", within=left)
@@ -189,35 +178,28 @@ def held(run):
     """Any node can tell an operator which content and MD5 a client has. The server asks the client for them."""
     a, b, key = run.client("a", 0), run.client("b", 0), run.key()
     a.publish(key, "before")
-    listener = b.listen(key)
-    run.settle(b)
+    listener = b.watch(key)
     a.publish(key, "what it holds")
     listener.wait_notified("what it holds")
-    # The client may report any of this machine's addresses, and every node must give the answer.
-    wanted, last, deadline = f"what it holds:{md5('what it holds')}", None, time.monotonic() + 10 * run.patience
-    while time.monotonic() < deadline:
-        for ip in run.own_addresses():
-            last = run.node(2).request(
-                "GET", "/v1/cs/metrics/cluster", within=10, ip=ip, dataId=key.data_id, group=key.group
-            )
-            if last[0] == 200 and wanted in last[1]:
-                return
-        time.sleep(0.2)
-    raise CheckFailed(f"no client reports {wanted!r}, only {str(last[:2])[:600]}")
+
+    def reports():
+        # The client may report any of this machine's addresses, and every node must give the answer.
+        queries = [{"ip": ip, "dataId": key.data_id, "group": key.group} for ip in run.own_addresses()]
+        return [run.node(2).exchange("GET", "/v1/cs/metrics/cluster", query, timeout=10)[:2] for query in queries]
+
+    wanted = f"what it holds:{md5('what it holds')}"
+    run.eventually(wanted, reports, lambda all_: any(status == 200 and wanted in text for status, text in all_), 10)
 
 
 def burst(run):
     """After fifty publishes in a row the listener is notified of the last one."""
-    a, b, key = run.client("a", 0), run.client("b", 1), run.key()
-    a.publish(key, "start")
-    listener = b.listen(key)
-    run.settle(b)
+    a, key, listener = writer_and_listener(run, "start")
     # After this notification the server certainly knows the listener. Some SDKs register it only after seconds, and
     # would then get the last content without a notification.
     a.publish(key, "warm")
     listener.wait_notified("warm")
     for number in range(50):
-        check(a.publish(key, f"burst {number}"), "publish failed")
+        a.publish(key, f"burst {number}")
     listener.wait_notified("burst 49")
     time.sleep(1)
     equal(listener.contents()[-1], "burst 49", "last notified content")
@@ -228,14 +210,11 @@ def burst(run):
 
 def removal(run):
     """A listener is notified of a removal as an empty content, and again when the config is republished."""
-    a, b, key = run.client("a", 0), run.client("b", 1), run.key()
-    a.publish(key, "here")
-    listener = b.listen(key)
-    run.settle(b)
+    a, key, listener = writer_and_listener(run, "here")
     a.publish(key, "still here")
     listener.wait_notified("still here")
-    check(a.remove(key), "remove failed")
-    equal(a.eventually(key, None), None, "read after remove")
+    a.remove(key)
+    a.eventually(key, None, "read after remove")
     if "removal" in run.sdk.quirks:
         run.note("this SDK does not report the removal itself")
     else:
@@ -259,18 +238,14 @@ def cas(run):
         ]
         winners = []
         for racer, content, call in calls:
-            try:
+            with run.tolerating():
                 if racer.finish(call):
                     winners.append(content)
-            except SdkError as error:
-                run.record_error(error)
         equal(len(winners), 1, f"winners of lap {lap}: {winners}; losers got {run.heard[-1:]}")
-        equal(racers[0].eventually(key, winners[0]), winners[0], "content after the race")
+        racers[0].eventually(key, winners[0], "content after the race")
         current = winners[0]
-    try:
+    with run.tolerating():
         check(not racers[1].finish(racers[1].begin_cas(key, "stale", md5("start"))), "a stale md5 was accepted")
-    except SdkError as error:
-        run.record_error(error)
     equal(racers[0].get(key), current, "content after a stale compare-and-set")
     check(racers[2].finish(racers[2].begin_cas(key, "right", md5(current))), "the current md5 was rejected")
 
@@ -281,12 +256,12 @@ def namespaces(run):
         # Each round uses new clients, since SDKs that poll include new keys only when the current poll has ended.
         writer, reader = (run.client(f"{spelling or 'empty'}{lap}", namespace=spelling) for spelling in spellings)
         own, key = run.client(f"own{lap}", namespace="sdk-own"), run.key()
-        check(writer.publish(key, "first"), "publish failed")
-        equal(reader.eventually(key, "first"), "first", "read with the other spelling")
+        writer.publish(key, "first")
+        reader.eventually(key, "first", "read with the other spelling")
         equal(own.get(key), None, "read from another namespace")
         own.publish(key, "mine")
         listeners = [reader.listen(key), writer.listen(key), own.listen(key)]
-        run.settle(reader, writer, own)
+        run.settle()
         writer.publish(key, "second")
         listeners[0].wait_notified("second")
         listeners[1].wait_notified("second")
@@ -298,13 +273,13 @@ def namespaces(run):
             equal(listener.contents().count("second"), 1, "notifications for one change")
         # The Java SDK 3 sends "public" for both. So the config is also written over HTTP with each spelling.
         for tenant in (None, "public"):
-            run.cluster.publish(key.data_id, key.group, f"by tenant {tenant}", tenant=tenant)
+            run.cluster.publish(*key, f"by tenant {tenant}", tenant=tenant)
             for listener in listeners[:2]:
                 listener.wait_notified(f"by tenant {tenant}")
-        check(reader.remove(key), "remove with the other spelling failed")
+        reader.remove(key)
         # A client with a listener may read from memory (Rust SDK), one without a listener cannot.
         fresh = run.client(f"fresh{lap}", namespace=spellings[0])
-        equal(fresh.eventually(key, None), None, "read after a remove with the other spelling")
+        fresh.eventually(key, None, "read after a remove with the other spelling")
         equal(own.get(key), "mine too", "a removal across namespaces")
 
 
@@ -315,8 +290,7 @@ def beta(run):
     check(a.call("beta", key, content="for others", ips="192.0.2.77"), "publishing a beta failed")
     time.sleep(1)
     equal(b.get(key), "formal", "read from a non-beta address")
-    listener = b.listen(key)
-    run.settle(b)
+    listener = b.watch(key)
     check(a.call("beta", key, content="for me", ips=",".join(run.own_addresses())), "publishing a beta failed")
     listener.wait_notified("for me")
     equal(b.get(key), "for me", "read from a beta address")
@@ -330,12 +304,12 @@ def tag(run):
     time.sleep(1)
     equal(a.get(key), "formal", "read without the tag")
     where = {"dataId": key.data_id, "group": key.group}
-    equal(run.node(0).request("GET", "/v1/cs/configs", tag="blue", **where)[:2], (200, "tagged"), "read with the tag")
+    equal(run.node(0).request("GET", "/v1/cs/configs", tag="blue", **where), "tagged", "read with the tag")
 
 
 def fuzzy(run):
     """A fuzzy watch reports existing, created and deleted configs that match its pattern, and no others."""
-    a, b = run.client("a", 0), run.client("b", 1)
+    a, b = run.pair()
     there = [run.key("fuzzy-yes-") for _ in range(3)]
     for key in there:
         a.publish(key, "x")
@@ -344,54 +318,40 @@ def fuzzy(run):
         b.eventually(key, "x")
     pattern = run.key("fuzzy-yes-*")._replace(data_id=f"fuzzy-yes-{run.name}*")
     listener = b.listen(pattern, op="fuzzy")
-
-    def expect_event(key, change):
-        event = listener.wait(lambda event: (event["dataId"], event["change"]) == (key.data_id, change))
-        check(event, f"no {change} event for {key.data_id}: {listener.events()}")
-
     for key in there:
-        expect_event(key, "ADD_CONFIG")
+        listener.expect_event(dataId=key.data_id, change="ADD_CONFIG")
     late = run.key("fuzzy-yes-")
     a.publish(late, "x")
-    expect_event(late, "ADD_CONFIG")
+    listener.expect_event(dataId=late.data_id, change="ADD_CONFIG")
     a.remove(late)
-    expect_event(late, "DELETE_CONFIG")
+    listener.expect_event(dataId=late.data_id, change="DELETE_CONFIG")
     check(
         all(event["dataId"].startswith("fuzzy-yes-") for event in listener.events()),
         "notifications for non-matching configs",
     )
 
 
-def try_acquire(run, client, key, op="lock", within=15, **fields):
-    """Retries until the lock is acquired. Returns False on timeout."""
-    deadline = time.monotonic() + within
-    while time.monotonic() < deadline:
-        try:
-            if client.call(op, key, **fields):
-                return True
-        except SdkError as error:
-            # A new cluster supports locks only shortly after its start.
-            run.note(f"refused: {error}")
-        time.sleep(0.2)
-    return False
+def acquire(client, key, what, op="lock", within=15, **fields):
+    """A new cluster supports locks only shortly after its start, so errors are retried too."""
+    eventually(f"acquiring {what}", lambda: client.call(op, key, **fields), within=within, retried=(SdkError,))
 
 
 def lock(run):
     """Only one of two clients gets a lock. The other one gets it after a release or the end of the owner."""
-    a, b, key = run.client("a", 0), run.client("b", 1), run.key()
-    check(try_acquire(run, a, key), "could not acquire a free lock")
+    (a, b), key = run.pair(), run.key()
+    acquire(a, key, "a free lock")
     check(not b.call("lock", key), "two clients hold the lock")
     check(a.call("unlock", key), "the holder could not release the lock")
-    check(try_acquire(run, b, key, within=5), "could not acquire the released lock")
+    acquire(b, key, "the released lock", within=5)
     b.call("leave", key)
-    check(try_acquire(run, a, key, within=10), "could not acquire the lock after its holder disconnected")
+    acquire(a, key, "the lock after its holder disconnected", within=10)
 
 
 def waiting(run):
     """A client holds a lock, taken twice, longer than the lease of 30 s. Another client waits, and gets the lock soon
     after the second release."""
-    a, b, key = run.client("a", 0), run.client("b", 1), run.key()
-    check(try_acquire(run, a, key, op="take", waitMs=1_000), "could not acquire a free lock")
+    (a, b), key = run.pair(), run.key()
+    acquire(a, key, "a free lock", op="take", waitMs=1_000)
     check(a.call("take", key, waitMs=1_000), "the holder could not reenter the lock")
     time.sleep(33)
     check(not b.call("take", key, waitMs=1_000), "two clients hold the lock")
@@ -409,14 +369,14 @@ def waiting(run):
 
 def many(count):
     def case(run):
-        a, b = run.client("a", 0), run.client("b", 1)
+        a, b = run.pair()
         wanted = count - 1 if "full task" in run.sdk.quirks else count
         keys = [run.key(f"many{number}-") for number in range(wanted)]
         # Every tenth config exists. So the server compares both kinds of entries, and creating them does not take long.
         run.fill(keys[::10], "old")
         began = time.monotonic()
         listeners = b.listen_all(keys, {key: "old" for key in keys[::10]})
-        run.settle(b, keys=wanted)
+        run.settle(keys=wanted)
         # The Rust SDK does not report the first content, so only existing configs can cause two notifications there.
         among = range(0, wanted, 10) if "first" in run.sdk.quirks else range(wanted)
         chosen = sorted({*run.random.sample(among, 30), among[0], among[-1]})
@@ -428,7 +388,7 @@ def many(count):
         for lap in range(2):
             time.sleep(2 * run.patience if lap and run.sdk.http else 0)
             for index in chosen:
-                check(a.publish(keys[index], f"new {lap} {index}"), "publish failed")
+                a.publish(keys[index], f"new {lap} {index}")
             for index in chosen:
                 listeners[index].wait_notified(f"new {lap} {index}", within)
         wrong = [
@@ -443,131 +403,98 @@ def many(count):
     return case
 
 
+def listener_on_all_nodes(run):
+    """A key, and a listener whose client knows all nodes. It has received a change."""
+    key = run.key()
+    run.cluster.publish(*key, "before")
+    listener = run.client("a", servers=run.cluster.addresses).watch(key)
+    run.cluster.publish(*key, "change 0")
+    listener.wait_notified("change 0")
+    return key, listener
+
+
 def kill(run):
     """After kill -9 of its node a client is notified of the next change by another node within 10 s."""
-    key = run.key()
-    run.cluster.publish(key.data_id, key.group, "before")
-    client = run.client("a", servers=run.cluster.addresses)
-    listener = client.listen(key)
-    run.settle(client)
-    run.cluster.publish(key.data_id, key.group, "change 0")
-    listener.wait_notified("change 0")
-    victim = run.connected_node(client)
+    key, listener = listener_on_all_nodes(run)
+    victim = run.connected_node(run.process)
     victim.kill()
     killed = time.monotonic()
-    try:
-        run.cluster.publish(key.data_id, key.group, "after the kill")
-        written = time.monotonic()
-        listener.wait_notified("after the kill", within=run.sdk.reconnect_timeout(10))
-        run.note(
-            f"write {written - killed:.1f} s, notified {time.monotonic() - killed:.1f} s "
-            f"after the kill of node {victim.number}"
-        )
-        equal(client.eventually(key, "after the kill"), "after the kill", "read after the kill")
-        check(client.publish(key, "by the client", within=30), "publish after the kill failed")
-        listener.wait_notified("by the client")
-    finally:
-        victim.start()
-        run.cluster.wait_ready()
-    run.cluster.publish(key.data_id, key.group, "healed")
+    run.cluster.publish(*key, "after the kill")
+    written = time.monotonic() - killed
+    listener.wait_notified("after the kill", within=run.sdk.reconnect_timeout(10))
+    run.note(f"write {written:.1f} s, notified {time.monotonic() - killed:.1f} s after the kill of node {victim}")
+    listener.client.eventually(key, "after the kill", "read after the kill")
+    listener.client.publish(key, "by the client")
+    listener.wait_notified("by the client")
+    run.cluster.heal()
+    run.cluster.publish(*key, "healed")
     listener.wait_notified("healed", within=run.sdk.reconnect_timeout(10))
 
 
 def stop(run):
     """A stopped node exits with code 0. Its clients reconnect immediately, and get the next change within 5 s."""
-    key = run.key()
-    run.cluster.publish(key.data_id, key.group, "before")
-    client = run.client("a", servers=run.cluster.addresses)
-    listener = client.listen(key)
-    run.settle(client)
-    run.cluster.publish(key.data_id, key.group, "change 0")
-    listener.wait_notified("change 0")
-    victim = run.connected_node(client)
-    try:
-        code = victim.stop()
-        equal(code, 0, "exit code of a node after SIGTERM")
-        stopped = time.monotonic()
-        run.cluster.publish(key.data_id, key.group, "after the stop")
-        listener.wait_notified("after the stop", within=run.sdk.reconnect_timeout(5))
-        run.note(f"notified {time.monotonic() - stopped:.1f} s after the stop of node {victim.number}")
-        # The client has reconnected and compared its contents by now. So this change requires a notification.
-        time.sleep(2)
-        run.cluster.publish(key.data_id, key.group, "settled")
-        listener.wait_notified("settled")
-    finally:
-        victim.start()
-        run.cluster.wait_ready()
+    key, listener = listener_on_all_nodes(run)
+    victim = run.connected_node(run.process)
+    equal(victim.stop(), 0, "exit code of a node after SIGTERM")
+    stopped = time.monotonic()
+    run.cluster.publish(*key, "after the stop")
+    listener.wait_notified("after the stop", within=run.sdk.reconnect_timeout(5))
+    run.note(f"notified {time.monotonic() - stopped:.1f} s after the stop of node {victim}")
+    # The client has reconnected and compared its contents by now. So this change requires a notification.
+    time.sleep(2)
+    run.cluster.publish(*key, "settled")
+    listener.wait_notified("settled")
 
 
 def rolling(run):
     """Three nodes are restarted in turn during writes. No acknowledged write is lost. The listener gets the last."""
     key = run.key()
     writer, reader = (run.client(name, servers=run.cluster.addresses) for name in ("writer", "reader"))
-    check(writer.publish(key, "count 0"), "publish failed")
-    listener = reader.listen(key)
-    run.settle(reader)
-    check(writer.publish(key, "warm"), "publish failed")
+    writer.publish(key, "count 0")
+    listener = reader.watch(key)
+    writer.publish(key, "warm")
     listener.wait_notified("warm")
-    state = {"acknowledged": 0, "unknown": [], "refused": 0}
-    over = threading.Event()
+    acknowledged, attempts = 0, 0
 
     def write():
-        number = 0
-        while not over.is_set():
-            number += 1
-            try:
-                if writer.publish(key, f"count {number}", within=60):
-                    state["acknowledged"], state["unknown"] = number, []
-                    continue
-            except SdkError as error:
-                run.record_error(error)
-            state["refused"] += 1
-            state["unknown"].append(number)
-            time.sleep(0.05)
+        nonlocal acknowledged, attempts
+        attempts += 1
+        with run.tolerating():
+            if writer.try_publish(key, f"count {attempts}", within=60):
+                acknowledged += 1
+                return
+        time.sleep(0.05)
 
-    thread = threading.Thread(target=write)
-    thread.start()
-    try:
+    with repeating(write, 0):
         for node in run.cluster.nodes:
-            before = state["acknowledged"]
-            equal(node.stop(), 0, f"exit code of node {node.number}")
-            node.start()
-            run.cluster.wait_ready()
-            deadline = time.monotonic() + 20 * run.patience
-            while state["acknowledged"] <= before + 5:
-                check(
-                    time.monotonic() < deadline, f"no writes after the restart of node {node.number}: {run.heard[-3:]}"
-                )
-                time.sleep(0.05)
-    finally:
-        over.set()
-        thread.join()
-    check(writer.publish(key, "the end"), "publish after the restarts failed")
+            before = acknowledged
+            run.cluster.restart(node)
+            what = f"writes after the restart of node {node}; {run.heard[-3:]}"
+            run.eventually(what, lambda before=before: acknowledged > before + 5, within=20)
+    writer.publish(key, "the end")
     listener.wait_notified("the end", within=run.sdk.reconnect_timeout(10))
     numbers = [int(text.split()[1]) for text in listener.contents() if text and text.startswith("count")]
     equal(numbers, sorted(numbers), "notification order")
-    run.note(f"{state['acknowledged']} writes, {state['refused']} refused, {len(numbers)} notifications")
+    run.note(f"{acknowledged} writes, {attempts - acknowledged} refused, {len(numbers)} notifications")
 
 
 def restart(run):
     """A single node is stopped or killed, and started again. Each time the client and its listener work again."""
     client, key, node = run.client("a"), run.key(), run.node(0)
-    check(client.publish(key, "before"), "publish failed")
-    listener = client.listen(key)
-    run.settle(client)
-    check(client.publish(key, "warm"), "publish failed")
+    client.publish(key, "before")
+    listener = client.watch(key)
+    client.publish(key, "warm")
     listener.wait_notified("warm")
     for number, end in enumerate((node.stop, node.kill)):
         end()
-        node.start()
-        run.cluster.wait_ready()
+        run.cluster.heal()
         content = f"after restart {number}"
-        run.cluster.publish(key.data_id, key.group, content)
+        run.cluster.publish(*key, content)
         back = time.monotonic()
         listener.wait_notified(content, within=run.sdk.reconnect_timeout(15))
         run.note(f"notified {time.monotonic() - back:.1f} s after it serves again")
-        equal(client.eventually(key, content), content, "read after the restart")
-        check(client.publish(key, f"by the client {number}", within=30), "publish after the restart failed")
+        client.eventually(key, content, "read after the restart")
+        client.publish(key, f"by the client {number}", within=30)
         listener.wait_notified(f"by the client {number}")
 
 

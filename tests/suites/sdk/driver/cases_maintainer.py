@@ -1,18 +1,12 @@
 """Cases for the maintainer client. Each calls every method of one part of its interface and checks the answers."""
 
-from harness import check
+from testkit import check
 
 
 def methods(area):
     def case(run):
-        lines = run.process.call(
-            "methods",
-            300 * run.patience,
-            area=area,
-            servers=run.cluster.addresses,
-            patience=run.patience,
-            **run.cluster.login,
-        )
+        fields = {"area": area, "servers": run.cluster.addresses, "patience": run.patience}
+        lines = run.process.call("methods", 300 * run.patience, **fields, **run.cluster.login)
         shown = [f"  {area:6} {line['method']:36} {line['result']:6} {line['text']}".rstrip() for line in lines]
         print("\n".join(shown), flush=True)
         failed = [line["method"] for line in lines if line["result"] == "failed"]

@@ -2,9 +2,19 @@
 
 import time
 
-from client import SdkError
-from harness import CheckFailed, check, equal
-from naming import Watch, instance, instance_request, names, registry, service, wait_on_all_nodes, where
+from naming import (
+    Watch,
+    has,
+    heartbeat_times,
+    instance,
+    instance_request,
+    names,
+    registry,
+    service,
+    wait_on_all_nodes,
+    where,
+)
+from testkit import CheckFailed, check, equal
 
 
 def register(run):
@@ -12,18 +22,18 @@ def register(run):
     a, b, shop = registry(run, "a", 0), registry(run, "b", 1), service(run)
     one = instance(1, weight=2.5, metadata={"zone": "a b", "emoji": "😀", "quote": "\"'\\"})
     a.register(shop, one)
-    a.eventually(shop, [one])
-    b.eventually(shop, [one])
+    a.eventually(shop, [one], within=5)
+    b.eventually(shop, [one], within=5)
     wait_on_all_nodes(run, shop, [one])
     changed = instance(1, weight=0.5, metadata={"zone": "c"})
     a.register(shop, changed)
-    a.eventually(shop, [changed])
-    b.eventually(shop, [changed], within=run.sdk.push_timeout)
+    a.eventually(shop, [changed], within=5)
+    b.eventually(shop, [changed])
     wait_on_all_nodes(run, shop, [changed])
     a.deregister(shop, one)
     wait_on_all_nodes(run, shop, [])
     if "empties" not in run.sdk.quirks:
-        b.eventually(shop, [], within=run.sdk.push_timeout)
+        b.eventually(shop, [])
     # Deregistering an instance that does not exist succeeds.
     a.deregister(shop, one)
 
@@ -35,20 +45,20 @@ def batch(run):
     watch = b.subscribe(shop)
     a.batch(shop, all_)
     wait_on_all_nodes(run, shop, all_)
-    watch.until(all_, run.sdk.push_timeout)
+    watch.until(all_)
     fewer = [all_[1], all_[3]]
     a.batch(shop, fewer)
     wait_on_all_nodes(run, shop, fewer)
-    watch.until(fewer, run.sdk.push_timeout)
+    watch.until(fewer)
     if "unbatch" not in run.sdk.quirks:
         check(a.call("unbatch", shop, instances=[all_[3]]), "deregistering one instance of a batch failed")
         wait_on_all_nodes(run, shop, [all_[1]])
-        watch.until([all_[1]], run.sdk.push_timeout)
+        watch.until([all_[1]])
     # A single registration replaces the batch, since a client has one set of instances per service.
     alone = instance(9)
     a.batch(shop, [alone])
     wait_on_all_nodes(run, shop, [alone])
-    b.eventually(shop, [alone], within=run.sdk.push_timeout)
+    b.eventually(shop, [alone])
 
 
 def subscribe(run):
@@ -58,24 +68,20 @@ def subscribe(run):
     nothing_yet = b.subscribe(other)
     a.register(shop, first)
     wait_on_all_nodes(run, shop, [first])
-    watch = b.subscribe(shop)
-    if "initial" in run.sdk.quirks:
-        time.sleep(3)
-    else:
-        watch.until([first], run.sdk.push_timeout)
+    watch = b.subscribe(shop).initially([first])
     c = registry(run, "c", 2)
     c.register(shop, second)
-    took = [watch.until([first, second], run.sdk.push_timeout)]
+    took = [watch.until([first, second])]
     changed = instance(2, metadata={"color": "blue"}, weight=3.0)
     c.register(shop, changed)
-    took.append(watch.until([first, changed], run.sdk.push_timeout))
+    took.append(watch.until([first, changed]))
     c.deregister(shop, changed)
-    took.append(watch.until([first], run.sdk.push_timeout))
+    took.append(watch.until([first]))
     if "empties" not in run.sdk.quirks:
         a.deregister(shop, first)
-        took.append(watch.until([], run.sdk.push_timeout))
+        took.append(watch.until([]))
         a.register(shop, first)
-        took.append(watch.until([first], run.sdk.push_timeout))
+        took.append(watch.until([first]))
     run.note(f"{max(took) * 1000:.0f} ms at most")
     check(not any(hosts for _, hosts in nothing_yet.lists()), "notifications for another service")
     told = len(watch.lists())
@@ -83,8 +89,7 @@ def subscribe(run):
     c.register(shop, second)
     wait_on_all_nodes(run, shop, [first, second])
     time.sleep(2)
-    if "stays subscribed" not in run.sdk.quirks:
-        equal(len(watch.lists()), told, "lists pushed after the subscription ended")
+    equal(len(watch.lists()), told, "lists pushed after the subscription ended")
 
 
 def idle(run):
@@ -94,8 +99,7 @@ def idle(run):
     a.register(shop, one)
     watch = b.subscribe(shop)
     wait_on_all_nodes(run, shop, [one])
-    if "initial" not in run.sdk.quirks:
-        watch.until([one], run.sdk.push_timeout)
+    watch.initially([one])
     time.sleep(2)
     told = len(watch.lists())
     for _ in range(5):
@@ -110,14 +114,7 @@ def select(run):
     a, shop = registry(run, "a"), service(run)
     light, heavy, resting = instance(1), instance(2, weight=9.0), instance(3, weight=0.0)
     # This instance gets no heartbeats. It becomes unhealthy after 2 s and is removed after a minute.
-    ill = instance(
-        4,
-        metadata={
-            "preserved.heart.beat.interval": "1000",
-            "preserved.heart.beat.timeout": "2000",
-            "preserved.ip.delete.timeout": "60000",
-        },
-    )
+    ill = instance(4, metadata=heartbeat_times(1, 2, 60))
     for one in (light, heavy):
         registry(run, f"of-{where(one)}").register(shop, one)
     instance_request(run.node(0), "POST", shop, resting)
@@ -125,7 +122,7 @@ def select(run):
     ill = {**ill, "healthy": False}
     wait_on_all_nodes(run, shop, [light, heavy, resting, ill])
     wanted = [light, heavy, resting] if "weightless" in run.sdk.quirks else [light, heavy]
-    a.eventually(shop, wanted, within=run.sdk.push_timeout, read=a.select)
+    a.eventually(shop, wanted, read=a.select)
     if "both healths" not in run.sdk.quirks:
         equal(names(a.select(shop, healthy=False)), [where(ill)], "selected unhealthy instances")
     if "pick" in run.sdk.quirks:
@@ -147,21 +144,17 @@ def disabled(run):
     registry(run, "c").register(shop, off)
     registry(run, "d").register(shop, two)
     wait_on_all_nodes(run, shop, [one, two])
-    b.eventually(shop, [one, two])
+    b.eventually(shop, [one, two], within=5)
     # This must be a new client, since the Go and Python SDKs do not report a list that they already know.
-    watch = registry(run, "watcher", 1).subscribe(shop)
-    if "initial" in run.sdk.quirks:
-        time.sleep(3)
-    else:
-        watch.until([one, two], run.sdk.push_timeout)
+    watch = registry(run, "watcher", 1).subscribe(shop).initially([one, two])
     instance_request(run.node(2), "PUT", shop, {**two, "enabled": False})
     wait_on_all_nodes(run, shop, [one])
-    watch.until([one], run.sdk.push_timeout)
+    watch.until([one])
     a.register(shop, {**one, "metadata": {"again": "1"}})
     wait_on_all_nodes(run, shop, [{**one, "metadata": {"again": "1"}}])
     instance_request(run.node(1), "PUT", shop, two)
-    wait_on_all_nodes(run, shop, lambda hosts: names(hosts) == [where(one), where(two)])
-    watch.until(watch.has(where(one), where(two)), run.sdk.push_timeout)
+    wait_on_all_nodes(run, shop, has(one, two))
+    watch.until(has(one, two))
 
 
 def clusters(run):
@@ -176,18 +169,14 @@ def clusters(run):
     wait_on_all_nodes(run, shop, [east, both], clusters="EAST,BOTH")
     wait_on_all_nodes(run, shop, [], clusters="NORTH")
     reader = registry(run, "reader", 1)
-    reader.eventually(shop, [east], "EAST", within=run.sdk.push_timeout)
-    reader.eventually(shop, [east, both], "EAST", "BOTH", within=run.sdk.push_timeout)
-    reader.eventually(shop, [west], "WEST", within=run.sdk.push_timeout, read=reader.select)
-    watch = registry(run, "watcher", 2).subscribe(shop, "EAST")
-    if "initial" in run.sdk.quirks:
-        time.sleep(3)
-    else:
-        watch.until([east], run.sdk.push_timeout)
+    reader.eventually(shop, [east], "EAST")
+    reader.eventually(shop, [east, both], "EAST", "BOTH")
+    reader.eventually(shop, [west], "WEST", read=reader.select)
+    watch = registry(run, "watcher", 2).subscribe(shop, "EAST").initially([east])
     changed = instance(1, cluster="EAST", metadata={"v": "2"})
     b.register(shop, instance(2, cluster="WEST", metadata={"v": "2"}))
     a.register(shop, changed)
-    watch.until([changed], run.sdk.push_timeout)
+    watch.until([changed])
     told = {where(one) for _, hosts in watch.lists() for one in hosts}
     equal(told, {where(east)}, "instances pushed to a subscriber of one cluster")
 
@@ -210,14 +199,14 @@ def groups(run):
     wait_on_all_nodes(run, default, [theirs])
     wait_on_all_nodes(run, shop, [elsewhere], namespace="sdk-own")
     for spelling in ("", "public"):
-        seats[spelling].eventually(shop, [mine], within=run.sdk.push_timeout)
-        seats[spelling].eventually(default, [theirs], within=run.sdk.push_timeout)
-    seats["sdk-own"].eventually(shop, [elsewhere], within=run.sdk.push_timeout)
+        seats[spelling].eventually(shop, [mine])
+        seats[spelling].eventually(default, [theirs])
+    seats["sdk-own"].eventually(shop, [elsewhere])
     equal(seats["sdk-own"].instances(default), [], "a group of another namespace")
     if "initial" in run.sdk.quirks or "one ear" in run.sdk.quirks:
         return
     for spelling, wanted in (("", mine), ("public", mine), ("sdk-own", elsewhere)):
-        watches[spelling].until([wanted], run.sdk.push_timeout)
+        watches[spelling].until([wanted])
         told = {where(one) for _, hosts in watches[spelling].lists() for one in hosts}
         equal(told, {where(wanted)}, f"instances pushed to a subscriber in {spelling!r}")
 
@@ -251,18 +240,13 @@ def watch(run):
         wait_on_all_nodes(run, shop, lambda hosts: len(hosts) == 1)
     listener = Watch(b, f"{b.name}/fuzzy")
     b.call("fuzzy", there[0]._replace(name=f"{prefix}*"), listener=listener.name)
-
-    def expect_event(shop, change):
-        event = listener.wait(lambda event: (event["service"], event["change"]) == (shop.name, change))
-        check(event, f"no {change} event for {shop.name}: {listener.events()}")
-
     for shop in there:
-        expect_event(shop, "ADD_SERVICE")
+        listener.expect_event(service=shop.name, change="ADD_SERVICE")
     late = service(run, f"{prefix}-")
     a.register(late, instance(8))
-    expect_event(late, "ADD_SERVICE")
+    listener.expect_event(service=late.name, change="ADD_SERVICE")
     a.deregister(late, instance(8))
-    expect_event(late, "DELETE_SERVICE")
+    listener.expect_event(service=late.name, change="DELETE_SERVICE")
     wrong = [event for event in listener.events() if not event["service"].startswith(prefix)]
     equal(wrong, [], "notifications for services that do not match")
 
@@ -272,37 +256,28 @@ def kinds(run):
     process = run.another("provider")
     a, b, shop = registry(run, "a", process=process), registry(run, "b", 1), service(run)
     one, two = instance(1, ephemeral=False, metadata={"kept": "yes"}), instance(2, ephemeral=False)
-
-    def listens(hosts):
-        return names(hosts) == [where(one), where(two)]
-
     a.register(shop, one)
     a.register(shop, two)
-    wait_on_all_nodes(run, shop, listens)
+    wait_on_all_nodes(run, shop, has(one, two))
     watch = b.subscribe(shop)
-    try:
+    with run.tolerating(CheckFailed):
         a.register(shop, instance(3))
         # The server must refuse this. HTTP SDKs report the error; gRPC SDKs may ignore it and keep the instance
         # locally.
-        wait_on_all_nodes(run, shop, listens)
-    except (SdkError, CheckFailed) as error:
-        run.record_error(error)
+        wait_on_all_nodes(run, shop, has(one, two))
     process.kill()
     # An ephemeral instance of a gRPC client would have been removed long before.
     time.sleep(5)
-    wait_on_all_nodes(run, shop, listens)
+    wait_on_all_nodes(run, shop, has(one, two))
     if len(run.cluster.nodes) == 1:
         run.node(0).kill()
-        run.node(0).start()
-        run.cluster.wait_ready()
-        wait_on_all_nodes(run, shop, listens, within=20)
+        run.cluster.heal()
+        wait_on_all_nodes(run, shop, has(one, two), within=20)
     kept = b.retry(lambda: b.instances(shop))
     check(any(one_["metadata"] == {"kept": "yes"} for one_ in kept), f"metadata was lost: {kept}")
     b.retry(lambda: b.deregister(shop, two))
-    wait_on_all_nodes(run, shop, lambda hosts: names(hosts) == [where(one)])
-    watch.until(
-        watch.has(where(one)), run.sdk.quirks.get("again", run.sdk.quirks.get("redo", run.sdk.push_timeout + 5))
-    )
+    wait_on_all_nodes(run, shop, has(one))
+    watch.until(has(one), run.sdk.quirks.get("again", run.sdk.quirks.get("redo", run.sdk.push_timeout + 5)))
     b.deregister(shop, one)
     wait_on_all_nodes(run, shop, [])
 

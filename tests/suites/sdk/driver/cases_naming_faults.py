@@ -2,23 +2,15 @@
 
 import time
 
-from harness import CheckFailed, check, equal
-from naming import ServicePoller, instance, listed, names, registry, service, wait_on_all_nodes, where
+from naming import ServicePoller, heartbeat_times, instance, listed, names, registry, service, wait_on_all_nodes, where
+from testkit import check, equal
 
 # Timeouts for SDKs with heartbeats: a silent instance is unhealthy after 3 s and removed after 6 s. The server
 # checks this every 5 s.
-SOON = {
-    "preserved.heart.beat.interval": "1000",
-    "preserved.heart.beat.timeout": "3000",
-    "preserved.ip.delete.timeout": "6000",
-}
+SOON = heartbeat_times(1, 3, 6)
 # Longer timeouts: unhealthy after 8 s, removed after 12 s. The Node SDK uses one interval for the heartbeats of all
 # instances, up to 5 s.
-LATER = {
-    "preserved.heart.beat.interval": "4000",
-    "preserved.heart.beat.timeout": "8000",
-    "preserved.ip.delete.timeout": "12000",
-}
+LATER = heartbeat_times(4, 8, 12)
 # Grace period: the time for which the records of a lost node are kept, so that its clients can register elsewhere.
 GRACE = 45
 # Maximum time for which an instance may be missing while it moves to another node. SDKs register again every 3 s.
@@ -56,14 +48,12 @@ def gone(run):
     victim.register(shop, one)
     stays.register(shop, two)
     wait_until_stable(run, shop, [one, two])
-    watch = registry(run, "watcher", 2).subscribe(shop)
-    if "initial" not in run.sdk.quirks:
-        watch.until([one, two], run.sdk.push_timeout)
+    watch = registry(run, "watcher", 2).subscribe(shop).initially([one, two])
     process.kill()
     killed = time.monotonic()
     wait_on_all_nodes(run, shop, [two], within=end(run))
     run.note(f"gone after {time.monotonic() - killed:.1f} s")
-    watch.until([two], run.sdk.push_timeout)
+    watch.until([two])
     missing, _ = watch.gaps([two], killed)
     equal(missing, 0, "seconds for which a subscriber missed the live instance")
 
@@ -76,23 +66,18 @@ def owners(run):
         registry(run, f"owner{number}", number, process=process).register(shop, one)
     registry(run, "other", 2).register(shop, other)
     wait_until_stable(run, shop, [one, other])
-    watch = registry(run, "watcher", 2).subscribe(shop)
-    if "initial" not in run.sdk.quirks:
-        watch.until([one, other], run.sdk.push_timeout)
+    watch = registry(run, "watcher", 2).subscribe(shop).initially([one, other])
     poller = ServicePoller(run, shop)
-    try:
-        began = time.monotonic()
-        processes[0].kill()
-        time.sleep(end(run) + 5)
-        wait_on_all_nodes(run, shop, [one, other])
-        seen = {"subscriber": watch.gaps([one, other], began), "query": poller.gaps([one, other], began)}
-    finally:
-        poller.close()
+    began = time.monotonic()
+    processes[0].kill()
+    time.sleep(end(run) + 5)
+    wait_on_all_nodes(run, shop, [one, other])
+    seen = {"subscriber": watch.gaps([one, other], began), "query": poller.gaps([one, other], began)}
     for who, (missing, _) in seen.items():
         equal(missing, 0, f"seconds for which the instance was missing after one of its owners died, by {who}")
     processes[1].kill()
     wait_on_all_nodes(run, shop, [other], within=end(run))
-    watch.until([other], run.sdk.push_timeout)
+    watch.until([other])
 
 
 def beats(run):
@@ -117,16 +102,18 @@ def beats(run):
                 set(wanted) <= set(healthy),
                 f"node {node.number} after {time.monotonic() - began:.0f} s of beats: healthy are {healthy}",
             )
+
+    def is_unhealthy(hosts):
+        return names(hosts) == [where(usual)] and not hosts[0]["healthy"]
+
     process.kill()
     killed = time.monotonic()
     wait_on_all_nodes(run, shop, [usual, {**quick, "healthy": False}], within=8 + 5 + 2)
     run.note(f"unhealthy after {time.monotonic() - killed:.1f} s")
     wait_on_all_nodes(run, shop, [usual], within=12 + 5 + 2)
     run.note(f"gone after {time.monotonic() - killed:.1f} s")
-    wait_on_all_nodes(
-        run, shop, lambda hosts: names(hosts) == [where(usual)] and not hosts[0]["healthy"], within=15 + 5 + 2
-    )
-    watch.until(lambda hosts: names(hosts) == [where(usual)] and not hosts[0]["healthy"], run.sdk.push_timeout)
+    wait_on_all_nodes(run, shop, is_unhealthy, within=15 + 5 + 2)
+    watch.until(is_unhealthy)
 
 
 def udp(run):
@@ -136,7 +123,7 @@ def udp(run):
     a.register(shop, stays)
     wait_on_all_nodes(run, shop, [stays])
     watch = b.subscribe(shop)
-    watch.until([stays], run.sdk.push_timeout)
+    watch.until([stays])
     took = []
     for number in range(2, 5):
         a.register(shop, instance(number))
@@ -151,23 +138,17 @@ def restart(run):
     one = instance(1)
     provider.register(shop, one)
     wait_until_stable(run, shop, [one])
-    watch = watcher.subscribe(shop)
-    if "initial" not in run.sdk.quirks:
-        watch.until([one], run.sdk.push_timeout)
+    watch = watcher.subscribe(shop).initially([one])
+    poller = ServicePoller(run, shop)
     for end_ in (node.stop, node.kill):
-        poller = ServicePoller(run, shop)
-        try:
-            began = time.monotonic()
-            end_()
-            node.start()
-            run.cluster.wait_ready()
-            ready = time.monotonic()
-            wait_on_all_nodes(run, shop, [one], within=MOVING)
-            run.note(f"listed {time.monotonic() - ready:.1f} s after it serves again")
-            time.sleep(3)
-            judge(run, watch, poller, [one], began, MOVING)
-        finally:
-            poller.close()
+        began = time.monotonic()
+        end_()
+        run.cluster.heal()
+        ready = time.monotonic()
+        wait_on_all_nodes(run, shop, [one], within=MOVING)
+        run.note(f"listed {time.monotonic() - ready:.1f} s after it serves again")
+        time.sleep(3)
+        judge(run, watch, poller, [one], began)
     # The subscription must work again, too.
     second = instance(2)
     registry(run, "late").register(shop, second)
@@ -180,37 +161,31 @@ def kill(run):
     provider = registry(run, "provider", servers=run.cluster.addresses, process=process)
     one, two, three, four = (instance(number) for number in range(1, 5))
     provider.register(shop, one)
-    victim = run.node(1) if run.sdk.http else run.connected_node(provider, process)
+    victim = run.node(1) if run.sdk.http else run.connected_node(process)
     rest = [node for node in run.cluster.nodes if node is not victim]
     registry(run, "second", servers=[node.address for node in rest]).register(shop, two)
     other = registry(run, "other", servers=[node.address for node in rest])
     wait_until_stable(run, shop, [one, two])
     watches = [provider.subscribe(shop), registry(run, "watcher", servers=[rest[0].address]).subscribe(shop)]
-    if "initial" not in run.sdk.quirks:
-        for watch in watches:
-            watch.until([one, two], run.sdk.push_timeout)
+    for watch in watches:
+        watch.initially([one, two])
     poller = ServicePoller(run, shop)
-    try:
-        began = time.monotonic()
-        victim.kill()
-        # This change comes before the clients of the killed node have subscribed again. They must still learn of it.
-        other.register(shop, three)
-        for watch in watches:
-            watch.until([one, two, three], resubscribe_timeout(run) + 5)
-        run.note(f"concurrent change notified after {time.monotonic() - began:.1f} s")
-        wait_on_all_nodes(run, shop, [one, two, three], within=run.sdk.quirks.get("redo", 10))
-        time.sleep(max(0, began + GRACE + 8 - time.monotonic()))
-        wait_on_all_nodes(run, shop, [one, two, three])
-        for watch in watches:
-            judge(run, watch, poller, [one, two], began, run.sdk.quirks.get("moving", MOVING))
-        victim.start()
-        run.cluster.wait_ready()
-        wait_on_all_nodes(run, shop, [one, two, three])
-        time.sleep(3)
-        judge(run, watches[0], poller, [one, two], began, run.sdk.quirks.get("moving", MOVING))
-    finally:
-        poller.close()
-        heal(run)
+    began = time.monotonic()
+    victim.kill()
+    # This change comes before the clients of the killed node have subscribed again. They must still learn of it.
+    other.register(shop, three)
+    for watch in watches:
+        watch.until([one, two, three], resubscribe_timeout(run) + 5)
+    run.note(f"concurrent change notified after {time.monotonic() - began:.1f} s")
+    wait_on_all_nodes(run, shop, [one, two, three], within=run.sdk.quirks.get("redo", 10))
+    time.sleep(max(0, began + GRACE + 8 - time.monotonic()))
+    wait_on_all_nodes(run, shop, [one, two, three])
+    for watch in watches:
+        judge(run, watch, poller, [one, two], began)
+    run.cluster.heal()
+    wait_on_all_nodes(run, shop, [one, two, three])
+    time.sleep(3)
+    judge(run, watches[0], poller, [one, two], began)
     registry(run, "fourth", servers=[victim.address]).register(shop, four)
     for watch in watches:
         watch.until([one, two, three, four], resubscribe_timeout(run))
@@ -223,24 +198,19 @@ def both(run):
     registry(run, "provider", servers=[victim.address], process=process).register(shop, lost)
     registry(run, "other", servers=[run.node(0).address]).register(shop, stays)
     wait_until_stable(run, shop, [lost, stays])
-    watch = registry(run, "watcher", servers=[run.node(1).address]).subscribe(shop)
-    if "initial" not in run.sdk.quirks:
-        watch.until([lost, stays], run.sdk.push_timeout)
+    watch = registry(run, "watcher", servers=[run.node(1).address]).subscribe(shop).initially([lost, stays])
     # This simulates a power failure of a machine with both: neither notices the end of the other.
     process.freeze()
     began = time.monotonic()
     victim.kill()
     process.kill()
-    try:
-        if not run.sdk.http:
-            time.sleep(GRACE - 10)
-            wait_on_all_nodes(run, shop, [lost, stays], within=0)
-        wait_on_all_nodes(run, shop, [stays], within=GRACE + 20)
-        run.note(f"gone after {time.monotonic() - began:.1f} s")
-        watch.until([stays], run.sdk.push_timeout)
-    finally:
-        victim.start()
-        run.cluster.wait_ready()
+    if not run.sdk.http:
+        time.sleep(GRACE - 10)
+        wait_on_all_nodes(run, shop, [lost, stays], within=0)
+    wait_on_all_nodes(run, shop, [stays], within=GRACE + 20)
+    run.note(f"gone after {time.monotonic() - began:.1f} s")
+    watch.until([stays])
+    run.cluster.heal()
     wait_on_all_nodes(run, shop, [stays])
     time.sleep(3)
     wait_on_all_nodes(run, shop, [stays])
@@ -258,53 +228,34 @@ def rolling(run):
     wait_until_stable(run, shop, all_)
     watchers = [registry(run, f"watcher{number}", servers=run.cluster.addresses) for number in range(2)]
     watches = [watcher.subscribe(shop) for watcher in watchers]
-    if "initial" not in run.sdk.quirks:
-        for watch in watches:
-            watch.until(all_, run.sdk.push_timeout)
+    for watch in watches:
+        watch.initially(all_)
     poller = ServicePoller(run, shop)
-    try:
-        began = time.monotonic()
-        for node in run.cluster.nodes:
-            equal(node.stop(), 0, f"exit code of node {node.number}")
-            node.start()
-            run.cluster.wait_ready()
-            wait_on_all_nodes(run, shop, all_, within=run.sdk.quirks.get("redo", 10))
-            time.sleep(2)
-        time.sleep(5)
-        for watch in watches:
-            judge(run, watch, poller, all_, began, run.sdk.quirks.get("moving", MOVING))
-    finally:
-        poller.close()
-        heal(run)
+    began = time.monotonic()
+    for node in run.cluster.nodes:
+        run.cluster.restart(node)
+        wait_on_all_nodes(run, shop, all_, within=run.sdk.quirks.get("redo", 10))
+        time.sleep(2)
+    time.sleep(5)
+    for watch in watches:
+        judge(run, watch, poller, all_, began)
     late = instance(4)
     registry(run, "late").register(shop, late)
     for watch in watches:
         watch.until([*all_, late], resubscribe_timeout(run))
 
 
-def heal(run):
-    """Starts nodes that a failed case has left stopped, so that the next case is not affected."""
-    down = [node for node in run.cluster.nodes if not node.is_running]
-    for node in down:
-        node.start()
-    if down:
-        run.cluster.wait_ready()
-
-
-def judge(run, watch, poller, all_, since, limit):
-    """Checks that no pushed or queried list was empty, and that no instance was missing for longer than `limit`."""
+def judge(run, watch, poller, all_, since):
+    """Checks that no pushed or queried list was empty, and that no instance was missing for long."""
     told, asked = watch.gaps(all_, since), poller.gaps(all_, since)
     run.note(f"missing {told[0]:.1f} s in pushes, {asked[0]:.1f} s in queries")
     wrong = []
     for who, (missing, empty) in (("pushed to a subscriber", told), ("answered to queries", asked)):
         if empty:
             wrong.append(f"{empty} empty lists {who}")
-        if missing > limit * run.patience:
+        if missing > MOVING * run.patience:
             wrong.append(f"an instance was missing for {missing:.1f} s in lists {who}")
-    if wrong:
-        raise CheckFailed(
-            "; ".join(wrong) + f"; pushed lists: {[names(hosts) for at, hosts in watch.lists() if at >= since][-6:]}"
-        )
+    check(not wrong, f"{'; '.join(wrong)}; pushed lists: {[names(it) for at, it in watch.lists() if at >= since][-6:]}")
 
 
 # Name, function, test tier, required number of nodes (0: any).

@@ -1,11 +1,8 @@
 """The case for a subscription storm, in which the server delays and batches pushes."""
 
-import concurrent.futures
-import re
-
-from client import SdkError
-from harness import Run, check
-from naming import Registry, Service, Watch, instance, registry, service
+from harness import Run
+from naming import Registry, Watch, instance, registry, service
+from testkit import check, parallel
 
 # A storm begins after a burst of 1,000 subscriptions.
 SERVICES = 4_000
@@ -15,27 +12,13 @@ PROVIDER_INTERVAL = 200
 
 
 def push_count(run: Run) -> int:
-    metrics = run.node(0).request("GET", "/actuator/prometheus")[1]
-    return sum(int(count) for count in re.findall(r"^rnacos_grpc_pushes_total\S* (\d+)$", metrics, re.MULTILINE))
+    return int(sum(run.node(0).samples("rnacos_grpc_pushes_total")))
 
 
 def connect_subscriber(run: Run, group: str) -> Registry:
     """With `--login`, the subscriber may only read the services of this group."""
-    administrator = run.login
-    if administrator:
-        run.login = run.cluster.user("storm-reader", f"public:{group}:naming/*", "r")
-    subscriber = registry(run, "subscriber", process=run.another("subscriber"))
-    run.login = administrator
-    return subscriber
-
-
-def check_forbidden_service(run: Run, subscriber: Registry, forbidden: Service) -> None:
-    try:
-        found = subscriber.instances(forbidden)
-    except SdkError as error:
-        run.record_error(error)
-    else:
-        check(not found, "a user without permission received the instances of a service")
+    login = run.cluster.user("storm-reader", f"public:{group}:naming/*", "r") if run.login else None
+    return Registry(run, "subscriber", [run.node(0).address], run.another("subscriber"), login)
 
 
 def storm(run: Run) -> None:
@@ -51,11 +34,11 @@ def storm(run: Run) -> None:
         if number % PROVIDER_INTERVAL == 0:
             provider.register(services[number], instance(1))
         if run.login and number == SERVICES * 3 // 4:
-            check_forbidden_service(run, subscriber, forbidden)
+            with run.tolerating():
+                check(not subscriber.instances(forbidden), "a user without permission received the instances")
         return watch
 
-    with concurrent.futures.ThreadPoolExecutor(CONCURRENT_SUBSCRIPTIONS) as pool:
-        watches = list(pool.map(subscribe, range(SERVICES)))
+    watches = parallel(subscribe, range(SERVICES), CONCURRENT_SUBSCRIPTIONS)
     run.note(f"{push_count(run) - pushes_before} pushes for {SERVICES} subscriptions so far")
     for watch in watches[::PROVIDER_INTERVAL]:
         watch.until([instance(1)], 5)

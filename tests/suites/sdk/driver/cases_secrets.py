@@ -6,9 +6,9 @@ from functools import partial
 from pathlib import Path
 
 from client import SdkError
-from cluster import Node
-from harness import ConfigClient, Listener, Run, check, equal
-from secret_site import KEY_FILE, REFERENCE, Site, metric, start_site
+from harness import ConfigClient, Listener, Run
+from secret_site import KEY_FILE, REFERENCE, Site, start_site
+from testkit import Node, check, equal
 
 # The second value has characters that JSON, forms and regular expressions escape, and some that are not ASCII.
 FIRST, SECOND = "first-Zq81", 'second "$1" \\ &+%20 密码'
@@ -34,10 +34,16 @@ def connect(site: Site, name: str = "shop") -> ConfigClient:
 
 def read_and_listen(site: Site) -> Listener:
     client = connect(site)
-    equal(client.eventually(site.key, content(FIRST)), content(FIRST), "content")
+    client.eventually(site.key, content(FIRST), "content")
     listener = client.listen(site.key)
     site.wait_listener_current()
     return listener
+
+
+def listen_to_secret(site: Site) -> Listener:
+    publish_with_secret(site)
+    site.grant_secret()
+    return read_and_listen(site)
 
 
 def expect_callbacks(listener: Listener, passwords: list[str], within: float = 10) -> None:
@@ -74,9 +80,7 @@ def rotate_and_undo(site: Site, listener: Listener) -> None:
 def rotation(run: Run, requires_login: bool) -> None:
     """A client reads the resolved content, gets one callback for a rotation and one for its undo, and then idles."""
     with start_site(run, requires_login) as site:
-        publish_with_secret(site)
-        site.grant_secret()
-        listener = read_and_listen(site)
+        listener = listen_to_secret(site)
         before = site.sdk_requests()
         rotate_and_undo(site, listener)
         check(site.sdk_requests() >= before + 2, "the metrics do not count the requests of this SDK")
@@ -88,9 +92,7 @@ def rotation(run: Run, requires_login: bool) -> None:
 def expiry(run: Run, requires_login: bool) -> None:
     """A listener that was idle for longer than the lifetime of its token gets a rotation and its undo."""
     with start_site(run, requires_login, TOKEN_SECONDS) as site:
-        publish_with_secret(site)
-        site.grant_secret()
-        listener = read_and_listen(site)
+        listener = listen_to_secret(site)
         check_idle(site, "while the token expires", TOKEN_SECONDS + 5)
         rotate_and_undo(site, listener)
 
@@ -114,7 +116,7 @@ def denied(run: Run, requires_login: bool) -> None:
         listener = Listener(client, "denied")
         # Without a known content, the Python SDK 0.1 reads the config first, and raises the error again.
         client.call("listen", site.key, listener=listener.name, known="outdated")
-        site.wait_until("the server lists the listener", lambda: site.listeners()["listening"])
+        site.wait_until("the server lists the listener", lambda: site.cluster.listeners(site.key)["listening"])
         before, since = site.sdk_requests(), time.monotonic()
         site.set_secret(SECOND)
         time.sleep(IDLE_SECONDS)
@@ -123,7 +125,7 @@ def denied(run: Run, requires_login: bool) -> None:
         site.grant_secret()
         if "first" not in run.sdk.quirks:
             expect_callbacks(listener, [SECOND])
-        equal(client.eventually(site.key, content(SECOND)), content(SECOND), "content after the grant")
+        client.eventually(site.key, content(SECOND), "content after the grant")
 
 
 def conversion(run: Run) -> None:
@@ -145,20 +147,19 @@ def conversion(run: Run) -> None:
 
 
 def listening_nodes(site: Site) -> list[Node]:
-    return [node for node in site.cluster.nodes if metric(node, "rnacos_config_watches ")]
+    return [node for node in site.cluster.nodes if node.metric("rnacos_config_watches ")]
 
 
 def remove_key(site: Site, node: Node) -> None:
     Path(node.folder, KEY_FILE).unlink()
-    site.wait_until(f"node {node.number} has no key", lambda: metric(node, "rnacos_secrets_unresolvable_configs "))
+    site.wait_until(f"node {node.number} has no key", lambda: node.metric("rnacos_secrets_unresolvable_configs "))
 
 
 def restored_key(run: Run) -> None:
     """A client keeps its config while its only node has no key, and gets the next value when the key is back."""
     with start_site(run) as site:
-        publish_with_secret(site)
-        site.grant_secret()
-        listener, node = read_and_listen(site), site.cluster.nodes[0]
+        listener, node = listen_to_secret(site), site.cluster.nodes[0]
+        key = Path(node.folder, KEY_FILE).read_text()
         remove_key(site, node)
         before, since = site.sdk_requests(), time.monotonic()
         # A rotation is rejected while no node has the key, so the config itself changes.
@@ -170,16 +171,14 @@ def restored_key(run: Run) -> None:
         except SdkError as error:
             run.note(f"error: {str(error)[:120]!r}")
         expect_callbacks(listener, [])
-        Path(node.folder, KEY_FILE).write_text(site.cluster.files[KEY_FILE])
+        Path(node.folder, KEY_FILE).write_text(key)
         expect_callbacks(listener, [f"{FIRST}-changed"], within=40)
 
 
 def keyless_node(run: Run) -> None:
     """The node of a listener loses its key. The listener gets the next value from another node, and nothing else."""
     with start_site(run, count=3) as site:
-        publish_with_secret(site)
-        site.grant_secret()
-        listener = read_and_listen(site)
+        listener = listen_to_secret(site)
         # `secret set` is rejected while a member has no key, so the value is stored now and released later.
         proposal = site.set_secret(SECOND, "--propose")["proposal"]
         remove_key(site, listening_nodes(site)[0])

@@ -1,12 +1,11 @@
 """An independent program decrypts the secrets of a backup."""
 
 import base64
-import json
-import subprocess
 from pathlib import Path
 
-from harness import Run, check, equal
+from harness import Run
 from secret_site import KEY_FILE, REFERENCE, SECRET, start_site
+from testkit import check, equal, execute
 
 FIRST, SECOND, PROD = "first-Zq81", "second 密码\nVt47", "prod-Kx23"
 
@@ -21,15 +20,12 @@ def decryption(run: Run) -> None:
         site.set_secret(PROD, "--namespace", "prod")
         # The secrets come after this config, so they are not in the first block.
         site.cluster.publish("large", "DEFAULT_GROUP", "x" * 300_000)
-        backup, key_file = Path(site.cluster.scratch, "backup"), Path(site.cluster.scratch, "all.key")
+        backup, key_file = Path(site.cluster.folder, "backup"), Path(site.cluster.folder, "all.key")
         site.rnacos("backup", str(backup))
         key = Path(site.cluster.nodes[0].folder, KEY_FILE).read_text().splitlines()[-1]
         key_file.write_text(f"# The fingerprint selects the key.\n{key}\n{site.rnacos('secret', 'new-key')}")
 
-    command = [*run.sdk.command(site.cluster.scratch), backup, key_file]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    check(done.returncode == 0, f"the decryption failed: {done.stderr}")
-    found = json.loads(done.stdout)
+    found = execute(*run.sdk.command(site.cluster.folder), backup, key_file).json
     secrets = {
         f"public/{SECRET}": {"versions": {"1": FIRST, "2": SECOND}, "released": 1},
         f"prod/{SECRET}": {"versions": {"1": PROD}, "released": 1},

@@ -2,10 +2,11 @@
 
 import time
 
-from client import Client, SdkError
-from harness import Run, check, equal
+from client import Client
+from harness import Run
 from postgres import Postgres, start_postgres
 from secret_site import REFERENCE, start_site
+from testkit import check, equal
 
 FIRST, SECOND = "first-Zq81", "second-Vt47"
 
@@ -21,11 +22,9 @@ def datasource_config(port: int) -> str:
 
 def query(run: Run, application: Client) -> str | None:
     """Returns the user of the application's database session, or None if the query fails."""
-    try:
+    with run.tolerating():
         return str(application.call("call", within=30 * run.patience))
-    except SdkError as error:
-        run.record_error(error)
-        return None
+    return None
 
 
 def terminate_sessions(database: Postgres) -> None:
@@ -40,9 +39,8 @@ def password_rotation(run: Run) -> None:
         site.set_secret(FIRST)
         site.publish(datasource_config(database.port))
         site.grant_secret()
-        scratch = run.folder("application")
-        application = Client(run.sdk.start_with_login(scratch, site.name, site.cluster.addresses, site.login), scratch)
-        run.others.append(application)
+        login = site.name, site.cluster.addresses, site.login
+        application = run.another("application", lambda scratch: run.sdk.start_with_login(scratch, *login))
         equal(query(run, application), "shop", f"database user {run.heard}")
         site.wait_listener_current()
 

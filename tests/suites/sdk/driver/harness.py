@@ -1,43 +1,25 @@
 """Tools for the cases: clients of an SDK on a cluster, listeners with timeouts, and checks with explanations."""
 
 import collections
+import contextlib
 import itertools
-import os
 import random
 import socket
-import subprocess
 import time
 
 from client import Client, ClientUnavailable, SdkError
+from testkit import CheckFailed, check, eventually, execute, short
 
 Key = collections.namedtuple("Key", "data_id group")
 
 
-class CheckFailed(Exception):
-    """The server did something wrong; the text describes it."""
-
-
-def check(held, message):
-    if not held:
-        raise CheckFailed(message)
-
-
-def equal(found, wanted, what):
-    if found != wanted:
-        raise CheckFailed(f"{what}: {short(found)}, wanted {short(wanted)}")
-
-
-def short(value):
-    text = repr(value)
-    return text if len(text) <= 160 else f"{text[:120]}... ({len(text):,} characters)"
-
-
-class Run:
+class Run(contextlib.ExitStack):
     """Execution of a case with an SDK. Its keys are unique, so that cases can share a cluster."""
 
     _numbers = itertools.count(1)
 
     def __init__(self, name, sdk, cluster, process, patience, seed):
+        super().__init__()
         self.name = name
         self.sdk = sdk
         self.cluster = cluster
@@ -50,7 +32,7 @@ class Run:
         self.notes = []
         self.heard = []
         self.clients = []
-        self.others = []
+        self.callback(self.close_clients)
 
     def node(self, number):
         return self.cluster.nodes[number % len(self.cluster.nodes)]
@@ -59,23 +41,31 @@ class Run:
         return Key(f"{prefix}{self.name}-{next(self._numbers)}", f"G_{self.sdk.name}")
 
     def client(self, name, node=0, namespace="", servers=None, login=None):
-        client = ConfigClient(self, f"{self.name}-{name}")
-        client.connect(servers or [self.node(node).address], namespace, login or self.login)
-        self.clients.append(client)
-        return client
+        self.clients.append(
+            ConfigClient(self, name, servers or [self.node(node).address], None, login, namespace=namespace)
+        )
+        return self.clients[-1]
+
+    def pair(self):
+        """Two clients for configs, on different nodes if there are several."""
+        return self.client("a", 0), self.client("b", 1)
 
     def folder(self, name):
         """Directory for an additional process of this case."""
-        return os.path.join(self.cluster.scratch, "..", f"{self.name}-{name}-{next(self._numbers)}")
+        return self.cluster.folder.parent / f"{self.name}-{name}-{next(self._numbers)}"
 
-    def another(self, name):
-        """Starts another process of the same SDK, which the case may kill."""
+    def another(self, name, command=None):
+        """Starts another process, by default of the same SDK, which the case may kill. `command` gets its directory."""
         scratch = self.folder(name)
-        process = Client(self.sdk.command(scratch), scratch)
-        self.others.append(process)
+        process = Client((command or self.sdk.command)(scratch), scratch)
+        self.callback(process.kill)
         return process
 
-    def settle(self, *clients, keys=0):
+    def eventually(self, what, read, wanted=bool, within=5, pause=0.1, retried=()):
+        """Reads until the result is as expected, since nodes may be slightly behind."""
+        return eventually(what, read, wanted, within * self.patience, pause, retried)
+
+    def settle(self, keys=0):
         """Waits until the server knows the listeners that were just added.
 
         No SDK reports this. Most send the request at once, some only every 5 s. The Go SDK forgets a notification that
@@ -89,72 +79,54 @@ class Run:
         for key in keys:
             self.cluster.publish(key.data_id, key.group, content)
 
-    def connected_node(self, client, process=None):
-        """The node to which the client is connected. If there are several, the one with the most connections."""
-        found = collections.Counter()
-        ports = {}
-        for node in self.cluster.nodes:
-            ports[node.http] = ports[node.grpc] = node
-        for port in (process or self.process).ports():
-            if port in ports:
-                found[ports[port].number] += 1
+    def connected_node(self, process):
+        """The node to which the process is connected. If there are several, the one with the most connections."""
+        nodes = {port: node for node in self.cluster.nodes for port in (node.port, node.grpc_port)}
+        found = collections.Counter(nodes[port] for port in process.ports() if port in nodes)
         check(found, "the client is connected to no node")
-        return self.cluster.nodes[found.most_common(1)[0][0] - 1]
+        return found.most_common(1)[0][0]
 
     def own_addresses(self):
         """All addresses of this machine that an SDK may report as its own."""
-        found = {"127.0.0.1"}
-        try:
-            found.update(subprocess.run(["hostname", "-I"], capture_output=True, text=True, check=True).stdout.split())
-        except (OSError, subprocess.CalledProcessError):
-            pass
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-            try:
-                # This sends nothing, but selects the local address for outgoing traffic.
-                probe.connect(("192.0.2.1", 9))
-                found.add(probe.getsockname()[0])
-            except OSError:
-                pass
+        found = {"127.0.0.1", *execute("hostname", "-I", code=None).out.split()}
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe, contextlib.suppress(OSError):
+            # This sends nothing, but selects the local address for outgoing traffic.
+            probe.connect(("192.0.2.1", 9))
+            found.add(probe.getsockname()[0])
         return sorted(address for address in found if ":" not in address)
 
     def note(self, text):
         self.notes.append(text)
 
-    def record_error(self, error):
-        """Keeps the text of an expected error. It is shown if the case fails later."""
-        self.heard.append(str(error)[:200])
-
-    def close(self):
-        """Closes all clients at the same time, since the Python SDK needs up to 5 s for each."""
-        for process in self.others:
-            process.kill()
-            process.close()
-        if self.process is None:
-            return
+    @contextlib.contextmanager
+    def tolerating(self, *errors):
+        """Ends the block at an SdkError or one of these. Its text is shown if the case fails later."""
         try:
-            calls = [self.process.begin("close", client=client.name) for client in self.clients]
-        except ClientUnavailable:
-            return
-        for call in calls:
-            try:
-                self.process.finish(call)
-            except (SdkError, ClientUnavailable):
-                pass
+            yield
+        except (SdkError, *errors) as error:
+            self.heard.append(str(error)[:200])
+
+    def close_clients(self):
+        """Closes all clients at the same time, since the Python SDK needs up to 5 s for each."""
+        with contextlib.suppress(ClientUnavailable):
+            for call in [self.process.begin("close", client=client.name) for client in self.clients]:
+                with contextlib.suppress(SdkError):
+                    self.process.finish(call)
 
 
-class ConfigClient:
-    """A client object within the SDK's process, with the calls of the line protocol as methods."""
+class Session:
+    """A client object within an SDK's process. Subclasses have the calls of the line protocol as methods."""
 
-    def __init__(self, run, name):
-        self.run = run
-        self.name = name
-        self.process = run.process
+    # Additional fields of `connect`.
+    kind: dict[str, str] = {}
 
-    def connect(self, servers, namespace, login):
-        self.process.call(
-            "connect", 60, client=self.name, servers=servers, namespace=namespace, timeoutMs=10000, **login
-        )
+    def __init__(self, run, name, servers, process=None, login=None, **more):
+        self.run, self.name, self.process = run, f"{run.name}-{name}", process or run.process
+        fields = {"namespace": "", "timeoutMs": 10000, **self.kind, **(login or run.login), **more}
+        self.process.call("connect", 60 * run.patience, client=self.name, servers=servers, **fields)
 
+
+class ConfigClient(Session):
     def begin(self, op, key, **fields):
         return self.process.begin(op, client=self.name, dataId=key.data_id, group=key.group, timeoutMs=10000, **fields)
 
@@ -167,27 +139,30 @@ class ConfigClient:
     def get(self, key, within=30):
         return self.call("get", key, within)
 
-    def publish(self, key, content, within=30):
+    def try_publish(self, key, content, within=30):
         return self.call("publish", key, within, content=content, type="text")
 
+    def publish(self, key, content, within=30):
+        check(self.try_publish(key, content, within), f"{self.name} could not publish {short(content)}")
+
     def remove(self, key):
-        return self.call("remove", key)
+        check(self.call("remove", key), f"{self.name} could not remove {key.data_id}")
 
     def begin_cas(self, key, content, md5):
         return self.begin("cas", key, content=content, md5=md5, type="text")
 
-    def eventually(self, key, wanted, within=5):
-        """Reads until the content is as expected, since nodes may be slightly behind. Returns the last content."""
-        deadline = time.monotonic() + within * self.run.patience
-        while True:
-            found = self.get(key, within=60)
-            if found == wanted or time.monotonic() > deadline:
-                return found
-            time.sleep(0.05)
+    def eventually(self, key, wanted, what="content", within=5):
+        self.run.eventually(f"{self.name}: {what}", lambda: self.get(key, within=60), wanted, within, 0.05)
 
     def listen(self, key, op="listen"):
         listener = Listener(self, f"{self.name}/{key.data_id}")
         self.call(op, key, listener=listener.name)
+        return listener
+
+    def watch(self, key):
+        """Adds a listener, and waits until the server knows it."""
+        listener = self.listen(key)
+        self.run.settle()
         return listener
 
     def listen_all(self, keys, known):
@@ -209,12 +184,15 @@ class Listener:
     def wait_notified(self, content, within=10):
         """Waits for a change to this content (None: a removal). Returns the seconds waited, or raises CheckFailed."""
         began = time.monotonic()
-        if self.wait(lambda event: (event["content"] or None) == content, within) is None:
+        if not self.wait(lambda event: (event["content"] or None) == content, within):
             raise CheckFailed(
                 f"listener {self.name} did not get {short(content)} within {within * self.client.run.patience:.0f} s, "
                 f"only {', '.join(map(short, self.contents()[-5:])) or 'nothing'}"
             )
         return time.monotonic() - began
+
+    def expect_event(self, **fields):
+        check(self.wait(lambda event: fields.items() <= event.items()), f"no event with {fields}: {self.events()}")
 
     def wait(self, wanted, within=10):
         within *= self.client.run.patience

@@ -2,20 +2,18 @@
 
 import collections
 import concurrent.futures
-import glob
-import os
-import shutil
+import contextlib
 import threading
 import time
 
 from cases_naming_faults import resubscribe_timeout
-from certificates import CertificateAuthority
-from client import Client, ClientUnavailable, SdkError
+from client import Client
 from cluster import Cluster
-from harness import CheckFailed, Key, Run, check, equal
+from harness import Key, Run
 from idle_report import new_log_lines, report, title
-from idle_steps import SOMEBODY, STEPS, require_logins
-from naming import Service, instance, instance_request, names, registry, wait_on_all_nodes, where
+from idle_steps import SOMEBODY, require_logins
+from naming import Service, has, instance, instance_request, registry, wait_on_all_nodes
+from testkit import certificate, check, parallel
 
 # The default SDKs.
 USUAL = ("java3", "go", "python3", "node", "rust")
@@ -28,7 +26,7 @@ RETURNED = 20
 CONFIG = Key("idle.yaml", "IDLE")
 SERVICE = Service("idle", "IDLE")
 # Exceptions that indicate a failure of the server or an SDK.
-TROUBLE = (CheckFailed, SdkError, ClientUnavailable, RuntimeError, OSError)
+TROUBLE = (RuntimeError, OSError)
 
 # `sdk` is None if the step itself failed. `wrong` has a line for each thing that does not work, `logs` the latest lines
 # of each log.
@@ -44,7 +42,7 @@ class Application:
         self.instance = instance(number)
         self.shop = Service(f"idle-{sdk.name}", "IDLE")
         self.own = Key(f"{sdk.name}.yaml", "IDLE")
-        self.scratch = os.path.join(site.scratch, sdk.name)
+        self.scratch = site.scratch / sdk.name
         self.run = None
         self.is_up = False
 
@@ -61,8 +59,7 @@ class Application:
         self.services.retry(lambda: self.services.register(self.shop, self.instance))
         self.watch = self.services.subscribe(SERVICE)
         self.providers = self.services.subscribe(self.shop)
-        self.listener = self.configs.listen(CONFIG)
-        self.run.settle(self.configs)
+        self.listener = self.configs.watch(CONFIG)
         self.checked = time.monotonic()
         self.is_up = True
 
@@ -94,7 +91,7 @@ class Application:
 
     def is_listed(self, _change, outage):
         within = outage + max(RETURNED, self.sdk.quirks.get("redo", 0)) if outage else 1
-        wait_on_all_nodes(self.run, self.shop, lambda hosts: names(hosts) == [where(self.instance)], within)
+        wait_on_all_nodes(self.run, self.shop, has(self.instance), within)
         _, empty = self.providers.gaps([self.instance], self.checked)
         may_be_empty = outage and "redo" in self.sdk.quirks
         check(not empty or may_be_empty, f"subscribers received {empty} empty lists")
@@ -106,13 +103,12 @@ class Application:
         def carries(hosts):
             return [host["metadata"] for host in hosts] == [{"change": change}]
 
-        carries.__doc__ = f"the change {change!r}"
         self.watch.until(carries, outage + resubscribe_timeout(self.run) if outage else self.sdk.push_timeout)
 
     def reads_and_writes(self, change, _outage):
-        equal(self.configs.eventually(CONFIG, change), change, "it reads")
-        check(self.configs.publish(self.own, change), "publish failed")
-        equal(self.configs.eventually(self.own, change), change, "content of the application's config")
+        self.configs.eventually(CONFIG, change)
+        self.configs.publish(self.own, change)
+        self.configs.eventually(self.own, change, "content of the application's config")
 
     def registers(self, change, _outage):
         self.instance = {**self.instance, "metadata": {"change": change}}
@@ -124,14 +120,13 @@ class Site:
     """One cluster with its applications."""
 
     def __init__(self, sdks, count, steps, scratch, options, ended):
-        self.scratch = os.path.join(scratch, f"{count}")
+        self.scratch = scratch / str(count)
         self.count = count
         self.options = options
         self.patience = options.patience
         self.steps = steps
         # Set when the user ends the run.
         self.ended = ended
-        self.cluster = None
         self.applications = [Application(self, sdk, number) for number, sdk in enumerate(sdks, 1)]
         self.step = "begin"
         # Time of each step in seconds. Steps that were not reached are missing.
@@ -141,52 +136,44 @@ class Site:
         self.logs = {}
 
     def run(self):
-        try:
-            began = time.monotonic()
-            self.begin()
-            self.judge(0)
-            self.took["begin"] = time.monotonic() - began
-            for name, act, reconnects in self.steps:
-                if self.ended.wait(self.options.idle) or not self.take(name, act, reconnects):
-                    break
-        except TROUBLE as error:
-            self.failed(None, [str(error)])
-        finally:
-            for application in self.applications:
-                application.end()
-            if self.cluster:
-                self.cluster.close()
+        with contextlib.ExitStack() as cleanup:
+            try:
+                began = time.monotonic()
+                self.begin(cleanup)
+                self.judge(0)
+                self.took["begin"] = time.monotonic() - began
+                for name, act, reconnects in self.steps:
+                    if self.ended.wait(self.options.idle) or not self.take(name, act, reconnects):
+                        break
+            except TROUBLE as error:
+                self.failed(None, [str(error)])
 
-    def begin(self):
+    def begin(self, cleanup):
         settings, self.tls, self.environment = {}, {}, {}
-        os.makedirs(self.scratch)
+        self.scratch.mkdir()
         if any(name == "certificate" for name, *_ in self.steps):
-            self.authority = CertificateAuthority(os.path.join(self.scratch, "certificates"))
-            settings["RNACOS_GRPC_TLS_CERT_FILE"], settings["RNACOS_GRPC_TLS_KEY_FILE"] = self.authority.issue("server")
-            certificate, key = self.authority.issue("client")
-            self.tls = {"ca": self.authority.ca, "certificate": certificate, "key": key}
-            self.environment = trust(self.authority.ca)
+            server, client = (certificate(self.scratch, name, authority="ca") for name in ("server", "client"))
+            settings["RNACOS_GRPC_TLS_CERT_FILE"], settings["RNACOS_GRPC_TLS_KEY_FILE"] = server
+            self.tls = {"ca": str(self.scratch / "ca.pem"), "certificate": client[0], "key": client[1]}
+            self.environment = trust(self.tls["ca"])
             # Clients that would fall back to clear text are rejected.
             settings["RNACOS_GRPC_TLS_REQUIRED"] = str(all(one.sdk.tls for one in self.applications)).lower()
-        self.cluster = Cluster(
-            self.options.server,
-            os.path.join(self.scratch, "servers"),
-            self.count,
-            settings,
-            login=True,
-            required=False,
-        )
+        cluster = Cluster(self.options.server, self.scratch / "servers", self.count, True, False, **settings)
+        self.cluster = cleanup.enter_context(cluster)
+        self.request = cluster.nodes[0].request
+        for application in self.applications:
+            cleanup.callback(application.end)
         self.login = self.cluster.user("applications", "public:IDLE:*", "rw")
         self.cluster.user(SOMEBODY, "elsewhere:*:*", "r")
         if not any(name == "logins" for name, *_ in self.steps):
             require_logins(self)
         self.change("begin")
-        self.each(self.replace)
+        parallel(self.replace, self.applications)
 
     def take(self, name, act, reconnects):
         """Runs a step and checks the result. Returns whether the next step can run."""
         self.step = name
-        self.logs = {path: os.path.getsize(path) for path in self.log_files()}
+        self.logs = {path: path.stat().st_size for path in self.log_files()}
         began = time.monotonic()
         try:
             act(self)
@@ -204,7 +191,7 @@ class Site:
     def judge(self, outage):
         change = f"after {self.step}"
         self.change(change)
-        self.each(lambda application: self.judge_one(application, change, outage))
+        parallel(lambda application: self.judge_one(application, change, outage), self.applications)
 
     def judge_one(self, application, change, outage):
         began = time.monotonic()
@@ -223,11 +210,6 @@ class Site:
         except TROUBLE as error:
             self.failed(application.sdk, [f"the application did not start: {error}"])
 
-    def each(self, act):
-        """Calls `act` for all applications at the same time."""
-        with concurrent.futures.ThreadPoolExecutor(len(self.applications)) as pool:
-            list(pool.map(act, self.applications))
-
     def change(self, text):
         """Changes the config and the service that all applications watch."""
         self.cluster.publish(*CONFIG, text)
@@ -238,30 +220,16 @@ class Site:
         if self.ended.is_set():
             return
         self.say(f"{sdk.name if sdk else 'the step':8} FAILED {'; '.join(wrong)}")
-        logs = {path: new_log_lines(path, self.logs.get(path, 0)) for path in self.log_files(sdk.name if sdk else "")}
+        logs = {path: new_log_lines(path, self.logs.get(path, 0)) for path in self.log_files(sdk.name if sdk else ".")}
         self.failures.append(Failure(self.count, sdk, self.step, wrong, logs))
 
     def log_files(self, application="*"):
         """The logs of the nodes and of an application; of all if none is given."""
-        return sorted(
-            glob.glob(os.path.join(self.scratch, application, "client.stderr"))
-            + glob.glob(os.path.join(self.scratch, "servers", "*", "server.log"))
-        )
-
-    def request(self, method, path, **parameters):
-        """A request of the administrator."""
-        status, body, _ = self.cluster.nodes[0].request(method, path, **parameters)
-        check(status == 200, f"{method} {path}: {status} {body}")
-
-    def until(self, holds, otherwise, within=30):
-        deadline = time.monotonic() + within * self.patience
-        while not holds():
-            check(time.monotonic() < deadline, f"{otherwise} after {within * self.patience:.0f} s")
-            time.sleep(0.2)
+        return sorted([*self.scratch.glob(f"{application}/client.stderr"), *self.scratch.glob("servers/*/server.log")])
 
     def applications_at(self, node):
         ports = [port for one in self.applications if one.is_up for port in one.run.process.ports()]
-        return ports.count(node.http) + ports.count(node.grpc)
+        return ports.count(node.port) + ports.count(node.grpc_port)
 
     def say(self, text):
         print(f"{title(self.count):7} {self.step:14} {text}", flush=True)
@@ -283,16 +251,10 @@ def trust(ca):
     }
 
 
-def run(sdks, steps, scratch, options):
-    """Runs all steps on one node and on three at the same time. Returns whether anything failed."""
-    if not sdks:
-        return False
-    if any(name == "certificate" for name, *_ in steps) and not shutil.which("openssl"):
-        print("certificate FAILED: openssl is not installed")
-        return True
-    counts = [options.nodes] if options.nodes else [1, 3]
-    began, ended = time.monotonic(), threading.Event()
-    sites = [Site(sdks, count, steps, scratch, options, ended) for count in counts]
+def run(suite, sdks, steps, counts, options):
+    """Runs all steps on one node and on three at the same time."""
+    ended = threading.Event()
+    sites = [Site(sdks, count, steps, suite.folder, options, ended) for count in counts]
     with concurrent.futures.ThreadPoolExecutor(len(sites)) as pool:
         runs = [pool.submit(site.run) for site in sites]
         try:
@@ -302,9 +264,5 @@ def run(sdks, steps, scratch, options):
             ended.set()
             raise
     report(sites, steps, options.idle)
-    has_failed = any(site.failures for site in sites)
-    print(f"{time.monotonic() - began:.0f} s" + (f", logs: {scratch}" if has_failed or options.keep else ""))
-    return has_failed
-
-
-__all__ = ["STEPS", "USUAL", "run"]
+    for site in sites:
+        suite.expect(not site.failures, f"idle applications on {title(site.count)}")

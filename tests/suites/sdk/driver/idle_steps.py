@@ -1,15 +1,12 @@
 """Operator actions while applications are idle. Each step gets a `Site`, and must not disturb its applications."""
 
 import base64
-import os
 import secrets
-import shutil
-import socket
 import ssl
-import subprocess
 import time
+from functools import partial
 
-from harness import check, equal
+from testkit import certificate, equal, eventually
 
 # The setting that the last steps change.
 TOKEN_SECRET = "RNACOS_TOKEN_SECRET_KEY"
@@ -53,79 +50,42 @@ def change_own_password(site):
 
 def renew_certificate(site):
     """The nodes get a new certificate from the same CA, and use it without a restart."""
-    site.authority.issue("server")
-    with open(site.authority.path("server.pem"), encoding="ascii") as file:
-        wanted = ssl.PEM_cert_to_DER_cert(file.read())
+    with open(certificate(site.scratch, "server", authority="ca")[0], encoding="ascii") as file:
+        wanted = file.read()
     for node in site.cluster.nodes:
-        for port in (node.http, node.grpc):
-            site.until(
-                lambda port=port: served_certificate(port) == wanted, f"port {port} does not use the new certificate"
-            )
-
-
-def served_certificate(port):
-    """The certificate that a server shows on this port."""
-    context = ssl.create_default_context()
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    with socket.create_connection(("127.0.0.1", port), 5) as line, context.wrap_socket(line) as secured:
-        return secured.getpeercert(binary_form=True)
+        for port in (node.port, node.grpc_port):
+            served = partial(ssl.get_server_certificate, (node.host, port), timeout=5)
+            eventually(f"the certificate of port {port}", served, wanted, 30 * site.patience)
 
 
 def kill_node(site):
     """A node is killed and started again: with three nodes the one that has the most applications."""
-    node = max(site.cluster.nodes, key=site.applications_at)
-    node.kill()
-    node.start()
-    site.cluster.wait_ready()
+    max(site.cluster.nodes, key=site.applications_at).kill()
+    site.cluster.heal()
 
 
 def restore(site):
     """All nodes lose their data. The cluster is restored from a backup, as docs/operations/restore.md describes."""
-    first, *others = site.cluster.nodes
-    backup = os.path.join(site.cluster.scratch, "cluster.backup")
-    command(first, "backup", backup)
+    first, backup = site.cluster.nodes[0], site.cluster.folder / "cluster.backup"
+    first.run_locally("backup", backup)
     for node in site.cluster.nodes:
-        equal(node.stop(), 0, f"exit code of node {node.number}")
-        data = node.environment["RNACOS_DATA_DIR"]
-        shutil.move(data, f"{data}.before")
-    command(first, "restore", backup)
+        equal(node.stop(), 0, f"exit code of node {node}")
+        node.data.rename(f"{node.data}.before")
+    first.run_locally("restore", backup)
     site.cluster.forget_tokens()
-    first.start()
-    site.cluster.wait_ready([first])
-    for node in others:
-        node.start()
-        site.cluster.wait_ready([first, node])
-
-
-def command(node, *arguments):
-    """Runs the command line on the machine of a node."""
-    done = subprocess.run(
-        [node.cluster.server, *arguments],
-        env=node.environment,
-        cwd=node.folder,
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    check(done.returncode == 0, f"rnacos {' '.join(arguments)}: {done.returncode}, {done.stdout}{done.stderr}")
+    for node in site.cluster.nodes:
+        node.start().wait_ready()
 
 
 def change_secret(site):
     """A new secret signs tokens. The nodes are restarted one after the other. Tokens that were signed with the secret
     before it stay valid, also if the cluster had made that one by itself."""
-    before = site.cluster.environment.get(TOKEN_SECRET, "").split(",")[0]
+    before = site.cluster.nodes[0].settings.get(TOKEN_SECRET, "").split(",")[0]
     new = base64.b64encode(secrets.token_bytes(32)).decode()
-    site.cluster.environment[TOKEN_SECRET] = f"{new},{before}" if before else new
-    site.cluster.forget_tokens()
-    restart_in_turn(site)
-
-
-def restart_in_turn(site):
     for node in site.cluster.nodes:
-        equal(node.stop(), 0, f"exit code of node {node.number}")
-        node.start()
-        site.cluster.wait_ready()
+        node.settings[TOKEN_SECRET] = f"{new},{before}" if before else new
+    site.cluster.forget_tokens()
+    site.cluster.restart(*site.cluster.nodes)
 
 
 # Name, function, and whether the applications lose connections.

@@ -1,15 +1,9 @@
 """Runs real SDKs against the server; see README.md."""
 
-import argparse
-import concurrent.futures
 import itertools
-import os
-import shutil
-import sys
-import tempfile
-import threading
 import time
 import traceback
+from pathlib import Path
 
 import apps
 import arrival
@@ -27,13 +21,14 @@ import cases_secrets_backup
 import cases_secrets_database
 import gray
 import idle
+import idle_steps
 import refusals
 import sdks
-from client import Client, ClientUnavailable, SdkError
+import testkit
+from client import Client
 from cluster import Cluster
-from harness import CheckFailed, Run
+from harness import Run
 
-ROOT = os.path.normpath(os.path.join(sdks.HERE, "../../.."))
 PARTS = ("fast", "full", "long")
 DOMAINS: dict[str, list] = {
     "config": cases_config.CASES,
@@ -51,21 +46,17 @@ CASES = [case for cases in DOMAINS.values() for case in cases]
 # These cases start their own servers.
 SELF_CONTAINED = cases_secrets.CASES + cases_secrets_database.CASES + cases_secrets_backup.CASES
 ALL = sdks.ALL + apps.ALL
-_printing = threading.Lock()
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="tests/suites/sdk/run", description=__doc__)
-    parser.add_argument(
-        "--server", default=os.path.join(ROOT, "target", "release", "rnacos"), help="the binary under test"
-    )
+    parser = testkit.parser(__doc__, "release")
     parser.add_argument("--only", help="SDKs and applications, comma separated: " + ",".join(sdk.name for sdk in ALL))
     parser.add_argument(
         "--case",
         help="cases, comma separated: "
         + ",".join(name for name, *_ in CASES)
         + "; steps of --idle: "
-        + ",".join(name for name, *_ in idle.STEPS),
+        + ",".join(name for name, *_ in idle_steps.STEPS),
     )
     parser.add_argument("--domain", choices=DOMAINS, help="the cases of one domain; all if not given")
     parser.add_argument("--part", choices=PARTS, default="full", help="fast: CI's; long: adds 10,000 listened keys")
@@ -75,9 +66,11 @@ def arguments():
     )
     parser.add_argument("--patience", type=float, default=1.0, help="factor for deadlines on a slow machine")
     parser.add_argument("--seed", type=int, default=1, help="random seed for keys and contents")
-    parser.add_argument("--keep", help="directory for logs and data of servers and clients; kept when a case fails")
     parser.add_argument(
-        "--build", default=os.path.join(ROOT, "target", "sdk"), help="where SDKs are downloaded and built to"
+        "--keep", type=Path, help="directory for logs and data of servers and clients; kept when a case fails"
+    )
+    parser.add_argument(
+        "--build", type=Path, default=testkit.ROOT / "target/sdk", help="where SDKs are downloaded and built to"
     )
     parser.add_argument(
         "--build-within",
@@ -124,7 +117,7 @@ def arguments():
 def main():
     options = arguments()
     usual = ",".join(idle.USUAL) if options.idles else ",".join(refusals.USUAL) if options.refusals else None
-    steps = idle.STEPS if options.idles else refusals.REFUSALS if options.refusals else CASES
+    steps = idle_steps.STEPS if options.idles else refusals.REFUSALS if options.refusals else CASES
     known = [sdk for sdk in sdks.ALL if "naming" in sdk.domains] if options.idles else ALL
     chosen = choose(options.only or usual, {sdk.name: sdk for sdk in known})
     cases = choose(options.case, {case[0]: case for case in steps})
@@ -132,44 +125,39 @@ def main():
         cases = [case for case in cases if case in DOMAINS[options.domain]]
     if not options.case and steps is CASES:
         cases = [case for case in cases if PARTS.index(case[2]) <= PARTS.index(options.part)]
-    # The path must be absolute, since each client has its own working directory.
-    options.build = os.path.abspath(options.build)
-    os.makedirs(options.build, exist_ok=True)
-    ready, skipped, unbuilt = prepare(chosen, options)
-    if options.prepare:
-        return bool(unbuilt or skipped)
-    options.server = os.path.abspath(options.server)
-    if not os.access(options.server, os.X_OK):
-        sys.exit(f"no server at {options.server}: cargo build --release, or --server PATH")
-    scratch = options.keep or tempfile.mkdtemp(prefix="rnacos-sdk-")
-    os.makedirs(scratch, exist_ok=True)
-    if options.together:
-        ready = [sdk for sdk in ready if "config" in sdk.domains]
-        gray.run(ready, scratch, options)
-        return arrival.run(ready, scratch, options)
-    if steps is not CASES:
-        failed = (idle if options.idles else refusals).run(ready, cases, scratch, options)
-        if not failed and not options.keep:
-            shutil.rmtree(scratch, ignore_errors=True)
-        return failed or bool(unbuilt or skipped)
     counts = [options.nodes] if options.nodes else [1, 3]
-    work = [(sdk, count) for count in counts for sdk in ready]
-    if options.broken:
-        return run_seeded_bugs(ready, cases, scratch, options)
-    results = {}
-    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        for (sdk, count), cells in zip(work, pool.map(lambda one: run_sdk(*one, cases, scratch, options), work)):
-            results[sdk.name, count] = cells
-    failed = report(ready, skipped, counts, cases, results, scratch)
-    if not failed and not options.keep:
-        shutil.rmtree(scratch, ignore_errors=True)
-    return failed or bool(unbuilt or skipped)
+    with testkit.Suite("sdk", options.keep) as suite:
+        ready = [sdk for sdk in chosen if prepare(suite, sdk, options)]
+        if options.prepare or not ready:
+            return
+        testkit.check(
+            options.server.is_file(), f"no server at {options.server}: cargo build --release, or --server PATH"
+        )
+        if options.together:
+            run_together(suite, [sdk for sdk in ready if "config" in sdk.domains], options)
+        elif options.idles:
+            idle.run(suite, ready, cases, counts, options)
+        elif options.refusals:
+            refusals.run(suite, ready, cases, options)
+        elif options.broken:
+            run_seeded_bugs(suite, ready, counts, cases, options)
+        else:
+            work = [(sdk, count) for count in counts for sdk in ready]
+            cells = testkit.parallel(lambda one: run_sdk(suite, *one, cases, options), work, options.jobs)
+            report(suite, ready, counts, cases, dict(zip(work, cells)))
 
 
-def run_seeded_bugs(ready, cases, scratch, options):
+def run_together(suite, ready, options):
+    for size in (3, 10, 200):
+        with suite.case(f"gray-{size}") as case:
+            gray.run(case, ready, size, options)
+    with suite.case("arrival") as case:
+        arrival.run(case, ready, options)
+
+
+def run_seeded_bugs(suite, ready, counts, cases, options):
     """Runs the cases for each seeded bug. Here a case fails if it passes, since it has not found the bug."""
-    bugs = choose(options.broken if options.broken != "all" else None, {bug: bug for bug in broken.BROKEN})
-    counts = [options.nodes] if options.nodes else [1, 3]
+    bugs = testkit.choose(options.broken if options.broken != "all" else None, broken.BROKEN)
     work = []
     for bug in bugs:
         for sdk, count in itertools.product(ready, counts):
@@ -181,58 +169,43 @@ def run_seeded_bugs(ready, cases, scratch, options):
                 and not broken.is_unaffected(bug, case[0], sdk)
             ]
             if chosen:
-                work.append((sdk, count, chosen, os.path.join(scratch, bug), options, bug))
-    blind, shown = [], {}
-    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        for one, cells in zip(work, pool.map(lambda one: run_sdk(*one), work)):
-            sdk, count, chosen, _, _, bug = one
-            for case in chosen:
-                mark = cells.get(case[0], ("not reached",))[0]
-                shown[bug, case[0], sdk.name] = mark
-                if mark not in ("caught", "-"):
-                    blind.append(f"{bug}: {case[0]} of {sdk.name} on {count}: {mark}")
+                work.append((sdk, count, chosen, options, bug))
+    shown = {}
+    results = testkit.parallel(lambda one: run_sdk(suite, *one), work, options.jobs)
+    for (sdk, count, chosen, _, bug), cells in zip(work, results):
+        for name, *_ in chosen:
+            mark = shown[bug, name, sdk.name] = cells.get(name, ("not reached",))[0]
+            if mark != "-":
+                suite.expect(mark == "caught", f"NOT CAUGHT {bug}: {name} of {sdk.name} on {count}: {mark}")
     print(f"\n{'bug':17} {'case':10} " + " ".join(f"{sdk.name:>7}" for sdk in ready))
     for bug, name in dict.fromkeys(key[:2] for key in shown):
         print(f"{bug:17} {name:10} " + " ".join(f"{shown.get((bug, name, sdk.name), ''):>7}" for sdk in ready))
-    for line in blind:
-        print(f"NOT CAUGHT {line}")
-    print(f"{len(work)} runs, logs: {scratch}")
-    return bool(blind)
 
 
 def choose(names, known):
-    if not names:
-        return list(known.values())
-    wrong = [name for name in names.split(",") if name not in known]
-    if wrong:
-        sys.exit(f"unknown: {', '.join(wrong)}; there are {', '.join(known)}")
-    return [known[name] for name in names.split(",")]
+    return [known[name] for name in testkit.choose(names, known)]
 
 
-def prepare(chosen, options):
-    ready, skipped, unbuilt = [], [], []
-    for sdk in chosen:
-        try:
-            sdk.prepare(options.build, options.build_within)
-            ready.append(sdk)
-        except sdks.Skipped as reason:
-            skipped.append(sdk)
-            say(f"{sdk.name:8} FAILED could not run: {reason}")
-        except sdks.BuildError as reason:
-            unbuilt.append(sdk)
-            say(f"{sdk.name:8} FAILED {reason}")
-    return ready, skipped, unbuilt
-
-
-def run_sdk(sdk, count, cases, scratch, options, bug=None):
-    """Runs all cases of an SDK on a separate cluster. Returns a cell of the report for each."""
-    scratch = os.path.join(scratch, f"{sdk.name}-{count}")
-    cells, cluster, process = {}, None, None
-    size = 0 if all(case in SELF_CONTAINED for case in cases) else count
+def prepare(suite, sdk, options):
+    """Returns whether the SDK was built. That counts as a passed case only with `--prepare`."""
     try:
-        cluster = Cluster(
-            options.server, os.path.join(scratch, "servers"), size, {"SEEDED_BUG": bug} if bug else None, options.login
-        )
+        # The path must be absolute, since each client has its own working directory.
+        sdk.prepare(options.build.absolute(), options.build_within)
+    except RuntimeError as reason:
+        suite.expect(False, f"{sdk.name}: {reason}")
+        return False
+    suite.results += [True] if options.prepare else []
+    return True
+
+
+def run_sdk(suite, sdk, count, cases, options, bug=""):
+    """Runs all cases of an SDK on a separate cluster. Returns a cell of the report for each."""
+    scratch = suite.folder / bug / f"{sdk.name}-{count}"
+    cells, process = {}, None
+    size = 0 if all(case in SELF_CONTAINED for case in cases) else count
+    cluster = Cluster(options.server, scratch / "servers", size, options.login, **({"SEEDED_BUG": bug} if bug else {}))
+    try:
+        cluster.start()
         for name, case, _, nodes in applicable_cases(sdk, cases):
             if nodes not in (0, count):
                 cells[name] = (" ", 0, "")
@@ -243,26 +216,23 @@ def run_sdk(sdk, count, cases, scratch, options, bug=None):
             if name in sdk.cannot:
                 cells[name] = ("-", 0, sdk.cannot[name])
                 continue
-            if sdk.stands and (process is None or process.process.poll() is not None):
+            if sdk.stands and (process is None or not process.is_running):
                 process = Client(sdk.command(scratch), scratch)
             cells[name] = run_case(name, case, sdk, cluster, process, options)
             if bug and cells[name][0] == "FAILED":
                 cells[name] = ("caught", *cells[name][1:])
             mark, seconds, text = cells[name]
-            say(f"{sdk.name:8} {count} {name:10} {mark:6} {seconds:6.1f} s  {text}")
+            suite.say(f"{sdk.name:8} {count} {name:10} {mark:6} {seconds:6.1f} s  {text}")
             if process and (mark != "ok" or nodes):
                 # After a failure, or a case that stops nodes, the next case gets a new client process.
                 process.close()
                 process = None
-    except Exception as error:  # the report must be printed after any error
-        say(f"{sdk.name:8} {count} {'(setup)':10} FAILED          {error}")
-        cells["(setup)"] = ("FAILED", 0, str(error))
-        traceback.print_exc()
+    except Exception:  # the report must be printed after any error
+        suite.expect(False, f"{sdk.name} on {count}: {traceback.format_exc()}")
     finally:
         if process:
             process.close()
-        if cluster:
-            cluster.close()
+        cluster.__exit__()
     return cells
 
 
@@ -272,22 +242,22 @@ def applicable_cases(sdk, cases):
 
 
 def run_case(name, case, sdk, cluster, process, options):
-    run = Run(name, sdk, cluster, process, options.patience, options.seed)
     began = time.monotonic()
-    try:
-        case(run)
-        mark, text = "ok", "; ".join(run.notes)
-    except CheckFailed as error:
-        mark, text = "FAILED", str(error)
-    except (SdkError, ClientUnavailable, RuntimeError) as error:
-        mark, text = "ERROR", f"{type(error).__name__}: {error}"
-    seconds = time.monotonic() - began
-    run.close()
-    return mark, seconds, text
+    with Run(name, sdk, cluster, process, options.patience, options.seed) as run:
+        # Nodes that the case leaves stopped must not affect the next one.
+        run.callback(cluster.heal)
+        try:
+            case(run)
+            mark, text = "ok", "; ".join(run.notes)
+        except testkit.CheckFailed as error:
+            mark, text = "FAILED", str(error)
+        except RuntimeError as error:
+            mark, text = "ERROR", f"{type(error).__name__}: {error}"
+        return mark, time.monotonic() - began, text
 
 
-def report(ready, skipped, counts, cases, results, scratch):
-    failures = []
+def report(suite, ready, counts, cases, results):
+    outcomes = []
     for count, (domain, known) in itertools.product(counts, DOMAINS.items()):
         shown = [case[0] for case in known if case in cases and case[3] in (0, count)]
         rows = [sdk for sdk in ready if domain in sdk.domains]
@@ -296,30 +266,18 @@ def report(ready, skipped, counts, cases, results, scratch):
         print(f"\n{domain}, {count} node{'s' if count > 1 else ''}, seconds per case (- : not supported)")
         print("                 " + " ".join(f"{name:>10}" for name in shown))
         for sdk in rows:
-            cells = results[sdk.name, count]
+            cells = results[sdk, count]
             row = []
             for name in shown:
                 mark, seconds, text = cells.get(name, ("?", 0, "not reached"))
                 row.append(f"{seconds:.1f}" if mark == "ok" else mark)
-                if mark not in ("ok", "-"):
-                    failures.append((sdk, count, name, text))
+                if mark != "-":
+                    repeat = f"bash tests/suites/sdk/run --only {sdk.name} --nodes {count} --case {name}"
+                    outcomes.append((mark == "ok", f"{sdk.name} on {count}: {name}: {text}\n        {repeat}"))
             print(f"{sdk.name:7} {sdk.version[:8]:8} " + " ".join(f"{cell:>10}" for cell in row))
-    for sdk in skipped:
-        print(f"{sdk.name:7} {sdk.version[:8]:8} NOT RUN")
-    for sdk, count, name, text in failures:
-        print(
-            f"FAILED: {sdk.name} on {count}: {name}: {text}\n"
-            f"       bash tests/suites/sdk/run --only {sdk.name} --nodes {count} --case {name}"
-        )
-    if failures:
-        print(f"logs: {scratch}")
-    return bool(failures or skipped)
-
-
-def say(text):
-    with _printing:
-        print(text, flush=True)
+    for outcome in outcomes:
+        suite.expect(*outcome)
 
 
 if __name__ == "__main__":
-    sys.exit(1 if main() else 0)
+    main()

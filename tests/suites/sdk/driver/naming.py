@@ -1,19 +1,19 @@
 """Tools for cases with services: clients that register and subscribe, their notifications, and the nodes' lists."""
 
 import collections
-import json
-import threading
 import time
+from functools import partial
 
 from client import SdkError
-from harness import CheckFailed, Listener, check, short
+from harness import Listener, Session
+from testkit import CheckFailed, check, equal, repeating, short
 
 Service = collections.namedtuple("Service", "name group")
 
 
 def registry(run, name, node=0, namespace="", servers=None, process=None):
     """Creates a client for services, optionally in another process than that of the case."""
-    client = Registry(run, f"{run.name}-{name}", process or run.process, servers or [run.node(node).address], namespace)
+    client = Registry(run, name, servers or [run.node(node).address], process, namespace=namespace)
     if process is None:
         run.clients.append(client)
     return client
@@ -26,7 +26,7 @@ def service(run, prefix="", group=None):
 
 def instance(number, **more):
     """An instance in the format of the line protocol. Its network is never routed (RFC 5737)."""
-    given = {
+    return {
         "ip": f"198.51.100.{number}",
         "port": 8000 + number,
         "weight": 1.0,
@@ -35,9 +35,13 @@ def instance(number, **more):
         "ephemeral": True,
         "cluster": "DEFAULT",
         "metadata": {},
-    }
-    given.update(more)
-    return given
+    } | more
+
+
+def heartbeat_times(interval, unhealthy, removed):
+    """Metadata with the interval of heartbeats and the timeouts of a silent instance, given in seconds."""
+    times = {"heart.beat.interval": interval, "heart.beat.timeout": unhealthy, "ip.delete.timeout": removed}
+    return {f"preserved.{name}": str(seconds * 1000) for name, seconds in times.items()}
 
 
 def where(one):
@@ -48,29 +52,27 @@ def names(hosts):
     return None if hosts is None else sorted(where(one) for one in hosts)
 
 
-def same(hosts, wanted):
-    """True if both lists have the same instances with the same properties, in any order."""
-    return hosts is not None and sorted(hosts, key=where) == sorted(wanted, key=where)
+def has(*wanted):
+    """A condition for a list: it has exactly the addresses of these instances."""
+    return lambda hosts: names(hosts) == names(wanted)
 
 
-class Registry:
-    """A client for services in an SDK's process. Its methods are the calls of the line protocol."""
+def mismatch(found, wanted):
+    """Describes what is wrong with a list, if anything. `wanted`: instances in any order, or a condition."""
+    if found is None:
+        return "no list"
+    if callable(wanted):
+        return "" if wanted(found) else f"the unexpected list {short(found)}"
+    if names(found) != names(wanted):
+        return f"{short(names(found))}, wanted {short(names(wanted))}"
+    pairs = zip(sorted(found, key=where), sorted(wanted, key=where))
+    return "; ".join(f"{one}, wanted {other}" for one, other in pairs if one != other)
 
-    def __init__(self, run, name, process, servers, namespace, **more):
-        self.run = run
-        self.name = name
-        self.process = process
-        process.call(
-            "connect",
-            60,
-            client=name,
-            domain="naming",
-            servers=servers,
-            namespace=namespace,
-            timeoutMs=10000,
-            **run.login,
-            **more,
-        )
+
+class Registry(Session):
+    """A client for services."""
+
+    kind = {"domain": "naming"}
 
     def call(self, op, service, within=30, **fields):
         fields = {"clusters": [], **fields}
@@ -93,48 +95,22 @@ class Registry:
     def select(self, service, *clusters, healthy=True):
         return self.call("select", service, clusters=list(clusters), healthy=healthy)
 
-    def eventually(self, service, wanted, *clusters, within=5, read=None):
+    def eventually(self, service, wanted, *clusters, within=None, read=None):
         """Reads until the list is as expected, since other nodes may be slightly behind."""
         read = read or self.instances
-        deadline = time.monotonic() + within * self.run.patience
-        while True:
-            found = read(service, *clusters)
-            if same(found, wanted):
-                return
-            if time.monotonic() > deadline:
-                raise CheckFailed(f"{self.name} reads {describe_diff(found, wanted)}")
-            time.sleep(0.05)
+        within = within or self.run.sdk.push_timeout
+        self.run.eventually(f"{self.name} reads", lambda: mismatch(read(service, *clusters), wanted), "", within, 0.05)
 
     def retry(self, act, within=20):
         """Repeats `act` until it succeeds. After a restart of a node the SDK needs some time to connect again.
         Until then some SDKs answer queries from memory."""
-        deadline = time.monotonic() + within * self.run.patience
-        while True:
-            try:
-                return act()
-            except SdkError as error:
-                if time.monotonic() > deadline:
-                    raise CheckFailed(f"{self.name} is not answered: {error}") from error
-                time.sleep(0.2)
+        return self.run.eventually(f"{self.name} is answered", act, lambda _: True, within, 0.2, (SdkError,))
 
     def subscribe(self, service, *clusters):
         watch = Watch(self, f"{self.name}/{service.name}/{','.join(clusters)}")
         self.call("subscribe", service, clusters=list(clusters), listener=watch.name)
         watch.close = lambda: self.call("unsubscribe", service, clusters=list(clusters), listener=watch.name)
         return watch
-
-
-def describe_diff(found, wanted):
-    """Describes the difference of two lists: the addresses, or the other properties if the addresses agree."""
-    if names(found) != names(wanted):
-        return f"{short(names(found))}, wanted {short(names(wanted))}"
-    pairs = zip(sorted(found, key=where), sorted(wanted, key=where))
-    return "; ".join(
-        f"{where(one)} {key} {one.get(key)!r}, wanted {other[key]!r}"
-        for one, other in pairs
-        for key in other
-        if one.get(key) != other[key]
-    )
 
 
 class Watch(Listener):
@@ -147,35 +123,27 @@ class Watch(Listener):
         events = self.events()
         return events[-1]["hosts"] if events else None
 
-    def until(self, wanted, within=10):
-        """Waits until the last received list is as expected. Returns the time in seconds.
+    def until(self, wanted, within=None):
+        """Waits until the last received list is as expected, by default for one push. Returns the time in seconds.
 
-        `wanted`: instances, or a function of the list. Earlier lists do not matter, since the server may merge changes.
+        Earlier lists do not matter, since the server may merge changes.
         """
-        accepts = wanted if callable(wanted) else lambda hosts: same(hosts, wanted)
-        began = time.monotonic()
-        within *= self.client.run.patience
-        if not self.client.process.wait_for(lambda: self.latest() is not None and accepts(self.latest()), within):
-            goal = wanted.__doc__ if callable(wanted) else None
-            said = (
-                short(names(self.latest())) + f", wanted {goal}"
-                if callable(wanted)
-                else describe_diff(self.latest(), wanted)
-            )
+        began, run = time.monotonic(), self.client.run
+        within = (within or run.sdk.push_timeout) * run.patience
+        if not self.client.process.wait_for(lambda: not mismatch(self.latest(), wanted), within):
             raise CheckFailed(
-                f"subscriber {self.name} within {within:.0f} s received {said}; "
-                f"{len(self.lists())} lists: {[names(hosts) for _, hosts in self.lists()[-4:]]}"
+                f"subscriber {self.name} within {within:.0f} s received {mismatch(self.latest(), wanted)}; "
+                f"{len(self.lists())} lists: {short([names(hosts) for _, hosts in self.lists()[-4:]])}"
             )
         return time.monotonic() - began
 
-    def has(self, *addresses):
-        """A condition for `until`: the list has exactly these addresses."""
-
-        def accepts(hosts):
-            return names(hosts) == sorted(addresses)
-
-        accepts.__doc__ = f"{sorted(addresses)}"
-        return accepts
+    def initially(self, wanted):
+        """Waits for the first list. If the SDK does not report that one, this gives it time to read it."""
+        if "initial" in self.client.run.sdk.quirks:
+            time.sleep(3)
+        else:
+            self.until(wanted)
+        return self
 
     def gaps(self, all_, since):
         """Longest time that one of the instances was missing since then, and the number of empty lists."""
@@ -201,98 +169,42 @@ def gaps(lists, addresses, since):
 
 def listed(node, service, namespace=None, clusters=None):
     """List from a node over HTTP, in the format of the line protocol; None if the node does not answer."""
-    status, body, _ = node.request(
-        "GET",
-        "/v1/ns/instance/list",
-        serviceName=service.name,
-        groupName=service.group,
-        namespaceId=namespace,
-        clusters=clusters,
-        healthyOnly="false",
-        within=3,
-    )
-    if status != 200:
+    key = {"serviceName": service.name, "groupName": service.group, "namespaceId": namespace, "clusters": clusters}
+    reply = node.exchange("GET", "/v1/ns/instance/list", key | {"healthyOnly": False}, timeout=3)
+    if reply.status != 200:
         return None
-    return [
-        {
-            "ip": host["ip"],
-            "port": host["port"],
-            "weight": host["weight"],
-            "healthy": host["healthy"],
-            "enabled": host["enabled"],
-            "ephemeral": host["ephemeral"],
-            "cluster": host["clusterName"],
-            "metadata": host["metadata"],
-        }
-        for host in json.loads(body)["hosts"]
-    ]
+    hosts = [host | {"cluster": host["clusterName"]} for host in reply.json()["hosts"]]
+    return [{field: host[field] for field in instance(0)} for host in hosts]
 
 
 def wait_on_all_nodes(run, service, wanted, within=10, **more):
-    """Waits until the list of every running node is as expected. `wanted`: instances, or a function of a list."""
-    accepts = wanted if callable(wanted) else lambda hosts: same(hosts, wanted)
-    deadline = time.monotonic() + within * run.patience
-    began = time.monotonic()
-    while True:
-        found = {node: listed(node, service, **more) for node in run.cluster.nodes if node.is_running}
-        wrong = {node: hosts for node, hosts in found.items() if hosts is None or not accepts(hosts)}
-        if not wrong:
-            return time.monotonic() - began
-        if time.monotonic() > deadline:
-            node, hosts = next(iter(wrong.items()))
-            said = (
-                "nothing"
-                if hosts is None
-                else short(names(hosts))
-                if callable(wanted)
-                else describe_diff(hosts, wanted)
-            )
-            raise CheckFailed(
-                f"{len(wrong)} of {len(found)} nodes wrong after {within * run.patience:.0f} s: "
-                f"node {node.number} lists {said}"
-            )
-        time.sleep(0.1)
+    """Waits until the list of every running node is as expected."""
+
+    def wrong_lists():
+        running = [node for node in run.cluster.nodes if node.is_running]
+        return {node.number: wrong for node in running if (wrong := mismatch(listed(node, service, **more), wanted))}
+
+    run.eventually(f"wrong lists of {service.name}, by node", wrong_lists, {}, within)
 
 
-def instance_request(node, method, service, one, **more):
+def instance_request(node, method, service, one):
     """Registers, changes or removes an instance over HTTP, independently of the tested client. Sends no heartbeats."""
-    status, body, _ = node.request(
-        method,
-        "/v1/ns/instance",
-        serviceName=service.name,
-        groupName=service.group,
-        ip=one["ip"],
-        port=one["port"],
-        weight=one["weight"],
-        enabled=str(one["enabled"]).lower(),
-        ephemeral=str(one["ephemeral"]).lower(),
-        clusterName=one["cluster"],
-        metadata=json.dumps(one["metadata"]),
-        **more,
-    )
-    check((status, body) == (200, "ok"), f"{method} over HTTP said {status} {short(body)}")
+    fields = {name: one[name] for name in ("ip", "port", "weight", "enabled", "ephemeral", "metadata")}
+    key = {"serviceName": service.name, "groupName": service.group, "clusterName": one["cluster"]}
+    equal(node.request(method, "/v1/ns/instance", **key, **fields), "ok", f"{method} over HTTP")
 
 
 class ServicePoller:
-    """Continuously queries a service from every node that answers, like clients without a subscription."""
+    """Queries a service from every node that answers until the case ends, like clients without a subscription."""
 
     def __init__(self, run, service):
-        self.lists = {node.number: [] for node in run.cluster.nodes}
-        self._over = threading.Event()
-        self._threads = [threading.Thread(target=self._watch, args=(node, service)) for node in run.cluster.nodes]
-        for thread in self._threads:
-            thread.start()
+        self.lists = {node: [] for node in run.cluster.nodes}
+        for node in run.cluster.nodes:
+            run.enter_context(repeating(partial(self._query, node, service), 0.1))
 
-    def _watch(self, node, service):
-        while not self._over.wait(0.1):
-            hosts = listed(node, service)
-            if hosts is not None:
-                self.lists[node.number].append((time.monotonic(), names(hosts)))
-
-    def close(self):
-        self._over.set()
-        for thread in self._threads:
-            thread.join()
+    def _query(self, node, service):
+        if (hosts := listed(node, service)) is not None:
+            self.lists[node].append((time.monotonic(), names(hosts)))
 
     def gaps(self, all_, since):
         """Longest time that an instance was missing, and number of empty answers, both of the worst node."""

@@ -4,11 +4,10 @@ import contextlib
 import glob
 import os
 import shutil
-import subprocess
 import tempfile
 from collections.abc import Iterator
 
-from testkit_old import free_port
+from testkit import execute, free_port
 
 # PostgreSQL refuses to run as root.
 OS_USER = "postgres" if os.geteuid() == 0 else None
@@ -23,23 +22,9 @@ class Postgres:
         self.path = os.pathsep.join([*sorted(glob.glob("/usr/lib/postgresql/*/bin"), reverse=True), os.environ["PATH"]])
 
     def run(self, program: str, *arguments: str) -> str:
-        found = shutil.which(program, path=self.path)
-        if found is None:
-            raise RuntimeError(f"{program} is not installed: apt-get install postgresql")
+        found = shutil.which(program, path=self.path) or program
         environment = {"LC_ALL": "C", "PGDATA": f"{self.folder}/data", "PGHOST": self.folder, "PGPORT": str(self.port)}
-        done = subprocess.run(
-            [found, *arguments],
-            cwd=self.folder,
-            env=environment,
-            user=OS_USER,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            check=False,
-        )
-        if done.returncode != 0:
-            raise RuntimeError(f"{program} failed: {done.stdout}{done.stderr}")
-        return done.stdout.strip()
+        return execute(found, *arguments, cwd=self.folder, env=environment, user=OS_USER).out.strip()
 
     def sql(self, statement: str) -> str:
         return self.run("psql", "--no-psqlrc", "--no-align", "--tuples-only", "-U", "postgres", "-c", statement)

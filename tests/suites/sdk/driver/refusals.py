@@ -4,22 +4,20 @@ Each refusal has its own cluster, with one application for each SDK. An applicat
 a service and listens to a config. It ignores errors, and never repeats a call.
 """
 
-import concurrent.futures
 import contextlib
-import json
 import os
-import re
 import shutil
-import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
+from functools import partial
+from pathlib import Path
 from typing import Any
 
 from client import Client, SdkError
-from cluster import Cluster, Node
-from harness import CheckFailed, check
+from cluster import Cluster
 from naming import Service, instance, listed, names, where
+from testkit import Case, Node, Process, Refused, Suite, check, eventually, execute, parallel
 
 USUAL = ("java2", "go", "python3", "node")
 # In seconds: the duration of the rejections, the recovery timeout, and the delay before the second check.
@@ -30,10 +28,8 @@ LIMITS = "/v3/console/rnacos/limits"
 
 
 class Application:
-    def __init__(self, sdk: Any, number: int, node: Node, scratch: str) -> None:
-        self.name = sdk.name
-        self.instance = instance(number)
-        self.process = Client(sdk.command(scratch), scratch)
+    def __init__(self, name: str, process: Client, number: int, node: Node) -> None:
+        self.name, self.process, self.instance = name, process, instance(number)
         for domain in ("config", "naming"):
             fields = {"client": domain, "domain": domain, "servers": [node.address], "namespace": ""}
             self.process.call("connect", 60, timeoutMs=10000, **fields)
@@ -69,30 +65,29 @@ class Application:
 class Site:
     """A cluster whose last node serves the applications. The test is an administrator, to whom no limit applies."""
 
-    def __init__(self, sdks: list[Any], scratch: str, server: str, stack: contextlib.ExitStack) -> None:
-        self.sdks, self.scratch, self.server, self.stack = sdks, scratch, server, stack
+    def __init__(self, sdks: list[Any], server: Path, case: Case) -> None:
+        self.sdks, self.server, self.case = sdks, server, case
         self.applications: list[Application] = []
         self.failed_calls = 0
 
     def open(self, count: int, **settings: str) -> None:
-        self.cluster = Cluster(self.server, os.path.join(self.scratch, "servers"), count, settings, True, False)
-        self.stack.callback(self.cluster.close)
+        self.cluster = self.case.enter_context(Cluster(self.server, self.case.folder, count, True, False, **settings))
         self.node = self.cluster.nodes[-1]
         self.change(0)
         for number, sdk in enumerate(self.sdks, 1):
-            self.applications.append(Application(sdk, number, self.node, os.path.join(self.scratch, sdk.name)))
-            self.stack.callback(self.applications[-1].process.kill)
+            self.applications.append(Application(sdk.name, self.spawn(sdk, sdk.name), number, self.node))
+
+    def spawn(self, sdk: Any, name: str) -> Client:
+        process = Client(sdk.command(self.case.folder / name), self.case.folder / name)
+        self.case.callback(process.kill)
+        return process
 
     def start_applications(self) -> None:
-        with concurrent.futures.ThreadPoolExecutor(len(self.applications)) as pool:
-            self.failed_calls = sum(pool.map(Application.start, self.applications))
+        self.failed_calls = sum(parallel(Application.start, self.applications))
 
-    def must(self, method: str, path: str, **fields: Any) -> str:
-        deadline = time.monotonic() + 30
-        while (answer := self.cluster.nodes[0].request(method, path, within=20, **fields))[0] != 200:
-            check(time.monotonic() < deadline, f"{method} {path}: {answer[:2]}")
-            time.sleep(0.2)
-        return str(answer[1])
+    def must(self, method: str, path: str, **fields: Any) -> Any:
+        request = partial(self.cluster.nodes[0].json, method, path, **fields)
+        return eventually(path, request, lambda _: True, 30, retried=(Refused,))
 
     def change(self, number: int) -> None:
         self.cluster.publish("config", GROUP, f"version {number}")
@@ -100,21 +95,22 @@ class Site:
         fields = {"serviceName": UPSTREAM.name, "groupName": GROUP, "ip": one["ip"], "port": one["port"]}
         self.must("POST", "/v1/ns/instance", ephemeral="false", **fields)
 
-    def metric(self, pattern: str) -> float:
-        page = self.node.request("GET", "/actuator/prometheus", within=20)[1]
-        return sum(float(value) for value in re.findall(rf"^{pattern}\S* (\S+)$", page, re.M))
+    def wait_metric(self, pattern: str, load: Callable[[], object] = lambda: None, pause: float = 1) -> None:
+        """Repeats `load` until the metric is above 0."""
+        eventually(pattern, lambda: any(self.node.samples(pattern)) or load(), bool, 60, pause, (Refused,))
 
     @contextlib.contextmanager
     def limit(self) -> Iterator[None]:
-        number = json.loads(self.must("POST", LIMITS, address="127.0.0.1", requests=0))["data"]["number"]
+        number = self.must("POST", LIMITS, address="127.0.0.1", requests=0)["number"]
         time.sleep(1)
         yield
         self.must("DELETE", LIMITS, number=number)
 
     def await_all(self, number: int, deadline: float) -> None:
-        while missing := [what for one in self.applications for what in one.missing(self.node, number)]:
-            check(time.monotonic() < deadline, f"not working after change {number}: {', '.join(missing)}")
-            time.sleep(0.5)
+        def missing() -> list[str]:
+            return [what for one in self.applications for what in one.missing(self.node, number)]
+
+        eventually(f"not working after change {number}", missing, [], deadline - time.monotonic(), 0.5)
 
 
 def limit_at_start(site: Site) -> None:
@@ -152,23 +148,22 @@ def starting(site: Site) -> None:
 def lagging(site: Site) -> None:
     """The node is low on disk space, and lags while the applications start."""
     check(os.geteuid() == 0, "only root can mount a volume")
-    volume = os.path.join(site.scratch, "servers", "node3", "db")
     site.open(3)
     site.node.stop()
-    os.rename(volume, volume + ".old")
-    os.mkdir(volume)
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=400m", "tmpfs", volume], check=True)
-    site.stack.callback(subprocess.run, ["umount", "-l", volume], check=True)
-    subprocess.run(["cp", "-aT", "--sparse=always", volume + ".old", volume], check=True)
-    site.node.start()
-    site.cluster.wait_ready()
-    with open(os.path.join(volume, ".filler"), "wb") as filler:
+    volume = site.node.data
+    volume.rename(f"{volume}.old")
+    volume.mkdir()
+    execute("mount", "-t", "tmpfs", "-o", "size=400m", "tmpfs", volume)
+    site.case.callback(execute, "umount", "-l", volume)
+    execute("cp", "-aT", "--sparse=always", f"{volume}.old", volume)
+    site.cluster.heal()
+    with open(volume / ".filler", "wb") as filler:
         os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(volume).free - (24 << 20))
-        deadline = time.monotonic() + 60
-        while not site.metric('rnacos_replica_state{state="lagging"'):
-            check(time.monotonic() < deadline, "the node does not lag")
-            site.cluster.publish("large", GROUP, os.urandom(100_000).hex(), site.cluster.nodes[:2])
-            time.sleep(2)
+        site.wait_metric(
+            'rnacos_replica_state{state="lagging"',
+            lambda: site.cluster.publish("large", GROUP, os.urandom(100_000).hex(), site.cluster.nodes[:2]),
+            pause=2,
+        )
         site.start_applications()
         time.sleep(LASTS)
         filler.truncate(0)
@@ -177,16 +172,12 @@ def lagging(site: Site) -> None:
 def pressure(site: Site) -> None:
     """A flood from the address of the applications overloads the node while they start."""
     site.open(1, RNACOS_HTTP_WORKERS="1")
-    flood = subprocess.Popen([sys.executable, os.path.join(os.path.dirname(__file__), "flood.py"), site.node.address])
-    site.stack.callback(flood.kill)
-    deadline = time.monotonic() + 60
-    while not site.metric('rnacos_requests_shed_total{reason="pressure"'):
-        check(time.monotonic() < deadline, "the flood causes no refusals")
-        time.sleep(1)
-    site.start_applications()
-    time.sleep(LASTS)
-    flood.kill()
-    flood.wait()
+    with Process(
+        [sys.executable, Path(__file__).with_name("flood.py"), site.node.address], site.case.folder / "flood.log"
+    ):
+        site.wait_metric('rnacos_requests_shed_total{reason="pressure"')
+        site.start_applications()
+        time.sleep(LASTS)
 
 
 def full_registry(site: Site) -> None:
@@ -194,9 +185,7 @@ def full_registry(site: Site) -> None:
     go = [sdk for sdk in site.sdks if sdk.name == "go"]
     check(go, "the Go SDK is needed to fill the registry")
     site.open(1, RNACOS_MEMORY="512MiB")
-    scratch = os.path.join(site.scratch, "filler")
-    filler = Client(go[0].command(scratch), scratch)
-    site.stack.callback(filler.kill)
+    filler = site.spawn(go[0], "filler")
     batch = [instance(1, port=port) for port in range(1, 10_001)]
     for number in range(100):
         client = f"filler-{number // 10}"
@@ -221,29 +210,18 @@ REFUSALS: list[tuple[str, Refusal]] = [
 ]
 
 
-def observe(name: str, refusal: Refusal, sdks: list[Any], scratch: str, server: str) -> bool:
-    """Prints the result. Returns whether it failed."""
-    try:
-        with contextlib.ExitStack() as stack:
-            site = Site(sdks, os.path.join(scratch, name), server, stack)
+def run(suite: Suite, sdks: list[Any], refusals: list[tuple[str, Refusal]], options: Any) -> None:
+    def observe(name: str, refusal: Refusal) -> None:
+        with suite.case(name) as case:
+            site = Site(sdks, options.server, case)
             refusal(site)
             ended = time.monotonic()
             site.change(1)
             site.await_all(1, ended + BACK_WITHIN)
-            back = time.monotonic() - ended
+            case.note(f"{site.failed_calls} calls failed, recovered after {time.monotonic() - ended:.0f} s")
             # An instance that a node has restored from its disk disappears only after a minute.
             time.sleep(ended + OBSERVED - time.monotonic())
             site.change(2)
             site.await_all(2, time.monotonic() + 15)
-    except (CheckFailed, SdkError, RuntimeError) as error:
-        print(f"{name:14} FAILED {error}; logs: {scratch}", flush=True)
-        return True
-    print(f"{name:14} ok     {site.failed_calls} calls failed, recovered after {back:.0f} s", flush=True)
-    return False
 
-
-def run(sdks: list[Any], refusals: list[tuple[str, Refusal]], scratch: str, options: Any) -> bool:
-    """Returns whether any scenario failed."""
-    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
-        results = [pool.submit(observe, *refusal, sdks, scratch, options.server) for refusal in refusals]
-    return any(result.result() for result in results)
+    parallel(lambda refusal: observe(*refusal), refusals, options.jobs)

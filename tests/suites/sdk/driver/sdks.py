@@ -1,24 +1,16 @@
 """Builds and starts the SDKs, and lists what each does not support."""
 
-import glob
-import os
 import shutil
-import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 
-HERE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-CLIENTS = os.path.join(HERE, "clients")
+from testkit import Process, check
+
+HERE = Path(__file__).resolve().parents[1]
+CLIENTS = HERE / "clients"
 MAVEN = ("mvn", "-B", "-ntp", "-q")
-
-
-class Skipped(Exception):
-    """The language is not installed, or a registry did not deliver the packages in time; the text says which."""
-
-
-class BuildError(Exception):
-    """The client does not build although all packages exist, so there is an error in the client."""
 
 
 class Sdk:
@@ -51,61 +43,47 @@ class Sdk:
         return max(seconds, self.quirks.get("relisten", 0))
 
     def prepare(self, build, within=None):
-        """Builds into the directory `build` within the timeout, or raises Skipped or BuildError. Costs little when
-        nothing has changed."""
+        """Builds into the directory `build` within the timeout, unless it was built from exactly these sources."""
         missing = [tool for tool in self.tools if shutil.which(tool) is None]
-        if missing:
-            raise Skipped(f"not installed: {', '.join(missing)}")
-        self.folder = os.path.join(build, self.name)
-        self.log = os.path.join(build, f"{self.name}.log")
-        self.within = within
+        check(not missing, f"not installed: {', '.join(missing)}")
+        self.folder, self.log = Path(build, self.name), Path(build, f"{self.name}.log")
         self.until = time.monotonic() + within if within else None
-        self.build()
+        sources, stamp = self.sources(), self.folder / "built-from"
+        text = "\n".join(Path(source).read_text(encoding="utf-8") for source in sources) + self.version
+        if not sources:
+            self.build()
+        elif not stamp.exists() or stamp.read_text(encoding="utf-8") != text:
+            shutil.rmtree(self.folder, ignore_errors=True)
+            self.folder.mkdir(parents=True)
+            self.build()
+            stamp.write_text(text, encoding="utf-8")
 
-    def fetch(self, *command, **more):
-        """Runs a step that needs a registry. A failure may be caused by the network, so the SDK is only skipped."""
-        if self.step(*command, **more) != 0:
-            raise Skipped(f"cannot be fetched: {' '.join(command[:3])} failed, see {self.log}")
+    def sources(self):
+        """The files that the build depends on. Without any, the build tool decides what to rebuild."""
+        return []
 
-    def run(self, *command, **more):
-        """Runs a step that needs no network."""
-        if self.step(*command, **more) != 0:
-            raise BuildError(f"cannot be built: {' '.join(command[:3])} failed, see {self.log}")
+    def build(self):
+        raise NotImplementedError
 
-    def step(self, *command, cwd=None, environment=None):
-        """Runs a command and returns its exit code. After the timeout it is killed with all its child processes."""
-        with open(self.log, "ab") as log:
-            process = subprocess.Popen(
-                command,
-                cwd=cwd,
-                env=environment,
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                start_new_session=True,
-            )
-            try:
-                return process.wait(max(0, self.until - time.monotonic()) if self.until else None)
-            except subprocess.TimeoutExpired as over:
-                raise Skipped(f"not built within {self.within} s: {' '.join(command[:3])}, see {self.log}") from over
-            finally:
-                if process.poll() is None:
-                    os.killpg(process.pid, signal.SIGKILL)
-                    process.wait()
-
-    def current(self, *sources):
-        """True if the directory was built from exactly these files. `done` records this after a build."""
-        self.stamp = "\n".join(open(source, encoding="utf-8").read() for source in sources) + self.version
+    def run(self, *command, cwd=None):
+        """Runs a step of the build. After the timeout it is killed with all its child processes."""
+        process = Process(command, self.log, cwd=cwd)
         try:
-            with open(os.path.join(self.folder, "built-from"), encoding="utf-8") as built:
-                return built.read() == self.stamp
-        except OSError:
-            return False
+            process.child.wait(max(0, self.until - time.monotonic()) if self.until else None)
+        except subprocess.TimeoutExpired:
+            process.kill_family()
+            raise RuntimeError(f"not built in time: {command[0]}, see {self.log}") from None
+        check(process.child.returncode == 0, f"cannot be built: {command[0]} failed, see {self.log}")
 
-    def done(self):
-        os.makedirs(self.folder, exist_ok=True)
-        with open(os.path.join(self.folder, "built-from"), "w", encoding="utf-8") as built:
-            built.write(self.stamp)
+    def copy_dependencies(self, pom, *options):
+        goal = ["dependency:copy-dependencies", "-DincludeScope=runtime", f"-DoutputDirectory={self.folder}/lib"]
+        self.run(*MAVEN, "-f", pom, *goal, *options)
+
+
+def java(scratch, heap):
+    """A small JVM that starts quickly, and keeps the files of the SDK in `scratch`."""
+    files = [f"-Duser.home={scratch}", f"-DJM.LOG.PATH={scratch}/log", f"-DJM.SNAPSHOT.PATH={scratch}"]
+    return ["java", f"-Xmx{heap}", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", *files]
 
 
 class Java(Sdk):
@@ -117,49 +95,21 @@ class Java(Sdk):
     def folders(self):
         return ["any", "three"] if self.version.startswith("3.") else ["any"]
 
+    def sources(self):
+        source = CLIENTS / self.source
+        return [source / "pom.xml", *(file for it in self.folders() for file in sorted((source / it).glob("*.java")))]
+
     def build(self):
-        source = os.path.join(CLIENTS, self.source)
-        files = [
-            file for folder in self.folders() for file in sorted(glob.glob(os.path.join(source, folder, "*.java")))
-        ]
-        pom = os.path.join(source, "pom.xml")
-        if self.current(pom, *files):
-            return
-        library, classes = os.path.join(self.folder, "lib"), os.path.join(self.folder, "classes")
-        shutil.rmtree(self.folder, ignore_errors=True)
-        self.copy_libraries(pom, library)
-        self.run("javac", "-d", classes, "-cp", ":".join(self.classes()[1:]), *files)
-        self.done()
+        pom, *files = self.sources()
+        self.copy_libraries(pom)
+        self.run("javac", "-d", self.folder / "classes", "-cp", ":".join(self.classes()[1:]), *files)
 
-    def copy_libraries(self, pom, library):
-        self.copy_dependencies(pom, library, self.version)
-
-    def copy_dependencies(self, pom, library, version):
-        self.fetch(
-            *MAVEN,
-            "-f",
-            pom,
-            "dependency:copy-dependencies",
-            f"-Dnacos.version={version}",
-            "-DincludeScope=runtime",
-            f"-DoutputDirectory={library}",
-        )
+    def copy_libraries(self, pom):
+        self.copy_dependencies(pom, f"-Dnacos.version={self.version}")
 
     def command(self, scratch):
-        return [
-            "java",
-            "-Xmx512m",
-            "-XX:+UseSerialGC",
-            "-XX:TieredStopAtLevel=1",
-            f"-Duser.home={scratch}",
-            f"-DJM.LOG.PATH={scratch}/log",
-            f"-DJM.SNAPSHOT.PATH={scratch}",
-            "-Dnacos.remote.client.grpc.timeout=10000",
-            "-cp",
-            ":".join(self.classes()),
-            self.program,
-            self.version,
-        ]
+        options = ["-Dnacos.remote.client.grpc.timeout=10000", "-cp", ":".join(self.classes())]
+        return [*java(scratch, "512m"), *options, self.program, self.version]
 
     def classes(self):
         return [f"{self.folder}/classes", f"{self.folder}/lib/*"]
@@ -174,14 +124,10 @@ class JavaAhead(Java):
     def folders(self):
         return [*super().folders(), "ahead", "ahead/com/alibaba/nacos/client/remote"]
 
-    def copy_libraries(self, pom, library):
-        self.copy_dependencies(pom, library, self.libraries)
-        self.fetch(
-            *MAVEN,
-            "dependency:copy",
-            f"-Dartifact=com.alibaba.nacos:nacos-client:{self.version}",
-            f"-DoutputDirectory={self.folder}/client",
-        )
+    def copy_libraries(self, pom):
+        self.copy_dependencies(pom, f"-Dnacos.version={self.libraries}")
+        artifact = f"-Dartifact=com.alibaba.nacos:nacos-client:{self.version}"
+        self.run(*MAVEN, "dependency:copy", artifact, f"-DoutputDirectory={self.folder}/client")
 
     def classes(self):
         # The first jar with a class wins, so that of 3.3 comes before the libraries, which contain that of 3.2.
@@ -221,37 +167,30 @@ class Go(Sdk):
     tools = ("go",)
     tls = True
 
+    def sources(self):
+        return [CLIENTS / "go" / name for name in ("main.go", "naming.go", "go.mod", "go.sum")]
+
     def build(self):
-        source = os.path.join(CLIENTS, "go")
-        if self.current(*(os.path.join(source, name) for name in ("main.go", "naming.go", "go.mod", "go.sum"))):
-            return
-        os.makedirs(self.folder, exist_ok=True)
-        environment = dict(os.environ, GOFLAGS="-mod=readonly")
-        self.fetch("go", "list", "-deps", ".", cwd=source, environment=environment)
-        environment["GOPROXY"] = "off"
-        self.run("go", "build", "-o", os.path.join(self.folder, "client"), ".", cwd=source, environment=environment)
-        self.done()
+        self.run("go", "build", "-mod=readonly", "-o", self.folder / "client", ".", cwd=CLIENTS / "go")
 
     def command(self, scratch):
-        return [os.path.join(self.folder, "client")]
+        return [self.folder / "client"]
 
 
 class Python(Sdk):
     program = "modern.py"
     tls = True
 
+    def sources(self):
+        return [CLIENTS / "python" / f"requirements-{self.name}.txt"]
+
     def build(self):
-        requirements = os.path.join(CLIENTS, "python", f"requirements-{self.name}.txt")
-        if self.current(requirements):
-            return
-        shutil.rmtree(self.folder, ignore_errors=True)
         # On Debian this needs the package python3-venv.
-        self.fetch(sys.executable, "-m", "venv", self.folder)
-        self.fetch(os.path.join(self.folder, "bin", "pip"), "install", "-q", "--no-deps", "-r", requirements)
-        self.done()
+        self.run(sys.executable, "-m", "venv", self.folder)
+        self.run(self.folder / "bin/pip", "install", "-q", "--no-deps", "-r", *self.sources())
 
     def command(self, scratch):
-        return [os.path.join(self.folder, "bin", "python"), os.path.join(CLIENTS, "python", self.program)]
+        return [self.folder / "bin/python", CLIENTS / "python" / self.program]
 
 
 class Python3(Python):
@@ -269,9 +208,7 @@ class Decryptor(Python):
 
     domains = ("backup",)
     stands = False
-
-    def command(self, scratch: str) -> list[str]:
-        return [os.path.join(self.folder, "bin", "python"), os.path.join(HERE, "..", "secrets", "decrypt.py")]
+    program = "../../../secrets/decrypt.py"
 
 
 class Node(Sdk):
@@ -280,32 +217,27 @@ class Node(Sdk):
     tls = True
     push_timeout = 15
 
+    def sources(self):
+        return [CLIENTS / "node" / name for name in ("client.js", "naming.js", "package.json", "package-lock.json")]
+
     def build(self):
-        source = os.path.join(CLIENTS, "node")
-        files = [os.path.join(source, name) for name in ("client.js", "naming.js", "package.json", "package-lock.json")]
-        if self.current(*files):
-            return
-        shutil.rmtree(self.folder, ignore_errors=True)
-        os.makedirs(self.folder)
-        for file in files:
+        for file in self.sources():
             shutil.copy(file, self.folder)
-        self.fetch("npm", "ci", "--no-audit", "--no-fund", cwd=self.folder)
-        self.done()
+        self.run("npm", "ci", "--no-audit", "--no-fund", cwd=self.folder)
 
     def command(self, scratch):
-        return ["node", os.path.join(self.folder, "client.js")]
+        return ["node", self.folder / "client.js"]
 
 
 class Rust(Sdk):
     tools = ("cargo",)
 
     def build(self):
-        manifest = os.path.join(CLIENTS, "rust", "Cargo.toml")
-        self.fetch("cargo", "fetch", "--locked", "--manifest-path", manifest)
-        self.run("cargo", "build", "--offline", "--locked", "--manifest-path", manifest, "--target-dir", self.folder)
+        manifest = CLIENTS / "rust/Cargo.toml"
+        self.run("cargo", "build", "--locked", "--manifest-path", manifest, "--target-dir", self.folder)
 
     def command(self, scratch):
-        return [os.path.join(self.folder, "debug", "sdk-rust")]
+        return [self.folder / "debug/sdk-rust"]
 
 
 NO_CAS = "no compare-and-set in the SDK's API"
