@@ -2,18 +2,16 @@
 
 import queue
 import shutil
-import subprocess
 import threading
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Self
 
 import company
-from commands import must
+from testkit import ROOT, Process, check, execute
 
 HERE = Path(__file__).resolve().parent
 SDK = HERE.parent / "sdk"
-BUILD = HERE.parents[2] / "target/migration/apps"
+BUILD = ROOT / "target/migration/apps"
 # Nacos 1 has no gRPC, which later clients need.
 CLIENT_FOR_NACOS_1 = "1.4.8"
 
@@ -60,7 +58,7 @@ def build(framework: Framework, major: int) -> str:
     sources = [HERE / "apps/Host.java", HERE / f"apps/{framework.name}Host.java"]
     built = classes / f"app/{framework.name}Host.class"
     if not built.exists() or built.stat().st_mtime < max(source.stat().st_mtime for source in sources):
-        tool("javac", "-proc:none", "-d", str(classes), "-cp", ":".join(map(str, jars)), *map(str, sources))
+        execute("javac", "-proc:none", "-d", str(classes), "-cp", ":".join(map(str, jars)), *map(str, sources))
     if major == 1:
         old = libraries("client-1", SDK / "clients/java/pom.xml", f"-Dnacos.version={CLIENT_FOR_NACOS_1}")
         jars = [jar for jar in jars if not jar.name.startswith("nacos-")]
@@ -74,22 +72,15 @@ def libraries(name: str, pom: Path, *options: str) -> list[Path]:
     if not stamp.exists() or stamp.read_text() != pom.read_text():
         shutil.rmtree(folder, ignore_errors=True)
         goal = ["dependency:copy-dependencies", "-DincludeScope=runtime", f"-DoutputDirectory={folder}"]
-        tool("mvn", "-B", "-ntp", "-q", "-f", str(pom), *goal, *options)
+        execute("mvn", "-B", "-ntp", "-q", "-f", str(pom), *goal, *options)
         shutil.copy(pom, stamp)
     return sorted(folder.glob("*.jar"))
 
 
-def tool(*command: str) -> None:
-    done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL)
-    must(done.returncode == 0, f"{command[0]}: {done.stdout[-2000:]}{done.stderr[-2000:]}")
-
-
-class Host:
+class Host(Process):
     """A JVM with applications, which stops when the `with` block exits. apps/Host.java describes its commands."""
 
     def __init__(self, framework: Framework, class_path: str, folder: Path, ignores_empty_lists: bool) -> None:
-        folder.mkdir(exist_ok=True)
-        self.log = folder / "out.log"
         self.calls: list[Call] = []
         self.answers: queue.Queue[str] = queue.Queue()
         user, (password, _) = next(iter(company.USERS.items()))
@@ -107,17 +98,11 @@ class Host:
         command = ["java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", class_path]
         command += framework.java_options
         command += [*(f"-D{name}={value}" for name, value in properties.items()), f"app.{framework.name}Host"]
-        with self.log.open("a") as log:
-            pipe = subprocess.PIPE
-            self.child = subprocess.Popen(command, cwd=folder, stdin=pipe, stdout=pipe, stderr=log, text=True)
+        super().__init__(command, folder / "out.log", cwd=folder, is_piped=True)
         threading.Thread(target=self.listen, daemon=True).start()
 
-    def __enter__(self) -> Self:
-        return self
-
     def __exit__(self, *_: object) -> None:
-        self.child.kill()
-        self.child.wait()
+        self.kill()
 
     def listen(self) -> None:
         assert self.child.stdout
@@ -138,4 +123,4 @@ class Host:
             answer = self.answers.get(timeout=180)
         except queue.Empty:
             answer = "no answer"
-        must(answer == "done", f"{words}: {answer[:1000]}; see {self.log}")
+        check(answer == "done", f"{words}: {answer[:1000]}; see {self.log}")

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import testkit_old as testkit
+import testkit
 
 
 @dataclass
@@ -21,13 +21,12 @@ class CommandResult:
     memory_mib: int
 
 
-def run(binary: Path, node: testkit.Server, *arguments: str, fails: bool = False) -> CommandResult:
+def run(node: testkit.Server, *arguments: str, fails: bool = False) -> CommandResult:
     """Runs a command of rnacos with a node, and returns its JSON."""
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("RNACOS_")}
-    command = [str(binary), *arguments, "--json", "--url", f"http://127.0.0.1:{node.port}"]
+    command = [str(node.binary), *arguments, "--json", "--url", node.url]
     with tempfile.TemporaryFile() as out, tempfile.TemporaryFile() as errors:
         began = time.monotonic()
-        child = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=out, stderr=errors)
+        child = subprocess.Popen(command, env=node.environment, stdin=subprocess.DEVNULL, stdout=out, stderr=errors)
         _, status, used = os.wait4(child.pid, 0)
         child.returncode = os.waitstatus_to_exitcode(status)
         seconds = time.monotonic() - began
@@ -43,8 +42,3 @@ def peak_mib(process: testkit.Process) -> int:
     """Peak memory usage of a running process."""
     lines = Path(f"/proc/{process.child.pid}/status").read_text().splitlines()
     return next(int(line.split()[1]) >> 10 for line in lines if line.startswith("VmHWM"))
-
-
-def must(holds: bool, what: str) -> None:
-    if not holds:
-        raise RuntimeError(what)

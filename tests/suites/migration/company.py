@@ -2,7 +2,7 @@
 
 from contextlib import ExitStack
 
-import testkit_old as testkit
+import testkit
 from registry import GROUP, PUBLIC, Registry, tenant, wait
 
 PROD = "shop-prod"
@@ -45,15 +45,10 @@ def fill(nacos: Registry, stack: ExitStack) -> None:
 
 
 def namespaces(nacos: Registry) -> None:
-    known = {
-        row["namespace"] for row in nacos.json("GET", nacos.route("/console/namespaces", "/admin/core/namespace/list"))
-    }
+    known = {row["namespace"] for row in nacos.namespace_rows()}
     for id, name, description in NAMESPACES:
         if id not in known:
-            path = nacos.route("/console/namespaces", "/admin/core/namespace")
-            nacos.json(
-                "POST", path, customNamespaceId=id, namespaceId=id, namespaceName=name, namespaceDesc=description
-            )
+            nacos.create_namespace(id, name, description)
 
 
 def configs(nacos: Registry) -> None:
@@ -90,7 +85,7 @@ def accounts(nacos: Registry) -> None:
         path = nacos.route("/auth/permissions", "/auth/permission")
         # Nacos knows a new role only after it has renewed its cache.
         grant = {"role": role, "resource": resource, "action": action}
-        wait(f"the role {role}", lambda: nacos.request("POST", path, None, **grant), pause=1)  # noqa: B023
+        wait(f"the role {role}", lambda: nacos.request("POST", path, **grant), pause=1)  # noqa: B023
 
 
 def add_user(nacos: Registry, user: str, password: str) -> None:
@@ -98,7 +93,8 @@ def add_user(nacos: Registry, user: str, password: str) -> None:
 
 
 def services(nacos: Registry, stack: ExitStack) -> None:
-    ports = [stack.enter_context(testkit.Web(HealthCheckHandler)).server_port for _ in range(3)]
+    # These answer the health checks of Nacos.
+    ports = [stack.enter_context(testkit.Web(lambda _: testkit.Reply(200))).server_port for _ in range(3)]
     register(nacos, stack, PROD, "database", ports[0], weight=2.5, metadata={"role": "主"})
     register(nacos, stack, PROD, "database", ports[1], clusterName="BJ")
     register(nacos, stack, PROD, "database", ports[2], clusterName="BJ")
@@ -117,12 +113,12 @@ def services(nacos: Registry, stack: ExitStack) -> None:
     for service, is_ephemeral in (("database", False), ("order", True)):
         key = {"namespaceId": PROD, "groupName": GROUP, "serviceName": service, "ephemeral": is_ephemeral}
         settings = {"protectThreshold": 0.5, "metadata": {"owner": "shop"}, "selector": {"type": "none"}}
-        nacos.json("PUT", nacos.route("/ns/service", "/admin/ns/service"), None, **key, **settings)
+        nacos.json("PUT", nacos.route("/ns/service", "/admin/ns/service"), **key, **settings)
     cluster = {"namespaceId": PROD, "groupName": GROUP, "clusterName": "BJ", "metadata": {"room": "7"}}
     checker = {"type": "HTTP", "path": "/health", "headers": "", "expectedResponseCode": 200}
     check = {"checkPort": 80, "useInstancePort4Check": True, "healthChecker": checker}
     service = "database" if nacos.major >= 3 else f"{GROUP}@@database"
-    nacos.json("PUT", nacos.route("/ns/cluster", "/admin/ns/cluster"), None, serviceName=service, **cluster, **check)
+    nacos.json("PUT", nacos.route("/ns/cluster", "/admin/ns/cluster"), serviceName=service, **cluster, **check)
     wait("the edits are served", lambda: nacos.served(PROD, "database") == {ports[0]: 2.5, ports[1]: 5.0})
 
 
@@ -136,14 +132,5 @@ def register(nacos: Registry, stack: ExitStack, namespace: str, service: str, po
     key = {"namespaceId": namespace, "serviceName": service, "ip": testkit.HOST, "port": port, "ephemeral": False}
     fields = {"groupName": GROUP, "clusterName": "DEFAULT"} | key | more
     # A cluster that has just started is slow to store its first instance.
-    wait(f"the registration for {service}", lambda: nacos.request("POST", "/v1/ns/instance", None, **fields), pause=1)
-    stack.callback(nacos.request, "DELETE", "/v1/ns/instance", None, **fields)
-
-
-class HealthCheckHandler(testkit.Handler):
-    """Answers the health checks of Nacos."""
-
-    def do_GET(self) -> None:
-        self.send_response(200)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
+    wait(f"the registration for {service}", lambda: nacos.request("POST", "/v1/ns/instance", **fields), pause=1)
+    stack.callback(nacos.request, "DELETE", "/v1/ns/instance", **fields)

@@ -2,20 +2,13 @@
 
 import hashlib
 import shutil
-import subprocess
-import time
 from pathlib import Path
 
-import testkit_old as testkit
+import testkit
 
 HERE = Path(__file__).resolve().parent
-MYSQL = HERE.parents[2] / "target/migration/mysql/bin"
+MYSQL = testkit.ROOT / "target/migration/mysql/bin"
 PASSWORD = "se cret@1"
-
-
-def program(name: str) -> str | None:
-    """The path of a program. Debian keeps servers in directories that only root has on the PATH."""
-    return shutil.which(name) or shutil.which(name, path="/usr/sbin")
 
 
 class Database(testkit.Process):
@@ -32,38 +25,29 @@ class Database(testkit.Process):
             more = ["--mysqlx=OFF"]
             setup = [program_, "--no-defaults", data, "--initialize-insecure"]
         else:
-            program_, self.client = program("mariadbd") or "", program("mariadb") or ""
+            program_, self.client = "mariadbd", shutil.which("mariadb") or "mariadb"
             more = ["--skip-name-resolve"]
-            setup = [program("mariadb-install-db") or "", "--no-defaults", data]
-            setup += ["--auth-root-authentication-method=normal"]
+            setup = ["mariadb-install-db", "--no-defaults", data, "--auth-root-authentication-method=normal"]
         # The server only runs as root with an explicit option.
         user = ["--user=root"]
-        with (folder / "database.log").open("ab") as log:
-            subprocess.run(setup + user, check=True, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        testkit.execute(*setup, *user)
         address = [f"--socket={self.socket}", f"--bind-address={host}", f"--port={self.port}"]
         command = [program_, "--no-defaults", data, *address, *more, *user]
         super().__init__(command, folder / "database.log", {"PATH": "/usr/bin:/bin"})
 
     def wait_ready(self) -> None:
-        deadline = time.monotonic() + 120
-        while True:
-            self.must_run()
-            try:
-                self.request("SELECT 1")
-                return
-            except RuntimeError:
-                if time.monotonic() > deadline:
-                    raise
-                time.sleep(0.2)
+        testkit.wait(
+            "the database is ready",
+            lambda: not self.is_running or self.request("SELECT 1"),
+            120,
+            retried=(testkit.CheckFailed,),
+        )
+        self.must_run()
 
     def request(self, query: str, database: str = "") -> str:
         """The rows of a query, with tabs between the columns."""
         command = [self.client, "--no-defaults", "-uroot", f"--socket={self.socket}", "--default-character-set=utf8mb4"]
-        command += ["--batch", "--skip-column-names", database]
-        done = subprocess.run(command, input=query, capture_output=True, text=True)
-        if done.returncode != 0:
-            raise RuntimeError(f"{query[:100]}: {done.stderr}")
-        return done.stdout
+        return testkit.execute(*command, "--batch", "--skip-column-names", database, stdin=query).out
 
     def fill(self, count: int) -> None:
         """Creates the tables of a Nacos with this number of configs, and a user who may read them."""
@@ -80,7 +64,3 @@ class Database(testkit.Process):
         rows = self.request(f"SELECT {name}, HEX(content) FROM config_info", "nacos").splitlines()
         pairs = (row.split("\t") for row in rows)
         return {name: hashlib.md5(bytes.fromhex(content)).hexdigest() for name, content in pairs}
-
-
-def is_there(kind: str) -> bool:
-    return (MYSQL / "mysqld").exists() if kind == "mysql" else program("mariadbd") is not None

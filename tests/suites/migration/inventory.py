@@ -3,7 +3,7 @@
 from typing import Any
 
 import company
-from registry import PUBLIC, Refused, Registry
+from registry import PUBLIC, Registry
 
 # The kind of an item, followed by the name parts that identify it in a report.
 Key = tuple[str, ...]
@@ -12,7 +12,7 @@ Inventory = dict[Key, Any]
 
 def read(registry: Registry) -> Inventory:
     found: Inventory = {}
-    rows = registry.json("GET", registry.route("/console/namespaces", "/admin/core/namespace/list"))
+    rows = registry.namespace_rows()
     for row in rows:
         if row["namespace"] not in ("", PUBLIC):
             found["namespace", row["namespace"]] = (row["namespaceShowName"], description(registry, row))
@@ -47,14 +47,7 @@ def variants(registry: Registry) -> Inventory:
     """No API lists gray versions, so only those of the test data are read."""
     found: Inventory = {}
     for name in (company.BETA, company.BETA_ONLY):
-        try:
-            path = registry.route("/cs/configs", "/admin/cs/config/beta")
-            beta = registry.json("GET", path, beta=True, **registry.config_key(*name))
-        except Refused as refusal:
-            if refusal.status != 404:
-                raise
-            continue
-        if beta:
+        if beta := registry.beta(*name):
             rule = beta.get("betaIps") or beta["grayRule"]
             found["beta", "/".join(name)] = (beta["content"], [ip for ip in ("127.0.0.8", "127.0.0.9") if ip in rule])
     tagged = registry.config(*company.TAGGED, tag=company.TAG)

@@ -2,22 +2,17 @@
 
 import argparse
 import os
-import shutil
-import subprocess
-import tempfile
 from contextlib import ExitStack
-from pathlib import Path
 
 import applications
 import company
 import data
 import inventory
 import traffic
-from commands import must
-from findings import Findings
 from nodes import Cluster
 from registry import Registry
 from shop import Shop
+from testkit import Suite, check
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -36,54 +31,39 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--build", action="store_true", help="only build the applications, which needs Maven Central")
 
 
-def run(options: argparse.Namespace) -> int:
-    """Returns the exit code. The logs of a run that has failed are kept."""
+def run(suite: Suite, options: argparse.Namespace) -> None:
     if options.build:
         for framework in applications.frameworks(1):
-            applications.build(framework, major=1)
-        return 0
-    folder = Path(tempfile.mkdtemp(prefix="move-"))
-    findings = Findings()
-    try:
-        steps(options, folder, findings)
-    except (RuntimeError, OSError, subprocess.SubprocessError) as error:
-        findings.expect(False, f"the run was aborted: {error}")
-    if findings.faults:
-        print(f"{findings.faults} failures; the logs are in {folder}")
-        return 1
-    shutil.rmtree(folder)
-    print("no faults")
-    return 0
-
-
-def steps(options: argparse.Namespace, folder: Path, findings: Findings) -> None:
+            with suite.case(f"build {framework.name}"):
+                applications.build(framework, major=1)
+        return
     login = os.environ.get("RNACOS_REMOTE_USER", ""), os.environ.get("RNACOS_REMOTE_PASSWORD", "")
-    must(all(login), "set RNACOS_REMOTE_USER and RNACOS_REMOTE_PASSWORD to an administrator of Nacos")
-    binary = options.server.resolve()
+    check(all(login), "set RNACOS_REMOTE_USER and RNACOS_REMOTE_PASSWORD to an administrator of Nacos")
+    binary, folder = options.server, suite.folder
     nacos = Registry(options.nacos, *login)
-    findings.figure("Nacos", nacos.version)
+    print(f"Nacos: {nacos.version}")
     with ExitStack() as stack:
         here = stack.enter_context(Cluster(binary, folder / "rnacos", 3))
         # The test instances are deregistered after this block. Otherwise `finish` would be rejected.
         with ExitStack() as instances:
             company.fill(nacos, instances)
             source = inventory.read(nacos)
-            data.check(nacos, here, source, findings)
-            remarks = data.import_from_server(nacos, here, source, findings)
+            data.dry_run(nacos, here, source, suite)
+            remarks = data.import_from_server(nacos, here, source, suite)
             if options.empty:
-                data.export(here, Registry(options.empty, *login), nacos, source, remarks, findings)
+                data.export(here, Registry(options.empty, *login), nacos, source, remarks, suite)
             else:
-                findings.figure("export", "SKIPPED without --empty")
+                print("export: SKIPPED without --empty")
             if options.database:
                 with Cluster(binary, folder / "from-database", 1) as other:
-                    data.from_database(nacos, options.database, other, source, findings)
+                    data.from_database(nacos, options.database, other, source, suite)
             else:
-                findings.figure("import mysql", "SKIPPED without --database")
+                print("import mysql: SKIPPED without --database")
             if options.seconds == 0:
                 return
             shop = Shop(nacos, options.console.rstrip("/"), here, folder, stack)
-            traffic.follow(shop, findings)
-            traffic.move(shop, options.seconds, options.restart, findings)
-            data.check_secret(here, source, findings)
-        traffic.finish(shop, findings)
-        traffic.roll_back(shop, findings)
+            traffic.follow(shop, suite)
+            traffic.move(shop, options.seconds, options.restart, suite)
+            data.check_secret(here, source, suite)
+        traffic.finish(shop, suite)
+        traffic.roll_back(shop, suite)

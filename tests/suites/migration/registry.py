@@ -1,37 +1,23 @@
 """A client for the HTTP API of Nacos 1, 2 and 3, which rnacos has too. It shares no code with the product."""
 
-import http.client
-import json
-import time
+from collections.abc import Callable
 from functools import partial
-from typing import Any
-from urllib.parse import urlencode, urlsplit
+from typing import Any, TypeVar
 
-import testkit_old as testkit
+import testkit
+from testkit import Refused
 
-PAGE = 100
+T = TypeVar("T")
 PUBLIC = "public"
 GROUP = "DEFAULT_GROUP"
 
 
-class Refused(RuntimeError):
-    """A request returned a status other than 200. The status is 0 if there was no response."""
-
-    def __init__(self, request: str, status: int, body: str) -> None:
-        super().__init__(f"{request[:600]}: {status} {body[:600]}")
-        self.status = status
-
-
-class Registry:
-    """One node and a login. Threads may share it. Without a user, no login is sent."""
-
+class Registry(testkit.Api):
     def __init__(self, url: str, user: str = "", password: str = "", major: int = 0) -> None:
         """`major` chooses the API: that of Nacos 1, 2 or 3. By default, the server's own version decides."""
         # Uses the first URL of a comma-separated list.
         self.members = [member.rstrip("/").removesuffix("/nacos") for member in url.split(",")]
-        self.url = self.members[0]
-        self.user, self.password = user, password
-        self.token, self.renewal = "", 0.0
+        super().__init__(self.members[0], user, password)
         self.version = "" if major else self.read_version()
         self.major = major or int(self.version.split(".")[0])
 
@@ -41,59 +27,25 @@ class Registry:
         except Refused:
             return str(self.json("GET", "/v1/console/server/state")["version"])
 
-    def request(self, method: str, path: str, headers: dict[str, str] | None = None, **parameters: Any) -> str:
-        """Returns the body. `path` is below /nacos, or a whole URL."""
-        if self.user and time.monotonic() >= self.renewal:
-            login = json.loads(self.send("POST", "/v1/auth/login", {}, username=self.user, password=self.password))
-            self.token, self.renewal = login["accessToken"], time.monotonic() + login["tokenTtl"] / 2
-        login = {"Authorization": f"Bearer {self.token}"} if self.token else {}
-        return self.send(method, path, login | (headers or {}), **parameters)
-
-    def send(self, method: str, path: str, headers: dict[str, str], **parameters: Any) -> str:
-        form = urlencode(
-            {name: text if isinstance(text, str) else json.dumps(text) for name, text in parameters.items()}
-        )
-        target = urlsplit(path if "://" in path else f"{self.url}/nacos{path}")
-        connection = http.client.HTTPConnection(target.netloc, timeout=30)
-        request = f"{method} {target.geturl()} {'' if 'password' in parameters else form}"
-        try:
-            if method in ("GET", "DELETE"):
-                connection.request(method, f"{target.path}?{form}", headers=headers)
-            else:
-                kind = {"Content-Type": "application/x-www-form-urlencoded;charset=UTF-8"}
-                connection.request(method, target.path, form, headers | kind)
-            answer = connection.getresponse()
-            body = answer.read().decode(errors="replace")
-        except (OSError, http.client.HTTPException) as error:
-            raise Refused(request, 0, repr(error)) from error
-        finally:
-            connection.close()
-        if answer.status != 200:
-            raise Refused(request, answer.status, body)
-        return body
-
-    def json(self, method: str, path: str, headers: dict[str, str] | None = None, **parameters: Any) -> Any:
-        """Returns the JSON of the answer, without the envelope that some routes put around it."""
-        body = self.request(method, path, headers, **parameters)
-        found = body if body in ("", "ok") else json.loads(body)
-        if not (isinstance(found, dict) and "code" in found and "data" in found):
-            return found
-        if found["code"] not in (0, 200):
-            raise Refused(f"{method} {path} {parameters}", 200, body)
-        return found["data"]
-
-    def pages(self, path: str, rows: str = "pageItems", **parameters: Any) -> list[Any]:
-        found: list[Any] = []
-        for number in range(1, 10_000):
-            page = self.json("GET", path, pageNo=number, pageSize=PAGE, **parameters)
-            found += page[rows]
-            if not page[rows] or len(found) >= page.get("totalCount", page.get("count")):
-                break
-        return found
-
     def route(self, old: str, new: str) -> str:
         """The path of a route for operators: Nacos 3 has switched off those of /v1."""
         return f"/v3{new}" if self.major >= 3 else f"/v1{old}"
+
+    def namespace_rows(self) -> list[Any]:
+        return list(self.json("GET", self.route("/console/namespaces", "/admin/core/namespace/list")))
+
+    @property
+    def namespace_path(self) -> str:
+        return self.route("/console/namespaces", "/admin/core/namespace")
+
+    def create_namespace(self, id: str, name: str, description: str = "") -> None:
+        fields = {"customNamespaceId": id, "namespaceId": id, "namespaceName": name, "namespaceDesc": description}
+        self.json("POST", self.namespace_path, **fields)
+
+    def beta(self, namespace: str, group: str, data_id: str) -> Any:
+        """The beta version of a config, if it has one."""
+        path, key = self.route("/cs/configs", "/admin/cs/config/beta"), self.config_key(namespace, group, data_id)
+        return unless_missing(lambda: self.json("GET", path, beta=True, **key))
 
     def config_key(self, namespace: str, group: str, data_id: str) -> dict[str, Any]:
         if self.major >= 3:
@@ -112,12 +64,8 @@ class Registry:
 
     def config(self, namespace: str, group: str, data_id: str, **more: Any) -> str | None:
         """The content that an application gets, if the config exists."""
-        try:
-            return self.request("GET", "/v1/cs/configs", tenant=tenant(namespace), group=group, dataId=data_id, **more)
-        except Refused as refusal:
-            if refusal.status == 404:
-                return None
-            raise
+        key = {"tenant": tenant(namespace), "group": group, "dataId": data_id}
+        return unless_missing(lambda: self.request("GET", "/v1/cs/configs", **key, **more))
 
     def served(self, namespace: str, service: str) -> dict[int, float]:
         """The weights of the instances that a consumer would call, by their ports. One that is listed twice adds up."""
@@ -147,7 +95,16 @@ class Registry:
         fields = {name: row[name] for name in ("ip", "port", "ephemeral", "weight", "enabled", "metadata")}
         key = {"namespaceId": namespace, "groupName": GROUP, "serviceName": service, "clusterName": cluster}
         path = f"{console}/v3/console/ns/instance" if console else self.route("/ns/instance", "/admin/ns/instance")
-        self.json("PUT", path, None, **key, **(fields | change))
+        self.json("PUT", path, **key, **(fields | change))
+
+
+def unless_missing(read: Callable[[], T], statuses: tuple[int, ...] = (404,)) -> T | None:
+    try:
+        return read()
+    except Refused as refusal:
+        if refusal.status in statuses:
+            return None
+        raise
 
 
 def tenant(namespace: str) -> str:

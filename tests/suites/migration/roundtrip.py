@@ -1,15 +1,12 @@
 """Migrates from Nacos and back as the guides describe while both sides change, and checks against a model."""
 
-import tempfile
 import time
 from collections.abc import Callable
-from pathlib import Path
 
-from commands import must
-from faults.relay import Relay
 from faults.scene import IP, until
-from nodes import Cluster, CommandOutput
+from nodes import Cluster
 from registry import GROUP, Registry, wait
+from testkit import Output, check
 from workload import SERVICE, Workload
 
 # Items that never change. With them, the deletions stay below the bulk deletion threshold of `follow`.
@@ -32,7 +29,7 @@ class RoundTrip:
         """Records an event, with the clock of the writes in a failure message."""
         self.timeline.append(f"{self.workload.elapsed_s()} s: {event}")
 
-    def rnacos(self, *words: str) -> CommandOutput:
+    def rnacos(self, *words: str) -> Output:
         """Runs a command. Exit code 1 is normal while both sides change."""
         if "status" not in words and "--json" not in words:
             self.note(" ".join(words[:2]))
@@ -41,13 +38,13 @@ class RoundTrip:
         self.conflicts += [line for line in said.out.splitlines() if "conflict" in line]
         return said
 
-    def copy(self, *words: str) -> CommandOutput:
+    def copy(self, *words: str) -> Output:
         """Runs an import or an export, and lets both sides diverge afterwards."""
         self.workload.separate(False)
         said = self.rnacos(*words)
         if self.resolve():
             said = self.rnacos(*words)
-        must(" unchanged" in said.out or " created" in said.out, f"{words[0]} has failed: {said}")
+        check(" unchanged" in said.out or " created" in said.out, f"{words[0]} has failed: {said}")
         self.workload.separate(True)
         self.workload.stopped.wait(self.step_s)
         return said
@@ -68,9 +65,7 @@ class RoundTrip:
         return True
 
     def fill(self) -> None:
-        path = self.nacos.route("/console/namespaces", "/admin/core/namespace")
-        names = dict.fromkeys(["customNamespaceId", "namespaceId", "namespaceName"], self.namespace)
-        self.nacos.json("POST", path, None, **names, namespaceDesc="")
+        self.nacos.create_namespace(self.namespace, self.namespace)
         for number in range(CONSTANT_CONFIGS):
             self.nacos.publish(self.namespace, GROUP, f"constant-{number}", "1")
         for port in range(1, CONSTANT_INSTANCES + 1):
@@ -78,7 +73,7 @@ class RoundTrip:
             service = SERVICE if port <= INSTANCES_PER_SERVICE else f"constant-{(port - 1) // INSTANCES_PER_SERVICE}"
             key = {"namespaceId": self.namespace, "groupName": GROUP, "serviceName": service}
             # The port is closed, so the first pass of `follow` copies many failed health checks.
-            self.nacos.request("POST", "/v1/ns/instance", None, **key, ip=IP, port=port, ephemeral=False)
+            self.nacos.request("POST", "/v1/ns/instance", **key, ip=IP, port=port, ephemeral=False)
         for number in range(30):
             self.workload.add("Nacos", is_instance=number % 2 == 0)
 
@@ -86,7 +81,7 @@ class RoundTrip:
         self.workload.separate(False)
         began = time.monotonic()
         said = self.rnacos("follow", "nacos", ",".join(self.urls), "--namespaces", self.namespace, "--take-over")
-        must(said.code == 0 and "no last-synced state" not in said.out, f"follow does not begin with a base: {said}")
+        check(said.code == 0 and "no last-synced state" not in said.out, f"follow does not begin with a base: {said}")
         self.wait_compared(began)
 
     def wait_compared(self, since: float) -> None:
@@ -117,14 +112,11 @@ class RoundTrip:
         self.copy("import", "nacos", self.urls[0], "--without-users", *(["--same-as", database[0]] if database else []))
         self.follow()
         time.sleep(self.step_s)
-        leader = self.cluster.leader()
-        assert leader, "the cluster has no leader"
-        leader.kill()
+        self.cluster.kill_leader()
         killed = time.monotonic()
         self.note("killed the leader")
         time.sleep(self.step_s)
-        leader.start()
-        leader.wait_ready()
+        self.cluster.heal()
         self.wait_compared(killed)
         self.note("interrupting a node of Nacos")
         kill_nacos()
@@ -136,9 +128,9 @@ class RoundTrip:
         self.copy(*export)
         self.workload.stopped.set()
         self.workload.join()
-        must(self.workload.failure is None, f"the workload has failed: {self.workload.failure}")
+        check(self.workload.failure is None, f"the workload has failed: {self.workload.failure}")
         said = self.copy(*export)
-        must(said.code == 0, f"the last export has failed: {said}")
+        check(said.code == 0, f"the last export has failed: {said}")
         until("Nacos after the rollback", lambda: self.workload.violations("Nacos", self.conflicts), [], 10)
         self.follow()
         for side in self.workload.sides:
@@ -150,39 +142,14 @@ class RoundTrip:
         counts = f"{writes.count(None)} deletions, {conflicts} conflicts, {self.undecided} undecided"
         return f"{len(writes)} writes to {len(items)} items, {counts}"
 
-
-def run(
-    binary: Path,
-    nacos: Registry,
-    urls: list[str],
-    seed: int,
-    step_s: float,
-    database: list[str],
-    kill: Callable[[], None],
-) -> int:
-    """Returns the number of failures."""
-    with tempfile.TemporaryDirectory(prefix="migration-") as folder, Cluster(binary, Path(folder), 3) as cluster:
-        trip = RoundTrip(cluster, nacos, urls, seed, step_s)
+    def run_and_explain(self, database: list[str], kill_nacos: Callable[[], None]) -> str:
+        """After a failure, it prints the commands and the timeline."""
         try:
-            summary = trip.run(database, kill)
-            print(f"round trip, seed {seed}: passed after {trip.workload.elapsed_s():.0f} s: {summary}", flush=True)
-            return 0
-        except RuntimeError as error:
-            lines = (Path(folder) / "commands.log").read_text().splitlines()
+            return self.run(database, kill_nacos)
+        except RuntimeError:
+            lines = (self.cluster.folder / "commands.log").read_text().splitlines()
             commands = "\n".join(line for line in lines if "constant-" not in line and line[:1] not in ' {}"')
-            print(commands[-20_000:], *trip.timeline, f"round trip, seed {seed}: FAILED: {error}", sep="\n", flush=True)
-            return 1
+            print(commands[-20_000:], *self.timeline, sep="\n")
+            raise
         finally:
-            trip.workload.stopped.set()
-
-
-def against_mock(binary: Path, nacos: Registry, seed: int) -> int:
-    """Two relays stand for two nodes of the mock. The first one freezes for longer than a request may take."""
-    with Relay(nacos.url, seed) as first, Relay(nacos.url, seed) as second:
-
-        def freeze() -> None:
-            first.is_open.clear()
-            time.sleep(12)
-            first.is_open.set()
-
-        return run(binary, nacos, [first.url, second.url], seed, 3, [], freeze)
+            self.workload.stopped.set()

@@ -4,22 +4,21 @@ Each framework has three providers, and a consumer on each side. An action conce
 """
 
 import subprocess
-import threading
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from urllib.parse import urlsplit
 
 import applications
-import testkit_old as testkit
+import testkit
 from applications import Framework, Host
-from commands import must
 from company import PROD
 from nodes import Cluster
-from registry import GROUP, Refused, Registry, wait
+from registry import GROUP, Registry, wait
+from testkit import Refused, check
 from timeline import LIMIT_SECONDS, NACOS, RNACOS, Change, Sample, Span, Timeline, clock
 
 CONFIG = "switches.properties"
@@ -82,12 +81,11 @@ class Shop:
         return self.nacos if side == NACOS else self.here.api
 
     def servers(self, side: str) -> str:
-        urls = self.nacos.members if side == NACOS else [node.api.url for node in self.here.nodes]
+        urls = self.nacos.members if side == NACOS else [node.url for node in self.here.nodes]
         return ",".join(urlsplit(url).netloc for url in urls)
 
     def each(self, act: Callable[[Team], None]) -> None:
-        with ThreadPoolExecutor() as threads:
-            list(threads.map(act, self.teams))
+        testkit.parallel(act, self.teams)
 
     def note(self, what: str) -> None:
         print(clock(time.time()), what, file=self.journal)
@@ -164,23 +162,19 @@ class Shop:
     def kill_leader(self) -> None:
         """The node stays down until a new leader has had time to take over."""
         with self.restarting("the leader"):
-            leader = self.here.leader()
-            if not leader:
-                raise RuntimeError("rnacos has no leader")
-            leader.kill()
+            self.here.kill_leader()
             wait("another leader", self.here.leader)
             self.publish(NACOS)
             self.settle(60)
         self.hold()
-        leader.start()
-        leader.wait_ready()
+        self.here.heal()
 
     def kill_nacos(self, command: str) -> None:
         with self.restarting(NACOS):
             with subprocess.Popen(command, shell=True, stdin=subprocess.DEVNULL, stdout=self.journal) as restart:
                 wait("the end of Nacos", lambda: restart.poll() is not None or not self.answers())
                 self.publish(RNACOS)
-            must(restart.returncode == 0, f"{command}: exit code {restart.returncode}")
+            check(restart.returncode == 0, f"{command}: exit code {restart.returncode}")
             wait("the start of Nacos", self.answers, within=300)
             self.note("Nacos is back")
             self.settle(90)
@@ -223,27 +217,21 @@ class Shop:
     @contextmanager
     def watched(self) -> Iterator[None]:
         """During the block, threads poll both registries through the client API."""
-        over = threading.Event()
 
-        def watch(side: str) -> None:
-            while not over.wait(SAMPLE_PAUSE_SECONDS):
-                for subject in subjects:
-                    asked = time.time()
-                    value = self.read(side, subject)
-                    self.timeline.samples[side, subject].append(Sample(asked, time.time(), value))
+        def sample(side: str) -> None:
+            for subject in subjects:
+                asked = time.time()
+                value = self.read(side, subject)
+                self.timeline.samples[side, subject].append(Sample(asked, time.time(), value))
 
         subjects = list(self.timeline.changes)
         # Earlier changes are not checked, but their result must persist.
         for changes in self.timeline.changes.values():
             changes[:] = [Change("the start", "", time.time(), time.time(), changes[-1].value)]
-        with ThreadPoolExecutor() as threads:
-            watchers = [threads.submit(watch, side) for side in (NACOS, RNACOS)]
-            try:
-                yield
-            finally:
-                over.set()
-            for watcher in watchers:
-                watcher.result()
+        with ExitStack() as watchers:
+            for side in (NACOS, RNACOS):
+                watchers.enter_context(testkit.repeating(partial(sample, side), SAMPLE_PAUSE_SECONDS))
+            yield
 
 
 def edit_here(api: Registry, service: str, cluster: str, port: int, weight: float | None, enabled: bool | None) -> None:
@@ -254,4 +242,4 @@ def edit_here(api: Registry, service: str, cluster: str, port: int, weight: floa
     if weight is None:
         api.json("PUT", "/v3/console/rnacos/instances", enabled=enabled, instances=[instance])
     else:
-        api.json("PUT", "/v3/admin/ns/instance/partial", None, **instance, ephemeral=True, weight=weight)
+        api.json("PUT", "/v3/admin/ns/instance/partial", **instance, ephemeral=True, weight=weight)

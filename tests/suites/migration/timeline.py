@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from itertools import groupby
 
 from applications import Call
-from findings import Findings
+from testkit import Suite
 
 LIMIT_SECONDS = 3.0
 POLLED_LIMIT_SECONDS = 15.0
@@ -64,7 +64,7 @@ class Timeline:
     def is_restart(self, began: float, ended: float) -> bool:
         return any(span.began <= ended and began <= span.ended for span in self.restarts)
 
-    def check_changes(self, findings: Findings) -> None:
+    def check_changes(self, suite: Suite) -> None:
         """Each change arrives in time on both sides, and then stays."""
         delays: dict[str, list[float]] = defaultdict(list)
         for (side, subject), samples in self.samples.items():
@@ -75,37 +75,35 @@ class Timeline:
                 arrival = arrival_of(change, seen)
                 if not arrival:
                     last = seen[-1].value if seen else "unknown"
-                    findings.expect(False, f"{what} is still {last} instead of {change.value}")
+                    suite.expect(False, f"{what} is still {last} instead of {change.value}")
                     continue
                 delay = max(0, arrival.answered - change.done)
                 if not self.is_restart(change.done, arrival.answered):
                     limit = POLLED_LIMIT_SECONDS if subject in self.polled and change.side == NACOS else LIMIT_SECONDS
-                    findings.expect(delay <= limit, f"{what} is right only after {delay:.1f} s")
+                    suite.expect(delay <= limit, f"{what} is right only after {delay:.1f} s")
                     if change.side not in ("", side):
                         delays[f"changes of {subject} from {change.side} to {side}"].append(delay)
                 later = [sample for sample in seen if sample.asked > arrival.asked]
-                self.check_regressions(f"{what} was {change.value}", change.value, later, findings)
+                self.check_regressions(f"{what} was {change.value}", change.value, later, suite)
         for what, all in sorted(delays.items()):
-            findings.figure(
-                "move", f"{len(all)} {what}: median {statistics.median(all):.1f} s, at most {max(all):.1f} s"
-            )
+            print(f"move: {len(all)} {what}: median {statistics.median(all):.1f} s, at most {max(all):.1f} s")
 
-    def check_regressions(self, what: str, right: object, samples: list[Sample], findings: Findings) -> None:
+    def check_regressions(self, what: str, right: object, samples: list[Sample], suite: Suite) -> None:
         calm = [sample for sample in samples if not self.is_restart(sample.asked, sample.answered)]
         for value, group in groupby(calm, lambda sample: sample.value):
             wrong = list(group)
             when = f"from {clock(wrong[0].asked)} to {clock(wrong[-1].answered)}"
-            findings.expect(value == right, f"{what}, but {value} {when}")
+            suite.expect(value == right, f"{what}, but {value} {when}")
 
-    def check_calls(self, consumer: str, side: str, calls: list[Call], findings: Findings) -> None:
+    def check_calls(self, consumer: str, side: str, calls: list[Call], suite: Suite) -> None:
         """No call fails, and none reaches a provider that has been offline for longer than the limit."""
         failed = [call for call in calls if not call.result.isdigit()]
         excused = self.first_after_restarts(failed) if side == NACOS else []
         for call in excused:
-            findings.figure("move", f"{clock(call.began)} {consumer}: the restarted Nacos gave one call an empty list")
+            print(f"move: {clock(call.began)} {consumer}: the restarted Nacos gave one call an empty list")
         for call, count in bursts([call for call in failed if call not in excused]):
             during = " during a restart" if self.is_restart(call.began, call.began) else ""
-            findings.expect(False, f"{clock(call.began)} {count} calls of {consumer} fail{during}: {call.result[:300]}")
+            suite.expect(False, f"{clock(call.began)} {count} calls of {consumer} fail{during}: {call.result[:300]}")
         latest = 0.0
         for port, absences in self.absences.items():
             reached = [call.began for call in calls if call.result == str(port)]
@@ -113,13 +111,12 @@ class Timeline:
                 late = max((began - span.began for began in reached if span.began < began < span.ended), default=0)
                 latest = max(latest, late)
                 what = f"{clock(span.began)} {span.what}: {consumer} still calls {port} after {late:.1f} s"
-                findings.expect(late <= LIMIT_SECONDS, what)
+                suite.expect(late <= LIMIT_SECONDS, what)
         pause = max((later.began - call.began for call, later in zip(calls[1:], calls[2:])), default=0)
         providers = len({call.result for call in calls if call.result.isdigit()})
-        findings.expect(providers > 1, f"{consumer} has reached {providers} providers")
-        findings.figure(
-            "move",
-            f"{consumer}: {len(calls)} calls, {len(failed)} failed, longest pause {pause:.1f} s; "
+        suite.expect(providers > 1, f"{consumer} has reached {providers} providers")
+        print(
+            f"move: {consumer}: {len(calls)} calls, {len(failed)} failed, longest pause {pause:.1f} s; "
             f"the last call to an offline provider came after {latest:.1f} s",
         )
 

@@ -6,15 +6,15 @@ from collections.abc import Callable
 from functools import partial
 
 from company import PROD, REVISED
-from findings import Findings
 from registry import wait
 from shop import CONFIG, Shop, Team
+from testkit import Suite
 from timeline import NACOS, RNACOS, clock
 
 SIDES = (NACOS, RNACOS)
 
 
-def follow(shop: Shop, findings: Findings) -> None:
+def follow(shop: Shop, suite: Suite) -> None:
     """The applications run at Nacos when following begins. Then a consumer of each framework starts at rnacos."""
     shop.publish(NACOS)
     for name in "abc":
@@ -23,18 +23,18 @@ def follow(shop: Shop, findings: Findings) -> None:
     consume(shop, NACOS)
     began = time.monotonic()
     said = shop.here.rnacos("follow", "nacos", ",".join(shop.nacos.members), "--take-over", remote=shop.nacos)
-    findings.expect(said.code == 0, f"follow: {said}")
+    suite.expect(said.code == 0, f"follow: {said}")
     wait("the first copy", lambda: not differences(shop, RNACOS), within=120)
-    findings.figure("follow", f"consumers here get all providers after {time.monotonic() - began:.1f} s")
+    print(f"follow: consumers here get all providers after {time.monotonic() - began:.1f} s")
     consume(shop, RNACOS)
 
 
-def move(shop: Shop, seconds: int, restart: str | None, findings: Findings) -> None:
+def move(shop: Shop, seconds: int, restart: str | None, suite: Suite) -> None:
     """Repeats the round of actions for `seconds`, and checks the responses that the consumers received."""
     until = time.monotonic() + seconds
     actions = round_of_actions(shop, restart)
     if not restart:
-        findings.figure("move", "the restart of Nacos is SKIPPED without --restart")
+        print("move: the restart of Nacos is SKIPPED without --restart")
     done = 0
     try:
         with shop.watched():
@@ -45,11 +45,11 @@ def move(shop: Shop, seconds: int, restart: str | None, findings: Findings) -> N
                 action()
                 shop.publish(side)
                 shop.hold()
-                expect_clean_status(shop, findings)
+                expect_clean_status(shop, suite)
                 done += 1
     finally:
-        findings.figure("move", f"{done} actions in {seconds} s; a round has {len(actions)}")
-        judge(shop, findings)
+        print(f"move: {done} actions in {seconds} s; a round has {len(actions)}")
+        judge(shop, suite)
 
 
 def round_of_actions(shop: Shop, restart: str | None) -> list[Callable[[], None]]:
@@ -89,29 +89,29 @@ def round_of_actions(shop: Shop, restart: str | None) -> list[Callable[[], None]
     ]
 
 
-def expect_clean_status(shop: Shop, findings: Findings) -> None:
+def expect_clean_status(shop: Shop, suite: Suite) -> None:
     """The sync status reports no false differences."""
     status = shop.here.api.json("GET", "/v3/console/rnacos/follow")
     shop.note(f"status: {status}")
     named = status["differences"] + status["failures"]
-    findings.expect(not named, f"{clock(time.time())} follow status names {named}")
+    suite.expect(not named, f"{clock(time.time())} follow status names {named}")
 
 
-def judge(shop: Shop, findings: Findings) -> None:
+def judge(shop: Shop, suite: Suite) -> None:
     timeline = shop.timeline
     for span in timeline.restarts:
-        findings.figure("move", f"{span.what} was killed; recovered after {span.ended - span.began:.1f} s")
-    timeline.check_changes(findings)
+        print(f"move: {span.what} was killed; recovered after {span.ended - span.began:.1f} s")
+    timeline.check_changes(suite)
     for team, side in itertools.product(shop.teams, SIDES):
         calls = list(team.hosts[side].calls)
-        timeline.check_calls(f"{team.framework.name} at {side}", side, calls, findings)
+        timeline.check_calls(f"{team.framework.name} at {side}", side, calls, suite)
 
 
-def finish(shop: Shop, findings: Findings) -> None:
+def finish(shop: Shop, suite: Suite) -> None:
     """`finish` fails while an application uses Nacos. Afterwards Nacos has no copies, and calls still succeed."""
     began = time.time()
     said = shop.here.rnacos("follow", "finish")
-    findings.expect(said.code != 0 and "stock" in said.out, f"finish, while applications use Nacos: {said}")
+    suite.expect(said.code != 0 and "stock" in said.out, f"finish, while applications use Nacos: {said}")
     for name, provider in shop.teams[0].providers.items():
         if not provider.enabled:
             shop.edit(name, RNACOS, enabled=True)
@@ -124,25 +124,25 @@ def finish(shop: Shop, findings: Findings) -> None:
     # Nacos remembers the subscribers of clients without gRPC for a while.
     while (said := shop.here.rnacos("follow", "finish")).code != 0 and time.monotonic() < last + 120:
         time.sleep(2)
-    findings.expect(said.code == 0, f"finish, two minutes after the last application has moved: {said}")
+    suite.expect(said.code == 0, f"finish, two minutes after the last application has moved: {said}")
     if said.code != 0:
         shop.here.rnacos("follow", "finish", "--force")
-    findings.figure("finish", f"{time.monotonic() - last:.1f} s after the last application has moved")
+    print(f"finish: {time.monotonic() - last:.1f} s after the last application has moved")
     services = [service for team in shop.teams for service in team.framework.services]
     wait("the end of the copies", lambda: not any(shop.nacos.served(PROD, service) for service in services))
     wait("the end of following", lambda: shop.here.rnacos("follow", "status", "--json").json is None, pause=1)
     wrong = differences(shop, RNACOS)
-    findings.expect(not wrong, f"after the finish, rnacos has {wrong}")
-    expect_calls(shop, RNACOS, began, findings)
+    suite.expect(not wrong, f"after the finish, rnacos has {wrong}")
+    expect_calls(shop, RNACOS, began, suite)
 
 
-def roll_back(shop: Shop, findings: Findings) -> None:
+def roll_back(shop: Shop, suite: Suite) -> None:
     """After the finish, an export copies the changes back, and applications start with the old address."""
     shop.publish(RNACOS)
-    shop.here.api.json("DELETE", "/v3/admin/cs/config", None, **shop.here.api.config_key(*REVISED))
+    shop.here.api.json("DELETE", "/v3/admin/cs/config", **shop.here.api.config_key(*REVISED))
     options = ("--policy", "overwrite", "--prune", "--without-users")
     said = shop.here.rnacos("export", "nacos", shop.nacos.url, *options, remote=shop.nacos)
-    findings.expect(said.code == 0, f"the rollback export: {said}")
+    suite.expect(said.code == 0, f"the rollback export: {said}")
     wait("the changed config at Nacos", lambda: shop.read(NACOS, CONFIG) == shop.read(RNACOS, CONFIG))
     wait("the deletion at Nacos", lambda: shop.nacos.config(*REVISED) is None)
     shop.each(lambda team: team.hosts[RNACOS].send_command("stop", "consumer"))
@@ -153,10 +153,8 @@ def roll_back(shop: Shop, findings: Findings) -> None:
             wait(f"{service} at Nacos", partial(shop.nacos.served, PROD, service))
     began = time.time()
     consume(shop, NACOS)
-    expect_calls(shop, NACOS, began, findings)
-    findings.figure(
-        "go back", "Nacos has a change and a deletion of configs, and its consumers call a provider that has returned"
-    )
+    expect_calls(shop, NACOS, began, suite)
+    print("go back: Nacos has a change and a deletion of configs, and its consumers call a provider that has returned")
 
 
 def consume(shop: Shop, side: str) -> None:
@@ -170,7 +168,7 @@ def differences(shop: Shop, side: str) -> list[str]:
     return [f"{subject} {found} instead of {right}" for subject, found, right in values if found != right]
 
 
-def expect_calls(shop: Shop, side: str, since: float, findings: Findings) -> None:
+def expect_calls(shop: Shop, side: str, since: float, suite: Suite) -> None:
     """The consumers of this side keep calling, and none of their calls has failed since that time."""
 
     def results(team: Team, since: float) -> list[str]:
@@ -179,4 +177,4 @@ def expect_calls(shop: Shop, side: str, since: float, findings: Findings) -> Non
     now = time.time()
     wait(f"ten more calls at {side}", lambda: all(len(results(team, now)) >= 10 for team in shop.teams))
     failed = [result for team in shop.teams for result in results(team, since) if not result.isdigit()]
-    findings.expect(not failed, f"{len(failed)} calls at {side} have failed, such as {failed[:1]}")
+    suite.expect(not failed, f"{len(failed)} calls at {side} have failed, such as {failed[:1]}")

@@ -7,7 +7,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from registry import GROUP, Refused, Registry, wait
+from registry import GROUP, Registry, wait
+from testkit import Refused
 
 IP = "127.0.0.1"
 SERVICE = "database"

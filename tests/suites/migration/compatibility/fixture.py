@@ -1,21 +1,18 @@
 """The environment of one case: a directory, mocks, a node of rnacos, and the commands of a user."""
 
-import re
-import subprocess
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-import testkit_old as testkit
-from commands import must
+import testkit
 from mock.configs import Config, ConfigKey
 from mock.naming import Service, ServiceKey
 from mock.serving import Mock
 from mock.versions import Version
-from nodes import CommandOutput
 from registry import Registry, wait
+from testkit import Output, check
 
 COMMAND_TIMEOUT_S = 120
 
@@ -40,7 +37,7 @@ class Remote:
         self.nacos.configs.concurrent_change = Config(self.key(name), content, "", "yaml", "", {})
 
     def config(self, name: str) -> Config:
-        must(self.has(name), f"the mock has no config {name}")
+        check(self.has(name), f"the mock has no config {name}")
         return self.nacos.configs.formal[self.key(name)]
 
     def has(self, name: str) -> bool:
@@ -76,52 +73,24 @@ class Fixture:
     @cached_property
     def node(self) -> Registry:
         """A standalone node without logins. It starts on first use."""
-        port = testkit.free_port()
-        self.environment |= {
-            "RNACOS_SDK_HOST": testkit.HOST,
-            "RNACOS_HTTP_PORT": str(port),
-            "RNACOS_GRPC_PORT": str(port + testkit.GRPC_OFFSET),
-            "RNACOS_HTTP_CONSOLE_PORT": "0",
-            "RNACOS_DATA_DIR": str(self.directory / "db"),
-        }
-        process = testkit.Process([str(self.binary)], self.directory / "node.log", self.environment)
-        self.cleanup.enter_context(process)
-        api = Registry(f"http://{testkit.HOST}:{port}", major=3)
+        node = self.cleanup.enter_context(testkit.Node(self.binary, self.directory / "node").start())
+        self.environment |= node.settings
+        node.wait_ready()
+        node.wait_features()
+        return Registry(node.url, major=3)
 
-        def is_ready() -> bool:
-            process.must_run()
-            api.request("GET", "/v2/console/health/readiness")
-            # A new node raises its feature level shortly after it is ready.
-            levels = re.findall(
-                r"^rnacos_feature_level(?:_known)? (\d+)$", api.request("GET", f"{api.url}/metrics"), re.MULTILINE
-            )
-            return len(set(levels)) == 1
-
-        wait("the start of the node", is_ready, pause=0.05)
-        return api
-
-    def run(self, *words: str, code: int | None = 0) -> CommandOutput:
+    def run(self, *words: str, code: int | None = 0) -> Output:
         """Runs a command that must exit with `code`; None accepts any. The command sees all earlier registrations."""
         wait("the instance lists", lambda: all(remote.has_current_lists() for remote in self.remotes), pause=0.05)
-        done = subprocess.run(
-            [str(self.binary), *words],
-            env=self.environment,
-            cwd=self.directory,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            timeout=COMMAND_TIMEOUT_S,
-        )
-        said = CommandOutput(done.returncode, done.stdout, done.stderr)
-        must(code in (None, said.code), f"rnacos {' '.join(words)}: expected exit code {code}, got {said}")
-        return said
+        options: dict[str, Any] = {"env": self.environment, "cwd": self.directory, "timeout": COMMAND_TIMEOUT_S}
+        return testkit.execute(self.binary, *words, code=code, **options)
 
     def on_remote(self, *words: str, code: int = 0) -> str:
         """Runs a command against the first mock. Returns its output, and after a failure also its errors."""
         said = self.run(*words, "--url", self.remote.url, code=code)
         return said.out + (said.errors if code else "")
 
-    def on_node(self, *words: str, code: int | None = 0) -> CommandOutput:
+    def on_node(self, *words: str, code: int | None = 0) -> Output:
         _ = self.node
         return self.run(*words, code=code)
 
@@ -148,10 +117,6 @@ def stored_fields(config: Config) -> dict[str, str]:
     return {name: value for name, value in (fields | config.attributes).items() if value}
 
 
-def must_equal(what: str, found: object, expected: object) -> None:
-    must(found == expected, f"{what}: expected {expected!r}, got {found!r}")
-
-
 def must_contain(found: str | list[str], *parts: str) -> None:
     for part in parts:
-        must(part in found, f"{part!r} is missing from {found}")
+        check(part in found, f"{part!r} is missing from {found}")

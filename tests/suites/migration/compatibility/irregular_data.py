@@ -3,8 +3,9 @@
 from mock.configs import Config, ConfigKey
 from mock.versions import NACOS_2_3, NACOS_2_5, NACOS_3_0, Version
 from registry import wait
+from testkit import equal
 
-from .fixture import Case, Fixture, must_contain, must_equal
+from .fixture import Case, Fixture, must_contain
 from .transfers import OVERWRITE, items
 
 
@@ -29,7 +30,7 @@ def tenant_public_is_part_of_default_namespace(fixture: Fixture) -> None:
         node.publish("public", "g", data_id, "2")
     node.request("DELETE", "/v1/cs/configs", group="g", dataId="deleted")
     fixture.on_node("export", "nacos", url, *OVERWRITE, "--prune")
-    must_equal("the rows", rows(fixture), {"public/only": "2", "public/both": "2", "/both": "2", "/plain": "1"})
+    equal(rows(fixture), {"public/only": "2", "public/both": "2", "/both": "2", "/plain": "1"}, "the rows")
 
     put_row(fixture, "public", "only", "3")
     fixture.on_node("follow", "nacos", url)
@@ -42,7 +43,7 @@ def differing_tenants_are_reported(fixture: Fixture) -> None:
     must_contain(fixture.on_node("import", "nacos", fixture.remote.url, code=1).out, "public/g/a", "tenant `public`")
     fixture.node.publish("public", "g", "a", "3")
     fixture.on_node("export", "nacos", fixture.remote.url, *OVERWRITE, "--prune", code=1)
-    must_equal("the rows", rows(fixture), {"/a": "1", "public/a": "2"})
+    equal(rows(fixture), {"/a": "1", "public/a": "2"}, "the rows")
 
 
 def outdated_md5_column_is_only_a_condition(fixture: Fixture) -> None:
@@ -52,11 +53,11 @@ def outdated_md5_column_is_only_a_condition(fixture: Fixture) -> None:
     row = remote.config("public/g/a")
     row.outdated_md5, row.content = row.md5, "a: 2"
     report = fixture.on_node("import", "nacos", remote.url, *OVERWRITE, "--json").json
-    must_equal("changed by the import", items(report, "changed"), ["config public/g/a"])
-    must_equal("differing after an export", fixture.report("export", "nacos", remote.url)["differing"], [])
+    equal(items(report, "changed"), ["config public/g/a"], "changed by the import")
+    equal(fixture.report("export", "nacos", remote.url)["differing"], [], "differing after an export")
     fixture.node.publish("public", "g", "a", "a: 3")
     said = fixture.on_node("export", "nacos", remote.url, *OVERWRITE)
-    must_equal("content and conflict", (remote.config("public/g/a").content, "conflict" in said.out), ("a: 3", False))
+    equal((remote.config("public/g/a").content, "conflict" in said.out), ("a: 3", False), "content and conflict")
 
 
 def regular_expression_permission_is_reported(fixture: Fixture) -> None:

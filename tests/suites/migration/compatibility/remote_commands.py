@@ -1,9 +1,9 @@
 """Cases for the commands `config`, `service`, `namespace` and `health` with the `--url` of another server."""
 
-from commands import must
 from mock.versions import NACOS_2_2, NACOS_2_4, NACOS_3_0, R_NACOS, Version
+from testkit import check, equal
 
-from .fixture import Case, Fixture, must_contain, must_equal, stored_fields
+from .fixture import Case, Fixture, must_contain, stored_fields
 
 APP = "public/DEFAULT_GROUP/app.yaml"
 ATTRIBUTES = {"appName": "shop", "configTags": "a,b", "desc": "Prices", "use": "u", "effect": "e", "schema": "s"}
@@ -14,7 +14,7 @@ def concurrent_change_is_never_overwritten(fixture: Fixture) -> None:
     remote.put(APP, "a: 1\n")
     fixture.write("mine", "a: 2\n")
     fixture.on_remote("config", "put", "app.yaml", "mine", "--if-md5", "0123456789abcdef" * 2, code=1)
-    must_equal("the content after put", remote.config(APP).content, "a: 1\n")
+    equal(remote.config(APP).content, "a: 1\n", "the content after put")
 
     # These commands read the config before the concurrent change, so only a conditional request can detect it.
     if not fixture.version.has_cas_and_data_keys:
@@ -22,19 +22,19 @@ def concurrent_change_is_never_overwritten(fixture: Fixture) -> None:
     fixture.write("tree/DEFAULT_GROUP/app.yaml", "a: 3\n")
     remote.put_before_next_publish(APP, "a: 4\n")
     must_contain(fixture.on_remote("config", "push", "tree", "--yes", code=1), "DEFAULT_GROUP/app.yaml")
-    must_equal("the content after push", remote.config(APP).content, "a: 4\n")
+    equal(remote.config(APP).content, "a: 4\n", "the content after push")
 
     fixture.write("tree/DEFAULT_GROUP/app.yaml", "a: 4\n")
     fixture.write("tree/new/app.yaml", "a: 5\n")
     remote.put_before_next_publish("public/new/app.yaml", "a: 6\n")
     fixture.on_remote("config", "push", "tree", "--yes", code=1)
-    must_equal("the content of a new config", remote.config("public/new/app.yaml").content, "a: 6\n")
+    equal(remote.config("public/new/app.yaml").content, "a: 6\n", "the content of a new config")
 
     remote.add_namespace("test")
     remote.put("test/DEFAULT_GROUP/app.yaml", "a: 7\n")
     remote.put_before_next_publish(APP, "a: 8\n")
     fixture.on_remote("config", "promote", "test", "public", "--yes", code=1)
-    must_equal("the content after promote", remote.config(APP).content, "a: 8\n")
+    equal(remote.config(APP).content, "a: 8\n", "the content after promote")
 
 
 def edit_merges_concurrent_publish(fixture: Fixture) -> None:
@@ -43,7 +43,7 @@ def edit_merges_concurrent_publish(fixture: Fixture) -> None:
     fixture.remote.put_before_next_publish(APP, template.format(1, 2))
     fixture.environment["EDITOR"] = r"sed -i s/a:.1/a:\ 9/"
     must_contain(fixture.on_remote("config", "edit", "app.yaml"), "merged")
-    must_equal("the content", fixture.remote.config(APP).content, template.format(9, 2))
+    equal(fixture.remote.config(APP).content, template.format(9, 2), "the content")
 
 
 def new_content_keeps_attributes(fixture: Fixture) -> None:
@@ -62,7 +62,7 @@ def new_content_keeps_attributes(fixture: Fixture) -> None:
     ):
         fixture.on_remote("config", *command)
         found = stored_fields(fixture.remote.config(APP))
-        must_equal(f"the config after {command[0]}", found, expected | {"content": content})
+        equal(found, expected | {"content": content}, f"the config after {command[0]}")
 
 
 def encrypted_config_is_copied_with_key_or_not_at_all(fixture: Fixture) -> None:
@@ -77,13 +77,13 @@ def encrypted_config_is_copied_with_key_or_not_at_all(fixture: Fixture) -> None:
         copy = f"{target}/g/cipher.yaml"
         if accepts_keys:
             fixture.on_remote("config", *command, "--yes")
-            must_equal(f"the data key of {copy}", remote.config(copy).data_key, "KEY1")
+            equal(remote.config(copy).data_key, "KEY1", f"the data key of {copy}")
             continue
         for options in ["--dry-run"], []:
             output = fixture.on_remote("config", *command, "--yes", *options, code=1)
             must_contain(output, "cipher.yaml: the config uses client-side encryption")
-        must(not remote.has(copy), f"{copy} was created without its data key")
-    must_equal("the unencrypted config", remote.config("to/g/plain.yaml").content, "a: 1\n")
+        check(not remote.has(copy), f"{copy} was created without its data key")
+    equal(remote.config("to/g/plain.yaml").content, "a: 1\n", "the unencrypted config")
 
 
 def rollback_restores_encrypted_data_key(fixture: Fixture) -> None:
@@ -91,17 +91,17 @@ def rollback_restores_encrypted_data_key(fixture: Fixture) -> None:
     fixture.remote.put(APP, "CIPHER2", "KEY2", **ATTRIBUTES)
     history = fixture.on_remote("config", "history", "app.yaml")
     inserts = [line.split()[0] for line in history.splitlines() if "insert" in line]
-    must(len(inserts) == 1, f"the history must have one insert: {history}")
+    check(len(inserts) == 1, f"the history must have one insert: {history}")
     fixture.on_remote("config", "rollback", "app.yaml", inserts[0])
     config = fixture.remote.config(APP)
     found = config.content, config.data_key, config.attributes.get("desc")
-    must_equal("content, data key and description", found, ("CIPHER1", "KEY1", "Prices"))
+    equal(found, ("CIPHER1", "KEY1", "Prices"), "content, data key and description")
 
 
 def all_list_pages_are_read(fixture: Fixture) -> None:
     for number in range(1100):
         fixture.remote.put(f"public/g/c{number:04}.yaml", f"n: {number}\n")
-    must_equal("the number of lines", len(fixture.on_remote("config", "ls").splitlines()), 1101)
+    equal(len(fixture.on_remote("config", "ls").splitlines()), 1101, "the number of lines")
     must_contain(fixture.on_remote("config", "pull", "tree"), "1100 written")
     output = fixture.on_remote("config", "push", "tree", "--prune", "--yes")
     must_contain(output, "0 new, 0 changed, 0 deleted, 1100 unchanged")
@@ -115,12 +115,12 @@ def services_are_shown_completely(fixture: Fixture) -> None:
     fixture.on_remote("service", "register", "shop", "127.0.0.4:80")
     fixture.on_remote("service", "deregister", "shop", "127.0.0.3:80")
     addresses = [instance.place.ip for instance in fixture.remote.service(shop).registered.values()]
-    must_equal("the instances", addresses, ["127.0.0.2", "127.0.0.4"])
+    equal(addresses, ["127.0.0.2", "127.0.0.4"], "the instances")
 
 
 def rejection_without_reason_is_failure(fixture: Fixture) -> None:
     """API v1 answers `false` with status 200 if a namespace already exists."""
-    must_equal("the health", fixture.on_remote("health"), "healthy\n")
+    equal(fixture.on_remote("health"), "healthy\n", "the health")
     fixture.on_remote("namespace", "add", "dev")
     must_contain(fixture.on_remote("namespace", "ls"), "dev")
     fixture.on_remote("namespace", "add", "dev", code=1)

@@ -2,11 +2,11 @@
 
 from typing import Any
 
-from commands import must
 from mock.naming import Cluster
 from mock.versions import NACOS_2_2, NACOS_2_4, NACOS_3_0, R_NACOS, Version
+from testkit import check, equal
 
-from .fixture import Case, Fixture, Remote, must_contain, must_equal, service_parameters, stored_fields
+from .fixture import Case, Fixture, Remote, must_contain, service_parameters, stored_fields
 
 OVERWRITE = ("--policy", "overwrite")
 
@@ -29,35 +29,35 @@ def migration_and_back(fixture: Fixture) -> None:
         source.put(name, content)
     report = fixture.report("import", product, source.url)
     must_contain(items(report, "created"), *(f"config {name}" for name in configs))
-    must_equal("the differences after the import", report["differing"], [])
+    equal(report["differing"], [], "the differences after the import")
     must_contain(fixture.on_node("namespace", "ls").out, "Development")
 
     fixture.on_node("service", "register", "cart", "127.0.0.2:80")
-    must_equal("the differences after the export", fixture.report("export", product, target.url)["differing"], [])
-    must_equal("the exported configs", {name: target.config(name).content for name in configs}, configs)
+    equal(fixture.report("export", product, target.url)["differing"], [], "the differences after the export")
+    equal({name: target.config(name).content for name in configs}, configs, "the exported configs")
     cart = target.service("public/DEFAULT_GROUP/cart")
-    must_equal("the exported instances", (len(cart.registered), cart.is_ephemeral), (1, False))
-    must_equal("created by a second export", items(fixture.report("export", product, target.url), "created"), [])
+    equal((len(cart.registered), cart.is_ephemeral), (1, False), "the exported instances")
+    equal(items(fixture.report("export", product, target.url), "created"), [], "created by a second export")
 
 
 def data_round_trips_to_second_nacos(fixture: Fixture) -> None:
     source, target = fixture.remote, fixture.start_mock(fixture.version)
     fill(source)
     report = fixture.report("import", "nacos", source.url)
-    must_equal("rejected by the import", items(report, "refused"), [])
+    equal(items(report, "refused"), [], "rejected by the import")
     must_contain(items(report, "created"), "variant beta of dev/g/a.yaml")
 
     # No API accepts a password hash.
     target.nacos.access.passwords |= source.nacos.access.passwords
-    must_equal("rejected by the export", items(fixture.report("export", "nacos", target.url), "refused"), [])
+    equal(items(fixture.report("export", "nacos", target.url), "refused"), [], "rejected by the export")
     again = fixture.report("export", "nacos", target.url)
     for outcome in "created", "changed", "kept", "refused":
-        must(again["counts"][outcome] == 0, f"{outcome} by a second export: {items(again, outcome)}")
+        check(again["counts"][outcome] == 0, f"{outcome} by a second export: {items(again, outcome)}")
     must_contain(items(again, "equal"), "user anna")
-    must_equal("only in the target", again["onlyInTarget"], [])
+    equal(again["onlyInTarget"], [], "only in the target")
     expected = snapshot(source)
     for part, found in snapshot(target).items():
-        must_equal(f"the exported {part}", found, expected[part])
+        equal(found, expected[part], f"the exported {part}")
 
 
 def fill(remote: Remote) -> None:
@@ -122,12 +122,12 @@ def encrypted_config_is_stored_as_plaintext_only_on_request(fixture: Fixture) ->
     output = fixture.on_node(*proxied, code=1).out
     must_contain(output, f"- config {name}: Nacos returns this config only in decrypted form")
     fixture.on_node(*get, code=1)
-    must_equal("the decrypted configs", notice(fixture.report(*proxied, "--decrypt"), "decrypted"), [name])
-    must_equal("the content", fixture.on_node(*get).out.strip(), "secret")
+    equal(notice(fixture.report(*proxied, "--decrypt"), "decrypted"), [name], "the decrypted configs")
+    equal(fixture.on_node(*get).out.strip(), "secret", "the content")
 
     report = fixture.report("import", "nacos", nacos_3.url, *OVERWRITE)
-    must_equal("the encrypted configs", notice(report, "staysEncrypted"), [name])
-    must_equal("the content", fixture.on_node(*get).out.strip(), nacos_3.config(name).content)
+    equal(notice(report, "staysEncrypted"), [name], "the encrypted configs")
+    equal(fixture.on_node(*get).out.strip(), nacos_3.config(name).content, "the content")
 
     # Export twice, because Nacos returns different content than it stores.
     for version in NACOS_2_4, NACOS_3_0:
@@ -135,8 +135,8 @@ def encrypted_config_is_stored_as_plaintext_only_on_request(fixture: Fixture) ->
         for outcome in "created", "equal":
             report = fixture.report("export", "nacos", target.url, *OVERWRITE)
             must_contain(items(report, outcome), f"config {name}")
-            must_equal(f"the differences in {version}", report["differing"], [])
-        must_equal(f"the config in {version}", stored_fields(target.config(name)), stored_fields(nacos_3.config(name)))
+            equal(report["differing"], [], f"the differences in {version}")
+        equal(stored_fields(target.config(name)), stored_fields(nacos_3.config(name)), f"the config in {version}")
 
     # A zip export of Nacos has the plaintext and no key.
     fixture.write("plain", "secret")
@@ -144,10 +144,10 @@ def encrypted_config_is_stored_as_plaintext_only_on_request(fixture: Fixture) ->
     fixture.on_node("export", "zip", "all.zip")
     from_zip = ("import", "zip", "all.zip", "-n", "zip")
     report = fixture.report(*from_zip)
-    must_equal("the skipped configs", notice(report, "leftEncrypted"), ["zip/g/cipher-aes-plain"])
-    must_equal("created", items(report, "created"), [f"config zip/g/{data_id}", "namespace zip"])
+    equal(notice(report, "leftEncrypted"), ["zip/g/cipher-aes-plain"], "the skipped configs")
+    equal(items(report, "created"), [f"config zip/g/{data_id}", "namespace zip"], "created")
     report = fixture.report(*from_zip, "--decrypt")
-    must_equal("created with --decrypt", items(report, "created"), ["config zip/g/cipher-aes-plain"])
+    equal(items(report, "created"), ["config zip/g/cipher-aes-plain"], "created with --decrypt")
 
 
 def implicit_namespaces_are_imported_and_exported(fixture: Fixture) -> None:
@@ -161,9 +161,9 @@ def implicit_namespaces_are_imported_and_exported(fixture: Fixture) -> None:
     notices = output.partition("Before you migrate:")[2]
     must_contain(notices, "RNACOS_NAMING_HEALTH_CHECKS", "edge/g/Outer$Api", "edge, staging", "import mysql")
     created = items(fixture.report("import", "nacos", remote.url, "-n", "staging"), "created")
-    must_equal("created for one namespace", created, ["config staging/g/a", "namespace staging"])
+    equal(created, ["config staging/g/a", "namespace staging"], "created for one namespace")
     created = items(fixture.report("import", "nacos", remote.url), "created")
-    must_equal("created for the rest", created, ["instance 127.0.0.2:80 of edge/g/Outer$Api", "namespace edge"])
+    equal(created, ["instance 127.0.0.2:80 of edge/g/Outer$Api", "namespace edge"], "created for the rest")
 
     fixture.node.request("POST", "/v1/cs/configs", tenant="later", group="g", dataId="b", content="2")
     service = service_parameters("other/DEFAULT_GROUP/db")
@@ -180,13 +180,13 @@ def exported_instance_replaces_operator_override(fixture: Fixture) -> None:
     remote.api.request("PUT", "/v1/ns/instance", **change, ip=addresses[0])
     fixture.on_node("import", "nacos", remote.url)
     for ip in addresses:
-        must_equal("the response", fixture.node.request("PUT", "/v1/ns/instance", **change, ip=ip, enabled=False), "ok")
+        equal(fixture.node.request("PUT", "/v1/ns/instance", **change, ip=ip, enabled=False), "ok", "the response")
     export = ("export", "nacos", remote.url, *OVERWRITE)
-    must_equal("the number of changes", len(items(fixture.report(*export), "changed")), 2)
+    equal(len(items(fixture.report(*export), "changed")), 2, "the number of changes")
     # The second instance gets no override, because an override would mask its later registrations.
     overrides = {place.ip: (edit.weight, edit.enabled) for place, edit in remote.service("public/g/db").edits.items()}
-    must_equal("the overrides", overrides, {addresses[0]: (5, False)})
-    must_equal("changed by a second export", fixture.report(*export)["counts"]["changed"], 0)
+    equal(overrides, {addresses[0]: (5, False)}, "the overrides")
+    equal(fixture.report(*export)["counts"]["changed"], 0, "changed by a second export")
 
 
 def one_sided_deletion_is_reported_and_not_resurrected(fixture: Fixture) -> None:
@@ -210,19 +210,19 @@ def one_sided_deletion_is_reported_and_not_resurrected(fixture: Fixture) -> None
         "! variant beta of public/g/stopped-there: the item was deleted in the target",
     )
     fixture.on_node(*export, "--prune", "--dry-run")
-    must_equal("the number of configs after a dry run", len(configs.formal), 4)
+    equal(len(configs.formal), 4, "the number of configs after a dry run")
     fixture.on_node(*export, "--prune")
     remaining = sorted(key.data_id for key in configs.formal)
-    must_equal("the configs after --prune", remaining, ["new-there", "stopped-here", "stopped-there"])
-    must_equal("the beta versions after --prune", configs.betas, {})
+    equal(remaining, ["new-there", "stopped-here", "stopped-there"], "the configs after --prune")
+    equal(configs.betas, {}, "the beta versions after --prune")
 
     node.request("POST", "/v1/cs/configs", group="g", dataId="new-here", content="1")
     import_, stopped = ("import", "nacos", remote.url), ["config public/g/stopped-there"]
     report = fixture.report(*import_)
-    must_equal("kept", items(report, "kept"), stopped)
-    must_equal("only in the target", report["onlyInTarget"][0]["what"], "config public/g/new-here")
-    must_equal("overwritten", items(fixture.report(*import_, *OVERWRITE), "changed"), stopped)
-    must_equal("kept by the last import", fixture.report(*import_)["counts"]["kept"], 0)
+    equal(items(report, "kept"), stopped, "kept")
+    equal(report["onlyInTarget"][0]["what"], "config public/g/new-here", "only in the target")
+    equal(items(fixture.report(*import_, *OVERWRITE), "changed"), stopped, "overwritten")
+    equal(fixture.report(*import_)["counts"]["kept"], 0, "kept by the last import")
 
 
 def export_reports_unsupported_items_and_is_repeatable(fixture: Fixture) -> None:
@@ -243,7 +243,7 @@ def export_reports_unsupported_items_and_is_repeatable(fixture: Fixture) -> None
         "+ permission shop public:*:* r: as :*:* and public:*:*",
     )
     counts = fixture.report(*export)["counts"]
-    must_equal("created and changed by a second export", (counts["created"], counts["changed"]), (0, 0))
+    equal((counts["created"], counts["changed"]), (0, 0), "created and changed by a second export")
 
 
 CASES: dict[Case, list[Version]] = {

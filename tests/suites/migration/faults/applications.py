@@ -1,11 +1,11 @@
 """Applications that register an ephemeral instance like the Nacos SDKs. They stop when their scenario ends."""
 
-import threading
+from contextlib import ExitStack
 from typing import Any
 
-from commands import must
 from mock.clients import Grpc
-from registry import GROUP, Refused
+from registry import GROUP
+from testkit import Refused, check, repeating
 
 from .scene import IP, Side
 
@@ -28,7 +28,7 @@ def register(link: Grpc, namespace: str, service: str, port: int, **more: Any) -
     instance |= {"healthy": True, "enabled": True, "ephemeral": True}
     key = {"namespace": namespace, "groupName": GROUP, "serviceName": service}
     answer = link.request("InstanceRequest", key | {"type": "registerInstance", "instance": instance}).body
-    must(answer["resultCode"] == 200, f"{link.server.url} refuses an instance of {service}: {answer}")
+    check(answer["resultCode"] == 200, f"{link.server.url} refuses an instance of {service}: {answer}")
 
 
 class HeartbeatApp:
@@ -39,23 +39,18 @@ class HeartbeatApp:
         self.instance = side.service_key(service)
         self.instance.update(namespaceId=namespace or side.namespace, ip=IP, port=port)
         self.losses: list[str] = []
-        self.stopped = threading.Event()
+        self.running = side.cleanup.enter_context(ExitStack())
         side.request("POST", "/v1/ns/instance", **self.instance)
-        self.thread = threading.Thread(target=self.beat, daemon=True)
-        self.thread.start()
-        side.cleanup.callback(self.stop)
+        self.running.callback(side.request, "DELETE", "/v1/ns/instance", **self.instance)
+        self.running.enter_context(repeating(self.beat, 2))
 
     def beat(self) -> None:
-        while not self.stopped.wait(2):
-            try:
-                if self.side.json("PUT", "/v1/ns/instance/beat", **self.instance)["code"] == UNKNOWN_INSTANCE:
-                    self.losses.append("the instance was unknown")
-                    self.side.request("POST", "/v1/ns/instance", **self.instance)
-            except Refused as refusal:
-                self.losses.append(str(refusal))
+        try:
+            if self.side.json("PUT", "/v1/ns/instance/beat", **self.instance)["code"] == UNKNOWN_INSTANCE:
+                self.losses.append("the instance was unknown")
+                self.side.request("POST", "/v1/ns/instance", **self.instance)
+        except Refused as refusal:
+            self.losses.append(str(refusal))
 
     def stop(self) -> None:
-        if not self.stopped.is_set():
-            self.stopped.set()
-            self.thread.join()
-            self.side.request("DELETE", "/v1/ns/instance", **self.instance)
+        self.running.close()

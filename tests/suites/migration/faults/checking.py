@@ -3,8 +3,7 @@
 import re
 from typing import Any
 
-from commands import must
-from nodes import CommandOutput
+from testkit import Output, check
 
 from .applications import GrpcApp, HeartbeatApp
 from .following_instances import edit_copy_and_stop
@@ -14,36 +13,27 @@ from .scene import Case, Scenario, lines, until
 CHECK_WITHIN_S = 100
 
 
-def follow(scenario: Scenario) -> CommandOutput:
+def follow(scenario: Scenario) -> Output:
     return scenario.follow(scenario.relay.url)
 
 
-def finish(scenario: Scenario) -> CommandOutput:
+def finish(scenario: Scenario) -> Output:
     return scenario.rnacos("follow", "finish")
 
 
-def freeze_nacos(scenario: Scenario) -> CommandOutput:
+def freeze_nacos(scenario: Scenario) -> Output:
     scenario.relay.is_open.clear()
     scenario.cleanup.callback(scenario.relay.is_open.set)
-    return CommandOutput(0, "", "")
+    return Output(0, "", "")
 
 
-def force_finish(scenario: Scenario) -> CommandOutput:
+def force_finish(scenario: Scenario) -> Output:
     scenario.relay.is_open.set()
     return scenario.rnacos("follow", "finish", "--force")
 
 
 def status(scenario: Scenario) -> dict[str, Any]:
     return dict(scenario.rnacos("follow", "status", "--json").json)
-
-
-def metric(scenario: Scenario, name: str) -> float:
-    found = re.search(
-        rf"^{name}(?:{{.*}})? (\S+)$", scenario.here.request("GET", f"{scenario.here.url}/metrics"), re.MULTILINE
-    )
-    if not found:
-        raise RuntimeError(f"there is no metric {name}")
-    return float(found[1])
 
 
 def lasting_difference(scenario: Scenario) -> Case:
@@ -56,22 +46,22 @@ def lasting_difference(scenario: Scenario) -> Case:
     yield
     until(
         "the metric counts a difference",
-        lambda: metric(scenario, "rnacos_follow_differences") > 0,
+        lambda: scenario.here.metric(r"rnacos_follow_differences\b") > 0,
         True,
         CHECK_WITHIN_S,
     )
     named = [line for line in status(scenario)["differences"] if scenario.namespace in line]
-    must(bool(named) and all("two-kinds" in line for line in named), f"the differences are {named}")
-    must(
+    check(bool(named) and all("two-kinds" in line for line in named), f"the differences are {named}")
+    check(
         any(re.search(rf"127.0.0.1:({port}|1)\b", line) for line in named), f"no difference names its instance: {named}"
     )
     said = scenario.rnacos("follow", "status")
-    must(bool(lines(said, "differs", "two-kinds")), f"the status does not mention the service: {said}")
+    check(lines(said, "differs", "two-kinds"), f"the status does not mention the service: {said}")
     said = yield
-    must(said.code == 1 and bool(lines(said, "two-kinds", "only")), f"finish does not mention the difference: {said}")
+    check(said.code == 1 and bool(lines(said, "two-kinds", "only")), f"finish does not mention the difference: {said}")
     yield
     said = yield
-    must(said.code == 0, f"finish with --force is refused: {said}")
+    check(said.code == 0, f"finish with --force is refused: {said}")
     scenario.there.serves("equal", {2: 1})
 
 
@@ -80,16 +70,16 @@ def standstill(scenario: Scenario) -> Case:
     GrpcApp(scenario.there, "standing", 1)
     yield
     scenario.both_serve("standing", {1: 1})
-    until("the sync is stalled", lambda: metric(scenario, name), 0)
+    until("the sync is stalled", lambda: scenario.here.metric(name), 0)
     yield
     yield
-    until("the metric shows the stall", lambda: metric(scenario, name) >= 5)
+    until("the metric shows the stall", lambda: scenario.here.metric(name) >= 5)
     until("the status shows the stall", lambda: bool(lines(scenario.rnacos("follow", "status"), "sync stalled")))
-    must(
+    check(
         scenario.here.served(scenario.namespace, "standing") == {1: 1}, "a copy was removed while Nacos did not answer"
     )
     scenario.relay.is_open.set()
-    until("the sync is stalled", lambda: metric(scenario, name), 0)
+    until("the sync is stalled", lambda: scenario.here.metric(name), 0)
 
 
 def finish_names_uncreated(scenario: Scenario) -> Case:
@@ -98,7 +88,7 @@ def finish_names_uncreated(scenario: Scenario) -> Case:
     HeartbeatApp(scenario.there, "forgotten", 1, namespace)
     yield
     said = yield
-    must(
+    check(
         said.code == 1 and bool(lines(said, namespace, "forgotten")), f"finish does not mention the application: {said}"
     )
 
@@ -111,7 +101,7 @@ def finish_names_returned(scenario: Scenario) -> Case:
     scenario.both_serve("returned", {1: 1, 2: 2})
     said = yield
     named = " ".join(lines(said, scenario.namespace, "returned"))
-    must(said.code == 1 and "127.0.0.1:2" in named, f"finish does not mention the application: {said}")
+    check(said.code == 1 and "127.0.0.1:2" in named, f"finish does not mention the application: {said}")
 
 
 STEPS = [follow, finish, freeze_nacos, force_finish]

@@ -1,8 +1,8 @@
 """Helpers for cases with encrypted configs."""
 
-from commands import must
+from testkit import Skipped, check
 
-from .scene import Scenario, Skipped, until
+from .scene import Scenario, until
 
 
 def publish_there(scenario: Scenario, data_id: str) -> tuple[str, str]:
@@ -22,6 +22,6 @@ def password(scenario: Scenario) -> str:
 def assert_no_plaintext(scenario: Scenario) -> None:
     for file in scenario.cluster.folder.rglob("*"):
         try:
-            must(password(scenario).encode() not in file.read_bytes(), f"{file.name} has the password in plain text")
+            check(password(scenario).encode() not in file.read_bytes(), f"{file.name} has the password in plain text")
         except (IsADirectoryError, FileNotFoundError):
             continue

@@ -2,9 +2,8 @@
 
 from functools import partial
 
-from commands import must
-from nodes import CommandOutput
-from registry import GROUP, PUBLIC, Refused, Registry
+from registry import GROUP, PUBLIC, Registry
+from testkit import Output, Refused, check
 
 from . import encrypted
 from .applications import GrpcApp
@@ -13,14 +12,14 @@ from .scene import Case, Scenario, lines, until
 PASSWORD = "a password of this scene"
 
 
-def export(scenario: Scenario) -> CommandOutput:
+def export(scenario: Scenario) -> Output:
     if scenario.namespace not in scenario.here.namespaces():
         scenario.here.add_namespace(scenario.namespace)
     return scenario.rnacos("export", "nacos", scenario.there.url, "--policy", "overwrite")
 
 
-def must_not_name(said: CommandOutput, scenario: Scenario, name: str) -> None:
-    must(
+def must_not_name(said: Output, scenario: Scenario, name: str) -> None:
+    check(
         not (named := lines(said, scenario.namespace, name)),
         f"the item is equal on both sides, but the export says {named}",
     )
@@ -44,7 +43,7 @@ def new_service(scenario: Scenario) -> Case:
     GrpcApp(scenario.here, "order", 1)
     scenario.here.set_settings("order", protectThreshold=0.5)
     said = yield
-    must(scenario.there.settings("order").get("protectThreshold") == 0.5, f"the service was not created: {said}")
+    check(scenario.there.settings("order").get("protectThreshold") == 0.5, f"the service was not created: {said}")
     GrpcApp(scenario.there, "order", 2)
     scenario.there.serves("order", {2: 1})
 
@@ -83,7 +82,7 @@ def permission_for_default_namespace(scenario: Scenario) -> Case:
     )
     # Nacos 2.0 to 2.4 need both spellings: one for configs, and one for services.
     needed = 2 if "2.0" <= scenario.version < "2.5" else 1
-    must(len(written) == needed, f"the role has the permissions {written}")
+    check(len(written) == needed, f"the role has the permissions {written}")
 
 
 def user_on_both_sides(scenario: Scenario) -> Case:
@@ -98,7 +97,7 @@ def encrypted_export(scenario: Scenario) -> Case:
     said = yield
     until("what an SDK gets from Nacos", partial(scenario.there.stored, "cipher-aes-ours"), stored)
     named = lines(said, scenario.namespace, "cipher-aes-ours")
-    must(len(named) == 1 and named[0].startswith("+"), f"the export says {named}")
+    check(len(named) == 1 and named[0].startswith("+"), f"the export says {named}")
     must_not_name((yield), scenario, "cipher-aes-ours")
 
 
@@ -112,16 +111,14 @@ def changed_and_deleted(scenario: Scenario) -> Case:
     )
     said = yield
     until("the changed config at Nacos", partial(scenario.there.get, "changed"), "of rnacos")
-    must(bool(lines(said, scenario.namespace, "/deleted")), f"the deleted config is not named: {said}")
+    check(lines(said, scenario.namespace, "/deleted"), f"the deleted config is not named: {said}")
 
 
 def uncreated_export(scenario: Scenario) -> Case:
     namespace = f"{scenario.namespace}-staging"
     scenario.here.put("order.yaml", "a: 1", namespace)
     scenario.there.delete_on_exit("order.yaml", namespace)
-    scenario.there.later(
-        "DELETE", scenario.there.route("/console/namespaces", "/admin/core/namespace"), namespaceId=namespace
-    )
+    scenario.there.later("DELETE", scenario.there.namespace_path, namespaceId=namespace)
     yield
     until("the config at Nacos", partial(scenario.there.get, "order.yaml", namespace), "a: 1")
 
@@ -135,7 +132,7 @@ def form_too_large(scenario: Scenario) -> Case:
     if named.startswith("+"):
         until("the config is at Nacos", lambda: scenario.there.get("long.txt") == content)
     else:
-        must("size limit" in named and "&#39;" not in named, f"the export does not say that it is too large: {named}")
+        check("size limit" in named and "&#39;" not in named, f"the export does not say that it is too large: {named}")
 
 
 STEPS = [export, export]

@@ -3,9 +3,8 @@
 import time
 from functools import partial
 
-from commands import must
-from nodes import CommandOutput
 from registry import GROUP
+from testkit import Output, check
 
 from . import encrypted, following_instances
 from .applications import GrpcApp, HeartbeatApp, register
@@ -19,7 +18,7 @@ SELDOM_WITHIN_S = 150
 TOKEN_TTL_MAX_S = 130
 
 
-def import_and_follow(scenario: Scenario) -> CommandOutput:
+def import_and_follow(scenario: Scenario) -> Output:
     # With few instances, the deregistrations of the cases would trigger the bulk deletion guard.
     link = scenario.there.connect("naming")
     for number in range(30):
@@ -28,7 +27,7 @@ def import_and_follow(scenario: Scenario) -> CommandOutput:
     return scenario.follow(scenario.there.url)
 
 
-def status(scenario: Scenario) -> CommandOutput:
+def status(scenario: Scenario) -> Output:
     return scenario.rnacos("follow", "status", "--json")
 
 
@@ -38,7 +37,7 @@ def never_stands_still(scenario: Scenario) -> Case:
     yield
     # All scenarios start together, which can exceed the timeout for a change on a slow machine.
     following_instances.first_comparison(scenario, "start")
-    ttl_s = scenario.there.for_grpc.token_ttl_s
+    ttl_s = scenario.there.token_ttl_s
     end = time.monotonic() + (ttl_s if ttl_s <= TOKEN_TTL_MAX_S else 30) + 2
     links, number = {side: side.connect("naming") for side in (scenario.here, scenario.there)}, 0
     while time.monotonic() < end:
@@ -89,10 +88,10 @@ def encrypted_while_following(scenario: Scenario) -> Case:
     scenario.there.delete_on_exit("cipher-aes-ours")
     until("an SDK gets the cipher text there", partial(scenario.there.stored, "cipher-aes-ours"), stored)
     for side in scenario.here, scenario.there:
-        must(side.stored("cipher-aes-imported") == imported, f"the imported config has changed at {side.name}")
+        check(side.stored("cipher-aes-imported") == imported, f"the imported config has changed at {side.name}")
     encrypted.assert_no_plaintext(scenario)
     named = lines(scenario.rnacos("follow", "status"), scenario.namespace, "cipher-aes-")
-    must(not named, f"the status names configs that are equal: {named}")
+    check(not named, f"the status names configs that are equal: {named}")
 
 
 def uncreated_while_following(scenario: Scenario) -> Case:
@@ -127,7 +126,7 @@ def stopped_beta(scenario: Scenario) -> Case:
         scenario.there.put(data_id, "formal")
         scenario.there.put(data_id, "beta", beta="127.0.0.9")
     yield
-    must(scenario.here.has_beta("late-beta"), "the beta variant was not imported")
+    check(scenario.here.has_beta("late-beta"), "the beta variant was not imported")
 
     def stop(data_id: str) -> None:
         path = scenario.there.route("/cs/configs", "/admin/cs/config/beta")
@@ -153,27 +152,26 @@ def namespace_comes_and_goes(scenario: Scenario) -> Case:
     yield
     scenario.there.add_namespace(namespace, "线上")
     until("the description here", lambda: scenario.here.namespaces().get(namespace), "线上")
-    path = scenario.there.route("/console/namespaces", "/admin/core/namespace")
-    scenario.there.request("DELETE", path, namespaceId=namespace)
+    scenario.there.request("DELETE", scenario.there.namespace_path, namespaceId=namespace)
     # The sync task has compared the namespaces again when a newer one has arrived, and one more after that.
     for later in f"{namespace}-1", f"{namespace}-2":
         scenario.there.add_namespace(later)
         until("a later namespace arrives", partial(lambda name: name in scenario.here.namespaces(), later))
-    must(namespace not in scenario.there.namespaces(), "the deleted namespace was created again in Nacos")
+    check(namespace not in scenario.there.namespaces(), "the deleted namespace was created again in Nacos")
 
 
 def no_refused_login(scenario: Scenario) -> Case:
     """The Nacos credentials are not sent to rnacos."""
     yield
-    refused = [line for line in scenario.cluster.node.log.read_text().splitlines() if "login failed" in line]
-    must(not refused, f"the audit log has {refused}")
+    refused = [line for line in scenario.cluster.node.logged.splitlines() if "login failed" in line]
+    check(not refused, f"the audit log has {refused}")
 
 
 def no_false_alarm(scenario: Scenario) -> Case:
     """After all other cases, the sync's consistency check reports no differences."""
     yield
     named = [line for line in (yield).json["differences"] if scenario.namespace in line]
-    must(not named, f"the status has the differences {named}")
+    check(not named, f"the status has the differences {named}")
 
 
 STEPS = [import_and_follow, status]

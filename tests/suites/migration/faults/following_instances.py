@@ -3,8 +3,8 @@
 import time
 from functools import partial
 
-from commands import must
 from registry import GROUP
+from testkit import check
 
 from .applications import GrpcApp, HeartbeatApp
 from .scene import Case, Scenario, lines, until
@@ -92,7 +92,7 @@ def offline_instance_moves(scenario: Scenario) -> Case:
         1,
     )
     GrpcApp(scenario.here, "offline", 2)
-    must(scenario.here.served(scenario.namespace, "offline") == {1: 1}, "the migrated instance is online in rnacos")
+    check(scenario.here.served(scenario.namespace, "offline") == {1: 1}, "the migrated instance is online in rnacos")
     until(
         "Nacos has its copy", lambda: len(scenario.there.instances(scenario.namespace, GROUP, "offline", "DEFAULT")), 2
     )
@@ -117,7 +117,7 @@ def back_with_sdk_1(scenario: Scenario) -> Case:
     edit_copy_and_stop(scenario, "back-1")
     application = HeartbeatApp(scenario.there, "back-1", 2)
     scenario.both_serve("back-1", {1: 1, 2: 2}, LASTS_S)
-    must(not application.losses, f"the application was deregistered at Nacos: {application.losses}")
+    check(not application.losses, f"the application was deregistered at Nacos: {application.losses}")
 
 
 def back_with_sdk_2(scenario: Scenario) -> Case:

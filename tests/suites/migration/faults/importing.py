@@ -4,19 +4,18 @@ import re
 from functools import partial
 from typing import Any
 
-from commands import must
-from nodes import CommandOutput
+from testkit import Output, Skipped, check
 
 from . import encrypted
 from .applications import GrpcApp, HeartbeatApp
-from .scene import Case, Scenario, Skipped, lines, until
+from .scene import Case, Scenario, lines, until
 
 
-def dry_run(scenario: Scenario) -> CommandOutput:
+def dry_run(scenario: Scenario) -> Output:
     return scenario.rnacos("import", "nacos", scenario.there.url, "--without-users", "--dry-run")
 
 
-def import_all(scenario: Scenario) -> CommandOutput:
+def import_all(scenario: Scenario) -> Output:
     return scenario.rnacos("import", "nacos", scenario.there.url, "--without-users")
 
 
@@ -25,16 +24,16 @@ def warning_about_health_checks(scenario: Scenario) -> Case:
     scenario.there.serves("mysql", {port: 1})
     for _ in STEPS:
         said = yield
-        must(bool(lines(said, "RNACOS_NAMING_HEALTH_CHECKS")), f"no warning that health checks are disabled: {said}")
+        check(lines(said, "RNACOS_NAMING_HEALTH_CHECKS"), f"no warning that health checks are disabled: {said}")
 
 
 def encrypted_import(scenario: Scenario) -> Case:
     stored = encrypted.publish_there(scenario, "cipher-aes-db")
     said = yield
-    must(bool(lines(said, "ncrypted")), f"the dry run does not mention encrypted configs: {said}")
+    check(lines(said, "ncrypted"), f"the dry run does not mention encrypted configs: {said}")
     said = yield
     found = scenario.here.stored("cipher-aes-db")
-    must(found == stored, f"an SDK gets {found} here, and {stored} from Nacos: {said}")
+    check(found == stored, f"an SDK gets {found} here, and {stored} from Nacos: {said}")
     encrypted.assert_no_plaintext(scenario)
 
 
@@ -42,9 +41,9 @@ def uncreated_import(scenario: Scenario) -> Case:
     namespace = f"{scenario.namespace}-staging"
     scenario.there.put("order.yaml", "a: 1", namespace)
     said = yield
-    must(bool(lines(said, namespace)), f"the dry run does not mention {namespace}: {said}")
+    check(lines(said, namespace), f"the dry run does not mention {namespace}: {said}")
     said = yield
-    must(scenario.here.get("order.yaml", namespace) == "a: 1", f"the config of {namespace} was not imported: {said}")
+    check(scenario.here.get("order.yaml", namespace) == "a: 1", f"the config of {namespace} was not imported: {said}")
 
 
 def settings_wait_for_applications(scenario: Scenario) -> Case:
@@ -58,7 +57,7 @@ def settings_wait_for_applications(scenario: Scenario) -> Case:
     until("a service that became empty after the import", partial(scenario.here.settings, "swept"), {}, 150)
     GrpcApp(scenario.here, "order", 1)
     found = scenario.here.settings("order")
-    must((found["protectThreshold"], found["metadata"]) == (0.5, {"team": "shop"}), f"the settings are {found}")
+    check((found["protectThreshold"], found["metadata"]) == (0.5, {"team": "shop"}), f"the settings are {found}")
 
 
 def settings_of_clusters(scenario: Scenario) -> Case:
@@ -83,18 +82,18 @@ def settings_of_clusters(scenario: Scenario) -> Case:
     for service, checker in checkers.items():
         found = scenario.here.settings(service)["clusterMap"]["DEFAULT"]
         is_equal = checker.items() <= found["healthChecker"].items() and found["metadata"] == {"site": "b"}
-        must(
+        check(
             is_equal or is_left(said, scenario, service),
             f"the cluster of {service} is {found}, without a warning: {said}",
         )
     found = scenario.here.settings("selected").get("selector") or {}
-    must(
+    check(
         found.get("type") == "label" or is_left(said, scenario, "selected"),
         f"the selector is lost without a warning: {said}",
     )
 
 
-def is_left(said: CommandOutput, scenario: Scenario, name: str) -> bool:
+def is_left(said: Output, scenario: Scenario, name: str) -> bool:
     return any(line.startswith("-") for line in lines(said, scenario.namespace, name))
 
 
@@ -104,7 +103,7 @@ def beta_without_formal(scenario: Scenario) -> Case:
     yield
     said = yield
     is_told = re.search(r"beta.* (without|no) .*(stable version|content|config)", said.out)
-    must(scenario.here.has_beta("only-beta") or bool(is_told), f"the variant is lost without a warning: {said}")
+    check(scenario.here.has_beta("only-beta") or bool(is_told), f"the variant is lost without a warning: {said}")
 
 
 def program_without_mysql(scenario: Scenario) -> Case:
@@ -114,7 +113,7 @@ def program_without_mysql(scenario: Scenario) -> Case:
         said = scenario.rnacos("import", "mysql", "no address")
         if not lines(said, "--features"):
             raise Skipped("this program reads MySQL")
-    must(bool(lines(said, "--features mysql")), f"the error does not say how to get the command: {said}")
+    check(lines(said, "--features mysql"), f"the error does not say how to get the command: {said}")
 
 
 STEPS = [dry_run, import_all]

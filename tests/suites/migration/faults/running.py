@@ -1,30 +1,29 @@
 """Runs the scenarios, and prints what has failed."""
 
 import argparse
-import http.client
+import contextlib
 import os
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Protocol
 
-import roundtrip
 from compatibility import runner
 from mock.access import ADMIN, ADMIN_PASSWORD
 from mock.check import compare_with
 from mock.serving import Mock
 from mock.versions import NACOS_2_5, NACOS_3_0, Version
-from nodes import Cluster, CommandOutput
+from nodes import Cluster
 from registry import Registry
+from roundtrip import RoundTrip
+from testkit import Output, Skipped, Suite, choose, parallel
 
 from . import checking, exporting, following, importing
 from .relay import Relay
-from .scene import Case, Scenario, Skipped
+from .scene import Case, Scenario
 
 # Tokens of the mock expire within a run. rnacos logs in again only if its token is older than a minute.
 TOKEN_TTL_S = 62
@@ -34,7 +33,7 @@ class Script(Protocol):
     """A module that describes a scenario."""
 
     @property
-    def STEPS(self) -> Sequence[Callable[[Scenario], CommandOutput]]: ...
+    def STEPS(self) -> Sequence[Callable[[Scenario], Output]]: ...
 
     @property
     def CASES(self) -> Sequence[Callable[[Scenario], Case]]: ...
@@ -55,43 +54,62 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def run(options: argparse.Namespace) -> int:
-    """Returns the exit code."""
+def run(suite: Suite, options: argparse.Namespace) -> None:
     login = os.environ.get("RNACOS_REMOTE_USER", ""), os.environ.get("RNACOS_REMOTE_PASSWORD", "")
     if options.check_mock:
-        return min(1, compare_with(options.check_mock, *login))
+        return suite.expect(not compare_with(options.check_mock, *login), "the mock differs from this Nacos")
     if bool(options.nacos) == options.mock:
-        raise SystemExit("the cases need either --mock or --nacos URL")
-    binary, names = options.server.resolve(), [] if options.case in (None, "all") else options.case.split(",")
-    known = {case.__name__ for script in SCRIPTS for case in script.CASES} | set(runner.NAMES if options.mock else [])
-    if unknown := set(names) - known:
-        raise SystemExit(f"there is no case {', '.join(sorted(unknown))}")
+        raise RuntimeError("the cases need either --mock or --nacos URL")
+    known = [case.__name__ for script in SCRIPTS for case in script.CASES] + (runner.NAMES if options.mock else [])
+    is_all = options.case in (None, "all")
+    names = choose(None if is_all else options.case, known)
+    scripts = [script for script in SCRIPTS if any(case.__name__ in names for case in script.CASES)]
+
+    def with_mock(version: Version, script: Script) -> None:
+        with mocked(suite, version) as nacos:
+            play(suite, options.server, nacos, f"mock {version}", script, names)
+
     if options.mock:
         # The scenarios and the round trip mostly wait, so all parts run at the same time.
-        parts = [] if names else [partial(round_trip_with_mock, binary, options.workload_seed)]
+        parts = [partial(round_trip_with_mock, suite, options.server, options.workload_seed)] if is_all else []
         if not options.round_trip:
-            parts += [partial(against_mocks, binary, names), partial(runner.run, binary, names)]
-        with ThreadPoolExecutor(len(parts)) as threads:
-            failed = sum(threads.map(lambda part: part(), parts))
+            parts += [partial(with_mock, version, script) for script in scripts for version in (NACOS_2_5, NACOS_3_0)]
+            parts.append(partial(runner.run, suite, options.server, names))
+        parallel(lambda part: part(), parts)
     elif options.round_trip:
-        failed = round_trip_with_real(binary, options, login)
+        round_trip_with_real(suite, options, login)
     else:
-        failed = against_real(binary, Registry(options.nacos, *login), names)
-    print(f"{failed} failures" if failed else "no failures")
-    return min(1, failed)
+        # One scenario after the other, because only one cluster can follow a Nacos.
+        nacos = Registry(options.nacos, *login)
+        for script in scripts:
+            play(suite, options.server, nacos, f"Nacos {nacos.version}", script, names)
 
 
-def round_trip_with_mock(binary: Path, seed: int) -> int:
-    with Mock(NACOS_2_5, TOKEN_TTL_S) as mock:
-        failed = roundtrip.against_mock(binary, Registry(mock.url, ADMIN, ADMIN_PASSWORD), seed)
+@contextlib.contextmanager
+def mocked(suite: Suite, version: Version) -> Iterator[Registry]:
+    with Mock(version, TOKEN_TTL_S) as mock:
+        yield Registry(mock.url, ADMIN, ADMIN_PASSWORD)
     for gap in sorted(mock.nacos.gaps):
-        print(f"round trip: FAILED: the mock cannot answer {gap}", flush=True)
-    return failed + len(mock.nacos.gaps)
+        suite.expect(False, f"mock {version} cannot answer {gap}")
 
 
-def round_trip_with_real(binary: Path, options: argparse.Namespace, login: tuple[str, str]) -> int:
+def round_trip_with_mock(suite: Suite, binary: Path, seed: int) -> None:
+    """Two relays stand for two nodes of the mock. The first one freezes for longer than a request may take."""
+
+    def freeze() -> None:
+        first.is_open.clear()
+        time.sleep(12)
+        first.is_open.set()
+
+    with mocked(suite, NACOS_2_5) as nacos, suite.case(f"round trip, seed {seed}") as case:
+        first, second = Relay(case, nacos.url, seed), Relay(case, nacos.url, seed)
+        cluster = case.enter_context(Cluster(binary, case.folder, 3))
+        case.note(RoundTrip(cluster, nacos, [first.url, second.url], seed, 3).run_and_explain([], freeze))
+
+
+def round_trip_with_real(suite: Suite, options: argparse.Namespace, login: tuple[str, str]) -> None:
     """The workload uses the last node, so `--restart` must kill another one."""
-    urls = options.nacos.split(",")
+    urls, seed = options.nacos.split(","), options.workload_seed
     zone = ["--timezone", options.timezone] if options.timezone else []
     database = [options.database, *zone] if options.database else []
 
@@ -99,66 +117,31 @@ def round_trip_with_real(binary: Path, options: argparse.Namespace, login: tuple
         if options.restart:
             subprocess.run(options.restart, shell=True, check=True)
 
-    with ExitStack() as relays:
-        delayed = [relays.enter_context(Relay(url, options.workload_seed)).url for url in urls]
-        return roundtrip.run(binary, Registry(urls[-1], *login), delayed, options.workload_seed, 10, database, restart)
+    with suite.case(f"round trip, seed {seed}") as case:
+        delayed = [Relay(case, url, seed).url for url in urls]
+        cluster = case.enter_context(Cluster(options.server, case.folder, 3))
+        case.note(RoundTrip(cluster, Registry(urls[-1], *login), delayed, seed, 10).run_and_explain(database, restart))
 
 
-def against_mocks(binary: Path, names: list[str]) -> int:
-    """Runs all scenarios at once, each with a mock of each version. Returns the number of failures."""
-
-    def with_mock(version: Version, script: Script) -> int:
-        with Mock(version, TOKEN_TTL_S) as mock:
-            failed = play(binary, Registry(mock.url, ADMIN, ADMIN_PASSWORD), f"mock {version}", script, names)
-        for gap in sorted(mock.nacos.gaps):
-            print(f"mock {version}: FAILED: it cannot answer {gap}", flush=True)
-        return failed + len(mock.nacos.gaps)
-
-    runs = [(version, script) for script in chosen(names) for version in (NACOS_2_5, NACOS_3_0)]
-    with ThreadPoolExecutor(len(runs) or 1) as threads:
-        return sum(threads.map(lambda run: with_mock(*run), runs))
-
-
-def against_real(binary: Path, nacos: Registry, names: list[str]) -> int:
-    """Runs one scenario after the other, because only one cluster can follow a Nacos."""
-    return sum(play(binary, nacos, f"Nacos {nacos.version}", script, names) for script in chosen(names))
-
-
-def chosen(names: list[str]) -> list[Script]:
-    return [script for script in SCRIPTS if not names or any(case.__name__ in names for case in script.CASES)]
-
-
-def play(binary: Path, nacos: Registry, title: str, script: Script, names: list[str]) -> int:
-    failures: list[str] = []
+def play(suite: Suite, binary: Path, nacos: Registry, title: str, script: Script, names: list[str]) -> None:
     began = time.monotonic()
+    errors: list[Exception] = []
 
-    def advance_case(said: CommandOutput | None, name: str, case: Case) -> bool:
+    def advance(said: Output | None, name: str) -> None:
         try:
-            next(case) if said is None else case.send(said)
-            return True
-        except StopIteration:
-            outcome = f"passed after {time.monotonic() - began:.0f} s"
-        except Skipped as why:
-            outcome = f"SKIPPED, {why}"
-        except (RuntimeError, OSError, LookupError, http.client.HTTPException) as error:
-            failures.append(name)
-            outcome = f"FAILED: {error if isinstance(error, RuntimeError) else repr(error)}"
-        print(f"{title}: {name}: {outcome}\n", end="", flush=True)
-        return False
+            next(cases[name]) if said is None else cases[name].send(said)
+        except Exception as error:
+            del cases[name]
+            if not isinstance(error, StopIteration | Skipped):
+                errors.append(error)
+            suite.record(f"{title}: {name}", began, None if isinstance(error, StopIteration) else error)
 
-    with (
-        tempfile.TemporaryDirectory(prefix="migration-") as folder,
-        Cluster(binary, Path(folder), 1) as cluster,
-        ExitStack() as cleanup,
-        ThreadPoolExecutor(len(script.CASES)) as threads,
-    ):
+    folder = Path(tempfile.mkdtemp(prefix=f"{script.STEPS[0].__name__}-", dir=suite.folder))
+    with Cluster(binary, folder, 1) as cluster, contextlib.ExitStack() as cleanup:
         scenario = Scenario(cluster, nacos, cleanup)
-        cases = {case.__name__: case(scenario) for case in script.CASES if not names or case.__name__ in names}
+        cases = {case.__name__: case(scenario) for case in script.CASES if case.__name__ in names}
         for step in [None, *script.STEPS]:
-            said = step(scenario) if step else None
-            going_on = list(threads.map(partial(advance_case, said), cases.keys(), cases.values()))
-            cases = {name: case for (name, case), is_open in zip(cases.items(), going_on) if is_open}
+            parallel(partial(advance, step(scenario) if step else None), list(cases))
         assert not cases, f"these cases wait for a command that their scenario does not have: {list(cases)}"
-        if failures:
-            print(f"{title}: the end of the node's log:\n{cluster.node.log.read_text()[-3000:]}", flush=True)
-    return len(failures)
+        if errors:
+            suite.say(f"{title}: the end of the node's log:\n{cluster.node.logged[-3000:]}")

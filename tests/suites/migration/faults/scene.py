@@ -8,9 +8,10 @@ from contextlib import ExitStack
 from functools import cached_property
 from typing import Any
 
-from mock.clients import Grpc, Http
-from nodes import Cluster, CommandOutput
-from registry import GROUP, Refused, Registry, tenant
+from mock.clients import Grpc
+from nodes import Cluster
+from registry import GROUP, Registry, tenant, unless_missing
+from testkit import Output, check, equal, eventually
 
 from .relay import Relay
 
@@ -19,11 +20,7 @@ TIMEOUT_S = 45
 PAUSE_S = 0.5
 IP = "127.0.0.1"
 
-Case = Generator[None, CommandOutput, None]
-
-
-class Skipped(Exception):
-    """The server does not support a feature that the case needs."""
+Case = Generator[None, Output, None]
 
 
 class Side(Registry):
@@ -32,7 +29,6 @@ class Side(Registry):
     def __init__(self, name: str, api: Registry, namespace: str, cleanup: ExitStack) -> None:
         super().__init__(api.url, api.user, api.password, api.major)
         self.name, self.namespace, self.cleanup = name, namespace, cleanup
-        self.for_grpc = Http(api.url, api.user, api.password)
 
     def later(self, method: str, path: str, **parameters: Any) -> None:
         # The data of rnacos is deleted with its directory.
@@ -40,18 +36,15 @@ class Side(Registry):
             self.cleanup.callback(self.request, method, path, **parameters)
 
     def connect(self, module: str) -> Grpc:
-        return self.cleanup.enter_context(Grpc(self.for_grpc, module))
+        return self.cleanup.enter_context(Grpc(self, module))
 
     def add_namespace(self, namespace: str, description: str = "") -> None:
-        path = self.route("/console/namespaces", "/admin/core/namespace")
-        names = {"customNamespaceId": namespace, "namespaceId": namespace, "namespaceName": namespace}
-        self.json("POST", path, None, **names, namespaceDesc=description)
-        self.later("DELETE", path, namespaceId=namespace)
+        self.create_namespace(namespace, namespace, description)
+        self.later("DELETE", self.namespace_path, namespaceId=namespace)
 
     def namespaces(self) -> dict[str, str]:
         """The description of each namespace."""
-        rows = self.json("GET", self.route("/console/namespaces", "/admin/core/namespace/list"))
-        return {row["namespace"]: row["namespaceDesc"] for row in rows}
+        return {row["namespace"]: row["namespaceDesc"] for row in self.namespace_rows()}
 
     def put(self, data_id: str, content: str, namespace: str = "", **more: str) -> None:
         self.publish(namespace or self.namespace, GROUP, data_id, content, **more)
@@ -69,31 +62,21 @@ class Side(Registry):
 
     def stored(self, data_id: str) -> tuple[str, str] | None:
         """The content and the data key that an SDK gets, before it decrypts."""
-        with Grpc(self.for_grpc, "config") as link:
+        with Grpc(self, "config") as link:
             key = {"tenant": tenant(self.namespace), "group": GROUP, "dataId": data_id}
             body = link.request("ConfigQueryRequest", key).body
         return (body["content"], body.get("encryptedDataKey") or "") if body["resultCode"] == 200 else None
 
     def has_beta(self, data_id: str) -> bool:
-        path, key = self.route("/cs/configs", "/admin/cs/config/beta"), self.config_key(self.namespace, GROUP, data_id)
-        try:
-            return bool(self.json("GET", path, **key, beta=True))
-        except Refused as refusal:
-            if refusal.status == 404:
-                return False
-            raise
+        return bool(self.beta(self.namespace, GROUP, data_id))
 
     def service_key(self, service: str) -> dict[str, Any]:
         return {"namespaceId": self.namespace, "groupName": GROUP, "serviceName": service}
 
     def settings(self, service: str) -> dict[str, Any]:
         """The settings of a service, or nothing if it does not exist."""
-        try:
-            return dict(self.json("GET", self.route("/ns/service", "/admin/ns/service"), **self.service_key(service)))
-        except Refused as refusal:
-            if refusal.status in (400, 404):
-                return {}
-            raise
+        path = self.route("/ns/service", "/admin/ns/service")
+        return unless_missing(lambda: self.json("GET", path, **self.service_key(service)), (400, 404)) or {}
 
     def set_settings(self, service: str, **settings: Any) -> None:
         self.json("PUT", self.route("/ns/service", "/admin/ns/service"), **self.service_key(service), **settings)
@@ -128,15 +111,14 @@ class Scenario:
 
     @cached_property
     def relay(self) -> Relay:
-        return self.cleanup.enter_context(Relay(self.there.url))
+        return Relay(self.cleanup, self.there.url)
 
-    def rnacos(self, *words: str) -> CommandOutput:
+    def rnacos(self, *words: str) -> Output:
         return self.cluster.rnacos(*words, remote=self.there)
 
-    def follow(self, url: str) -> CommandOutput:
+    def follow(self, url: str) -> Output:
         said = self.rnacos("follow", "nacos", url, "--take-over")
-        if said.code != 0:
-            raise RuntimeError(f"follow did not start: {said}")
+        check(said.code == 0, f"follow did not start: {said}")
         self.cleanup.callback(self.rnacos, "follow", "finish", "--force")
         return said
 
@@ -148,20 +130,13 @@ class Scenario:
         while (passed := time.monotonic() - began) < for_s:
             time.sleep(PAUSE_S)
             for side in self.here, self.there:
-                if (found := side.served(self.namespace, service)) != weights:
-                    raise RuntimeError(
-                        f"{side.name} served {service} as {weights}, but {passed:.0f} s later as {found}"
-                    )
+                equal(side.served(self.namespace, service), weights, f"{service} at {side.name}, {passed:.0f} s later")
 
 
 def until(what: str, look: Callable[[], object], wanted: object = True, within_s: float = TIMEOUT_S) -> None:
-    deadline = time.monotonic() + within_s
-    while (found := look()) != wanted:
-        if time.monotonic() > deadline:
-            raise RuntimeError(f"{what}: after {within_s:.0f} s it is {found!r:.600}, not {wanted!r}")
-        time.sleep(PAUSE_S)
+    eventually(what, look, wanted, within_s, PAUSE_S)
 
 
-def lines(said: CommandOutput, *words: str) -> list[str]:
+def lines(said: Output, *words: str) -> list[str]:
     """The lines of an output that have all these words."""
-    return [line.strip() for line in (said.out + said.errors).splitlines() if all(word in line for word in words)]
+    return [line.strip() for line in said.text.splitlines() if all(word in line for word in words)]

@@ -4,9 +4,10 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
+from testkit import Api
+
 from . import script_configs, script_naming
 from .access import ADMIN, ADMIN_PASSWORD
-from .clients import Http
 from .grpc import HANDLERS
 from .pair import Pair
 from .routing import ROUTES
@@ -14,20 +15,20 @@ from .serving import Mock
 from .versions import NACOS_2_2, NACOS_2_4, NACOS_2_5, NACOS_3_0, Version
 
 
-def closest_version(nacos: Http) -> Version:
-    if nacos.request("GET", "/v3/admin/core/state", {}).status == 200:
+def closest_version(nacos: Api) -> Version:
+    if nacos.exchange("GET", "/v3/admin/core/state").status == 200:
         return NACOS_3_0
-    number = nacos.request("GET", "/v1/console/server/state", {}).json()["version"]
+    number = nacos.exchange("GET", "/v1/console/server/state").json()["version"]
     return {"2.2": NACOS_2_2, "2.4": NACOS_2_4}.get(number[:3], NACOS_2_5)
 
 
 def compare_with(url: str, user: str, password: str) -> int:
     """Returns the number of differences. The real server must require logins, and run on this machine."""
-    real = Http(url, user, password)
+    real = Api(url, user, password)
     version = closest_version(real)
     major = version.major
     with Mock(version) as mock:
-        stand_in = Http(mock.url, ADMIN, ADMIN_PASSWORD)
+        stand_in = Api(mock.url, ADMIN, ADMIN_PASSWORD)
 
         def run(script: Callable[[Pair], None]) -> Pair:
             with ExitStack() as cleanup:

@@ -8,7 +8,9 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from typing import Any
 
-from .clients import Grpc, Http, Reply
+from testkit import Api, Reply
+
+from .clients import Grpc
 from .payload import Payload
 
 # A read is repeated for this long while the answers differ, because Nacos shows changes with a delay.
@@ -31,7 +33,7 @@ def whole(found: Any) -> Any:
 
 
 class Pair:
-    def __init__(self, real: Http, mock: Http, major: int, cleanup: ExitStack) -> None:
+    def __init__(self, real: Api, mock: Api, major: int, cleanup: ExitStack) -> None:
         self.sides, self.major, self.cleanup = (real, mock), major, cleanup
         # All names begin with this, so that the script does not touch other data of the real server.
         self.own = f"check{secrets.token_hex(3)}"
@@ -51,7 +53,9 @@ class Pair:
         def send(side: int) -> Any:
             own = {name: value[side] if isinstance(value, tuple) else value for name, value in params.items()}
             client = options.get("clients", self.sides)[side]
-            return shown(client.request(method, path, own, options.get("headers")), part)
+            # A failed login raises an error, so that it is not compared in place of the request.
+            client.token()
+            return shown(client.exchange(method, path, own, options.get("headers"), 60), part)
 
         self.compare(f"{line} {str(params)[:300]}", send, method == "GET", options.get("timeout_s", TIMEOUT_S))
 
@@ -85,7 +89,7 @@ class Pair:
 
     def wait(self, what: str, path: str, params: dict[str, Any], holds: Part, timeout_s: float) -> None:
         self.asked.add(f"GET {path}")
-        self.until(what, lambda side: bool(holds(self.sides[side].request("GET", path, params).json())), timeout_s)
+        self.until(what, lambda side: bool(holds(self.sides[side].exchange("GET", path, params).json())), timeout_s)
 
     def compare(self, what: str, send: Callable[[int], Any], is_read: bool, timeout_s: float) -> None:
         self.count += 1

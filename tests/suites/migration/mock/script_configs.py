@@ -3,7 +3,8 @@
 import hashlib
 from typing import Any
 
-from .clients import Http
+from testkit import Api
+
 from .pair import Pair
 from .routing import ROUTES
 from .web import ABSENT_IN_3
@@ -82,7 +83,7 @@ def history(pair: Pair) -> None:
     pair.request(config_route(pair, "DELETE"), config)
     listing, wanted = path + pair.either("", "/list"), config | PAGE | {"search": "accurate"}
     pair.request(f"GET {listing}", wanted)
-    pages = [side.request("GET", listing, wanted).json() for side in pair.sides]
+    pages = [side.exchange("GET", listing, wanted).json() for side in pair.sides]
     ids = [[row["id"] for row in page.get("data", page)["pageItems"]] for page in pages]
     for number in [*zip(*ids), "999999999"]:
         pair.request(f"GET {path}", config | {"nid": number})
@@ -163,15 +164,15 @@ def logins(pair: Pair) -> None:
         pair.later(f"DELETE {path}", row)
         pair.request(f"GET {path}{pair.either('', '/list')}", row | PAGE | {"search": "accurate"})
     pair.request(f"POST {roles}", role | {"role": "ROLE_ADMIN"})
-    nobody = [Http(side.url) for side in pair.sides]
+    nobody = [Api(side.url) for side in pair.sides]
     # Nacos reads users and permissions every 15 s.
     pair.until(
-        "a new user logs in", lambda side: nobody[side].request("POST", "/v1/auth/login", user).status == 200, 40
+        "a new user logs in", lambda side: nobody[side].exchange("POST", "/v1/auth/login", user).status == 200, 40
     )
     for path in ("/v1/auth/login", "/v1/auth/users/login", "/v3/auth/user/login"):
         pair.request(f"POST {path}", user, clients=nobody)
         pair.request(f"POST {path}", user | {"password": "wrong"}, clients=nobody)
-    config, them = named(pair, "guarded", ""), [Http(side.url, *user.values()) for side in pair.sides]
+    config, them = named(pair, "guarded", ""), [Api(side.url, *user.values()) for side in pair.sides]
     publish(pair, config, "1")
     pair.request("GET /v1/cs/configs", config, clients=nobody)
     pair.request("GET /v1/cs/configs", config | {"accessToken": "wrong"}, clients=nobody)

@@ -2,15 +2,13 @@
 
 import json
 import socket
-import socketserver
-import sys
-import threading
 import traceback
 from collections.abc import Callable
-from typing import Any, Self
+from contextlib import ExitStack
+from functools import partial
 from urllib.parse import parse_qsl, urlsplit
 
-import testkit_old as testkit
+import testkit
 
 from . import grpc, health, web
 from .routing import Request
@@ -21,24 +19,6 @@ from .versions import Version
 FORM_BYTES_MAX = 2 << 20
 # The default of Nacos.
 TOKEN_TTL_S = 18_000
-# A port notices its shutdown within this time.
-POLL_S = 0.1
-
-
-class Port(socketserver.ThreadingTCPServer):
-    daemon_threads = allow_reuse_address = True
-    request_queue_size = 128
-
-    def __init__(self, port: int, nacos: Nacos, serve: Callable[[Nacos, socket.socket], None]) -> None:
-        self.nacos, self.serve = nacos, serve
-        super().__init__((testkit.HOST, port), socketserver.BaseRequestHandler)
-
-    def finish_request(self, request: Any, client_address: Any) -> None:
-        self.serve(self.nacos, request)
-
-    def handle_error(self, request: Any, client_address: Any) -> None:
-        if not isinstance(sys.exception(), ConnectionError):
-            self.nacos.gaps.add(traceback.format_exc())
 
 
 def serve_http(nacos: Nacos, peer: socket.socket) -> None:
@@ -61,38 +41,29 @@ def serve_http(nacos: Nacos, peer: socket.socket) -> None:
             peer.sendall(f"HTTP/1.1 {answer.status} \r\n{head}\r\n".encode() + body)
 
 
-class Mock:
+class Mock(ExitStack):
     """Serves until the `with` block ends."""
 
     def __init__(
         self, version: Version, token_ttl_s: int = TOKEN_TTL_S, requires_login: bool = True, has_grpc: bool = True
     ) -> None:
+        super().__init__()
         self.nacos = Nacos(version, token_ttl_s, requires_login)
         port = testkit.free_port()
         self.url = f"http://{testkit.HOST}:{port}"
-        self.ports = [Port(port, self.nacos, serve_http)]
+        self.enter_context(testkit.TcpServer(partial(self.serve, serve_http), port))
         if has_grpc:
-            self.ports.append(Port(port + testkit.GRPC_OFFSET, self.nacos, grpc.serve))
-        self.ended = threading.Event()
+            self.enter_context(testkit.TcpServer(partial(self.serve, grpc.serve), port + testkit.GRPC_OFFSET))
+        self.enter_context(testkit.repeating(self.keep_time, 0.2))
+        self.enter_context(testkit.repeating(partial(health.check_all, self.nacos), 2))
 
-    def __enter__(self) -> Self:
-        for port in self.ports:
-            threading.Thread(target=port.serve_forever, args=[POLL_S], daemon=True).start()
-        for work in self.keep_time, self.check_health:
-            threading.Thread(target=work, daemon=True).start()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.ended.set()
-        for port in self.ports:
-            port.shutdown()
-            port.server_close()
+    def serve(self, protocol: Callable[[Nacos, socket.socket], None], peer: socket.socket) -> None:
+        try:
+            protocol(self.nacos, peer)
+        except Exception as error:
+            if not isinstance(error, ConnectionError):
+                self.nacos.gaps.add(traceback.format_exc())
 
     def keep_time(self) -> None:
-        while not self.ended.wait(0.2):
-            with self.nacos.lock:
-                self.nacos.tick()
-
-    def check_health(self) -> None:
-        while not self.ended.wait(2):
-            health.check_all(self.nacos)
+        with self.nacos.lock:
+            self.nacos.tick()
