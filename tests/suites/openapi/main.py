@@ -1,25 +1,19 @@
 """Generates a client from the document that a server serves, and runs a release review with it."""
 
-import argparse
 import importlib
 import pkgutil
-import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
-from testkit_old import HOST, PASSWORD, Server
+from testkit import PASSWORD, Server, Suite, check, execute, parser
 
-ROOT = Path(__file__).resolve().parents[3]
 PACKAGE = "rnacos_client"
 
 
 def generate(document: Path, target: Path) -> None:
     command = ["openapi-python-client", "generate", "--meta", "none", "--fail-on-warning"]
-    done = subprocess.run([*command, "--path", document, "--output-path", target], capture_output=True, text=True)
-    output = done.stdout + done.stderr
-    if done.returncode != 0 or "warning" in output.lower():
-        sys.exit(f"the generator exited with code {done.returncode}:\n{output}")
+    output = execute(*command, "--path", document, "--output-path", target)
+    check("warning" not in output.text.lower(), f"the generator printed a warning: {output}")
 
 
 def import_operations() -> int:
@@ -32,11 +26,9 @@ def import_operations() -> int:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", type=Path, default=ROOT / "target/debug/rnacos")
-    binary = parser.parse_args().server.resolve()
-    with tempfile.TemporaryDirectory() as name, Server(binary, Path(name), login=True) as server:
-        directory = Path(name)
+    binary = parser(__doc__, "debug").parse_args().server
+    with Suite("openapi") as suite, suite.case("review") as case, Server(binary, case.folder, login=True) as server:
+        directory = case.folder
         server.wait_ready()
         # This instance sends no heartbeats. Its service is listed as lost 30 seconds after it has expired.
         timeouts = {"heart.beat.interval": 500, "heart.beat.timeout": 1000, "ip.delete.timeout": 1000}
@@ -45,7 +37,7 @@ def main() -> None:
         document = server.request("GET", "/openapi.json")
         (directory / "openapi.json").write_text(document)
         generate(directory / "openapi.json", directory / PACKAGE)
-        sys.path.insert(0, name)
+        sys.path.insert(0, str(directory))
         generated, described = import_operations(), document.count('"operationId"')
         assert generated == described, f"the client has {generated} of {described} operations"
         print(f"ok: generated {generated} operations without a warning")
@@ -54,7 +46,7 @@ def main() -> None:
         server.request("POST", "/v3/auth/role", username="ann", role="reviewer")
         server.request("POST", "/v3/auth/permission", role="reviewer", resource="public:*:*", action="rw")
         # This module imports the generated package.
-        importlib.import_module("review").run(f"http://{HOST}:{server.port}/nacos", PASSWORD)
+        importlib.import_module("review").run(f"{server.url}/nacos", PASSWORD)
         content = server.request("GET", "/v1/cs/configs", group="shop", dataId="app.yaml")
         assert content == "timeout: 5", content
         print("ok: the approved content is published")

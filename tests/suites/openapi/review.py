@@ -1,7 +1,5 @@
 """A release review with the generated client. Every response must be parsed into its generated class."""
 
-import time
-
 from rnacos_client import AuthenticatedClient, Client, models
 from rnacos_client.api.access import login
 from rnacos_client.api.approvals import set_approval_rules
@@ -9,6 +7,8 @@ from rnacos_client.api.audit import search_audit_log
 from rnacos_client.api.proposals import get_proposal_contents, list_proposals, update_proposal
 from rnacos_client.api.releases import create_release
 from rnacos_client.api.services import list_lost_services
+
+from testkit import wait
 
 # The server is on loopback, so proxies in the environment must not be used.
 DIRECT = {"trust_env": False}
@@ -47,15 +47,10 @@ def decide(client: AuthenticatedClient, number: int, action: str) -> object:
     return update_proposal.sync(client=client, body=body)
 
 
-def wait_for_loss(client: AuthenticatedClient) -> models.ServiceOutage:
-    deadline = time.monotonic() + 120
-    while time.monotonic() < deadline:
-        losses = list_lost_services.sync(client=client)
-        assert isinstance(losses, models.ListLostServicesResponse200), losses
-        if losses.data:
-            return losses.data[0]
-        time.sleep(0.5)
-    raise TimeoutError("no service is listed as lost")
+def losses(client: AuthenticatedClient) -> list[models.ServiceOutage]:
+    listed = list_lost_services.sync(client=client)
+    assert isinstance(listed, models.ListLostServicesResponse200), listed
+    return list(listed.data)
 
 
 def run(url: str, password: str) -> None:
@@ -85,6 +80,6 @@ def run(url: str, password: str) -> None:
     print("ok: the audit log has the approval")
 
     # The test in tests/project/openapi does not wait for this response.
-    loss = wait_for_loss(author)
+    loss = wait("a service is listed as lost", lambda: losses(author), 120, 0.5)[0]
     assert (loss.name, loss.additional_properties) == ("cart", {}), loss
     print("ok: a lost service has the described fields")

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from testkit_old import Relay
+from testkit import Relay, Suite
 
 
 def differences(found: Any, wanted: Any, where: str = "") -> list[str]:
@@ -18,19 +18,11 @@ def differences(found: Any, wanted: Any, where: str = "") -> list[str]:
 
 
 class Checks:
-    def __init__(self) -> None:
-        self.passed = 0
-        self.failed = 0
+    def __init__(self, suite: Suite) -> None:
+        self.suite = suite
 
     def expect(self, what: str, found: Any, wanted: Any, relay: Relay | None = None) -> None:
         wrong = differences(found, wanted)
-        if not wrong:
-            self.passed += 1
-            return
-        self.failed += 1
-        print(f"FAILED {what}")
-        for line in wrong:
-            print(f"    {line}")
-        if relay and relay.seen:
-            print(f"    asked:    {relay.seen[-1].request[:1000]}")
-            print(f"    answered: {relay.seen[-1].answer[:2000]}")
+        if wrong and relay and relay.seen:
+            wrong += [f"asked:    {relay.seen[-1].request[:1000]}", f"answered: {relay.seen[-1].answer[:2000]}"]
+        self.suite.expect(not wrong, "\n    ".join([what, *wrong]))

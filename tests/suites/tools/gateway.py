@@ -12,19 +12,13 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from v2.nacos import (
-    ClientConfigBuilder,
-    ConfigParam,
-    GRPCConfig,
-    NacosConfigService,
-    NacosNamingService,
-    SubscribeServiceParam,
-)
+from v2.nacos import ConfigParam, NacosConfigService, NacosNamingService, SubscribeServiceParam
 from v2.nacos.ai.model.ai_param import RegisterMcpServerEndpointParam, ReleaseMcpServerParam
 from v2.nacos.ai.nacos_ai_service import NacosAIService
 
 from checks import Checks
-from testkit_old import HOST, Server
+from nacos_mcp_server import sdk_settings
+from testkit import Server
 
 SUMMARIES, VERSIONS, TOOLS = "mcp-server-versions", "mcp-server", "mcp-tools"
 SERVED = ("mcp-sse", "mcp-streamable")
@@ -46,7 +40,7 @@ class Gateway:
         while number < pages:
             number += 1
             search = {"search": "blur", "dataId": "*mcp-versions.json", "group": SUMMARIES}
-            page = json.loads(self.server.request("GET", "/v1/cs/configs", **search, pageNo=number, pageSize=PAGE))
+            page = self.server.json("GET", "/v1/cs/configs", **search, pageNo=number, pageSize=PAGE)
             pages = page["pagesAvailable"]
             for found in page["pageItems"]:
                 await self.follow(found["dataId"])
@@ -121,10 +115,7 @@ def release(name: str, version: str, tool: str) -> ReleaseMcpServerParam:
 
 
 async def check(checks: Checks, server: Server, folder: Path) -> None:
-    builder = ClientConfigBuilder().server_address(f"{HOST}:{server.port}")
-    builder = builder.username(server.login.get("username")).password(server.login.get("password"))
-    builder = builder.log_dir(str(folder / "gateway")).cache_dir(str(folder / "gateway"))
-    settings = builder.grpc_config(GRPCConfig(grpc_timeout=5000)).build()
+    settings = sdk_settings(server, folder / "gateway")
     settings.disable_use_config_cache = True
     settings.update_cache_when_empty = True
     program = await NacosAIService.create_ai_service(settings)

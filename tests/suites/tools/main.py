@@ -1,10 +1,7 @@
 """Tests third-party tools against rnacos; README.md lists them."""
 
-import argparse
 import asyncio
-import shutil
 import sys
-import tempfile
 from pathlib import Path
 
 import gateway
@@ -15,11 +12,10 @@ import nacos_mcp_server
 import prometheus
 import scripts
 from checks import Checks
-from testkit_old import Server
+from testkit import Server, Suite, parser
 
 
 async def check(checks: Checks, binary: Path, programs: Path, folder: Path, login: bool) -> None:
-    folder.mkdir()
     with Server(binary, folder, login) as server:
         server.wait_ready()
         await mcp_nacos.check(checks, server, folder)
@@ -31,23 +27,9 @@ async def check(checks: Checks, binary: Path, programs: Path, folder: Path, logi
         scripts.check(checks, server)
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(prog="tests/suites/tools/run", description=__doc__)
-    parser.add_argument("--server", type=Path, default=Path("target/release/rnacos"), help="binary (%(default)s)")
-    binary = parser.parse_args().server.resolve()
-    programs = Path(sys.prefix).parent
-    scratch = Path(tempfile.mkdtemp(prefix="rnacos-tools-"))
-    checks = Checks()
-    for login in (False, True):
-        print("with logins:" if login else "without logins:", flush=True)
-        asyncio.run(check(checks, binary, programs, scratch / ("login" if login else "open"), login))
-    if checks.failed:
-        print(f"logs are in {scratch}")
-    else:
-        shutil.rmtree(scratch)
-    print(f"{checks.passed} passed, {checks.failed} failed")
-    return 1 if checks.failed or not checks.passed else 0
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    binary = parser(__doc__, "release").parse_args().server
+    with Suite("tools") as suite:
+        for login in (False, True):
+            with suite.case("with logins" if login else "without logins") as case:
+                asyncio.run(check(Checks(suite), binary, Path(sys.prefix).parent, case.folder, login))

@@ -1,6 +1,5 @@
 """Tests `mcp-nacos` in its v3 mode, which uses the API of the console: it writes data and reads it again."""
 
-import json
 import sys
 from pathlib import Path
 from typing import Any
@@ -12,7 +11,7 @@ from mcp.client.stdio import stdio_client
 from mcp.types import ElicitRequestParams, ElicitResult
 
 from checks import Checks
-from testkit_old import HOST, Relay, Server
+from testkit import Relay, Server
 
 CONFIG = {"data_id": "menu.yaml", "group_name": "KITCHEN", "namespace_id": "cafe"}
 FIRST, SECOND = "soup: 1", "soup: 2 €\nname: 汤 'x' \"y\" & + %\n"
@@ -25,7 +24,7 @@ async def confirm(context: ClientRequestContext, params: ElicitRequestParams) ->
 async def check(checks: Checks, server: Server, folder: Path) -> None:
     with Relay(server) as relay, (folder / "mcp-nacos.log").open("w") as log:
         settings = {
-            "NACOS_BASE_URL": f"http://{HOST}:{relay.server_port}",
+            "NACOS_BASE_URL": f"http://{relay.address}",
             "NACOS_VERSION": "3",
             "NACOS_READ_ONLY": "false",
         }
@@ -89,6 +88,6 @@ class Tools:
         for item in found["pageItems"]:
             await self.expect(entry | {"content": FIRST}, "nacos_get_config_history", **CONFIG, nid=int(item["id"]))
         # This tool needs the id of the config, which no other tool returns.
-        config = json.loads(self.server.request("GET", "/v3/console/cs/config", **entry))["data"]
+        config = self.server.json("GET", "/v3/console/cs/config", **entry)
         more = CONFIG | {"config_id": int(config["id"])}
         await self.expect(entry | {"content": FIRST}, "nacos_get_config_previous", **more)

@@ -1,11 +1,10 @@
 """Tests `nacos-cli`, by the makers of Nacos: it publishes, lists and shows configs and skills."""
 
 import os
-import subprocess
 from pathlib import Path
 
 from checks import Checks
-from testkit_old import HOST, Relay, Server
+from testkit import HOST, Relay, Server, execute
 
 SKILL = "---\nname: tidy-up\ndescription: Tidies a folder\n---\nSort files by type.\n"
 CONTENT = "soup: 1\nname: 汤 'x' & + %\n"
@@ -21,12 +20,9 @@ def check(checks: Checks, server: Server, program: Path, folder: Path) -> None:
         environment = {"PATH": os.environ["PATH"], "HOME": str(folder)}
 
         def expect(wanted: list[str], *arguments: str, code: int = 0) -> None:
-            done = subprocess.run(
-                [*command, *arguments], env=environment, cwd=folder, capture_output=True, text=True, timeout=30
-            )
-            said = done.stdout + done.stderr
-            found = {"code": done.returncode, "lacks": [part for part in wanted if part not in said]}
-            what = f"nacos-cli {' '.join(arguments)}: {said}"
+            done = execute(*command, *arguments, code=None, env=environment, cwd=folder, timeout=30)
+            found = {"code": done.code, "lacks": [part for part in wanted if part not in done.text]}
+            what = f"nacos-cli {' '.join(arguments)}: {done.text}"
             checks.expect(what, found, {"code": code, "lacks": []}, relay)
 
         expect(["published successfully"], "config-set", "menu.yaml", "KITCHEN", "--file", "menu.yaml")

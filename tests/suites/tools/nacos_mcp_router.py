@@ -3,9 +3,6 @@
 import asyncio
 import json
 import os
-import socket
-import subprocess
-import sys
 import time
 from pathlib import Path
 
@@ -15,7 +12,7 @@ from mcp.client.stdio import stdio_client
 from mcp.types import TextContent
 
 from checks import Checks
-from testkit_old import HOST, Relay, Server, free_port
+from testkit import HOST, Process, Relay, Server, free_port
 
 # An MCP server with one tool. It must speak the version of the protocol that the router knows.
 WEATHER = """
@@ -51,35 +48,17 @@ async def check(checks: Checks, server: Server, python: Path, folder: Path) -> N
     server.request(
         "POST",
         "/v3/admin/ai/mcp",
-        serverSpecification=json.dumps(specification),
-        toolSpecification=json.dumps({"tools": [], "toolsMeta": {}}),
-        endpointSpecification=json.dumps({"type": "DIRECT", "data": {"address": HOST, "port": str(port)}}),
+        serverSpecification=specification,
+        toolSpecification={"tools": [], "toolsMeta": {}},
+        endpointSpecification={"type": "DIRECT", "data": {"address": HOST, "port": str(port)}},
     )
-    with (folder / "weather.log").open("w") as log:
-        weather = subprocess.Popen([str(python), "-c", WEATHER, str(port)], stdout=log, stderr=log)
-    try:
-        wait_for(port, weather)
-        with Relay(server) as relay:
-            await use(checks, server, relay, python, folder)
-    finally:
-        weather.kill()
-        weather.wait()
+    with Process([python, "-c", WEATHER, str(port)], folder / "weather.log") as weather, Relay(server) as relay:
+        weather.wait_listening(port, TIMEOUT)
+        await use(checks, server, relay, python, folder)
     # The router writes the tools that it has found into the registry.
-    found = json.loads(server.request("GET", "/v3/admin/ai/mcp", mcpName="weather"))["data"]
+    found = server.json("GET", "/v3/admin/ai/mcp", mcpName="weather")
     checks.expect("nacos-mcp-router: tools in the registry", found["toolSpec"]["tools"], [{"name": "forecast"}])
     server.request("DELETE", "/v3/admin/ai/mcp", mcpName="weather")
-
-
-def wait_for(port: int, process: subprocess.Popen[bytes]) -> None:
-    deadline = time.monotonic() + TIMEOUT
-    while True:
-        try:
-            socket.create_connection((HOST, port), 1).close()
-            return
-        except OSError:
-            if process.poll() is not None or time.monotonic() > deadline:
-                sys.exit("the MCP server of the test does not start")
-            time.sleep(0.1)
 
 
 async def use(checks: Checks, server: Server, relay: Relay, python: Path, folder: Path) -> None:
@@ -90,7 +69,7 @@ async def use(checks: Checks, server: Server, relay: Relay, python: Path, folder
     environment = {
         "PATH": os.environ["PATH"],
         "HOME": str(home),
-        "NACOS_ADDR": f"{HOST}:{relay.server_port}",
+        "NACOS_ADDR": relay.address,
         "NACOS_USERNAME": server.login.get("username", "nacos"),
         "NACOS_PASSWORD": server.login.get("password", "nacos"),
     }

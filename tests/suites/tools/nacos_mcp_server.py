@@ -21,7 +21,7 @@ from v2.nacos import (
 )
 
 from checks import Checks
-from testkit_old import HOST, Relay, Server
+from testkit import HOST, Relay, Server
 
 NAMESPACE = {"namespaceId": "shop"}
 PAGE = {"pageNo": 1, "pageSize": 100}
@@ -40,15 +40,18 @@ async def ignore(*_: Any) -> None:
     pass
 
 
+def sdk_settings(server: Server, folder: Path, namespace: str = "") -> Any:
+    builder = ClientConfigBuilder().server_address(server.address).namespace_id(namespace)
+    builder = builder.username(server.login.get("username")).password(server.login.get("password"))
+    return builder.log_dir(str(folder)).cache_dir(str(folder)).grpc_config(GRPCConfig(grpc_timeout=5000)).build()
+
+
 class Application:
     """A client with the Python SDK, which has two instances and a subscription, and an HTTP client that listens."""
 
     def __init__(self, server: Server, folder: Path) -> None:
         self.server = server
-        builder = ClientConfigBuilder().server_address(f"{HOST}:{server.port}").namespace_id("shop")
-        builder = builder.username(server.login.get("username")).password(server.login.get("password"))
-        builder = builder.log_dir(str(folder / "sdk")).cache_dir(str(folder / "sdk"))
-        self.settings = builder.grpc_config(GRPCConfig(grpc_timeout=5000)).build()
+        self.settings = sdk_settings(server, folder / "sdk", "shop")
 
     async def __aenter__(self) -> None:
         self.naming = await NacosNamingService.create_naming_service(self.settings)
@@ -62,8 +65,8 @@ class Application:
         self.listener = http.client.HTTPConnection(HOST, self.server.port)
         form = {"Listening-Configs": f"app.yaml\x02TILLS\x02{MD5}\x02shop\x01"}
         headers = {"Content-Type": "application/x-www-form-urlencoded", "Long-Pulling-Timeout": "30000"}
-        if self.server.token:
-            headers["accessToken"] = self.server.token
+        if self.server.login:
+            headers["accessToken"] = self.server.token()
         self.listener.request("POST", "/nacos/v1/cs/configs/listener", urllib.parse.urlencode(form), headers)
 
     async def __aexit__(self, *_: object) -> None:
@@ -81,8 +84,8 @@ async def check(checks: Checks, server: Server, python: Path, folder: Path) -> N
     publish(server, "other.json", "{}", type="json", group="OTHER")
     with Relay(server) as relay, (folder / "nacos-mcp-server.log").open("w") as log:
         arguments = ["-m", "mcp_server_nacos", "--host", HOST, "--port", str(relay.server_port)]
-        if server.token:
-            arguments += ["--access_token", server.token]
+        if server.login:
+            arguments += ["--access_token", server.token()]
         command = StdioServerParameters(command=str(python), args=arguments)
         # The tool uses an older version of the protocol.
         async with Application(server, folder), Client(stdio_client(command, log), mode="legacy") as client:

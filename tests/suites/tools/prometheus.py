@@ -1,27 +1,14 @@
 """Tests that Prometheus finds the instances of the registry through `http_sd_configs` and scrapes them."""
 
 import contextlib
-import json
-import os
-import time
-import urllib.request
 from pathlib import Path
 from typing import Any
 
 from checks import Checks, differences
-from testkit_old import HOST, PASSWORD, Handler, Process, Relay, Server, Web, free_port
+from testkit import HOST, PASSWORD, Prometheus, Relay, Reply, Server, WaitTimeout, Web, wait
 
 WITHIN = 30
-
-
-class Exporter(Handler):
-    """An application with metrics. Only these are registered, so that Prometheus contacts no other address."""
-
-    def do_GET(self) -> None:
-        self.send_response(200)
-        self.send_header("Content-Type", "text/plain; version=0.0.4")
-        self.end_headers()
-        self.wfile.write(b"sold 1\n")
+METRICS = Reply(200, "sold 1\n", {"Content-Type": "text/plain; version=0.0.4"})
 
 
 class Registry:
@@ -29,14 +16,7 @@ class Registry:
         self.server = server
 
     def change(self, method: str, service: str, exporter: Web, namespace: str = "", **more: Any) -> None:
-        if "metadata" in more:
-            more["metadata"] = json.dumps(more["metadata"])
-        name: dict[str, Any] = {
-            "groupName": "TILLS",
-            "serviceName": service,
-            "namespaceId": namespace,
-            "ephemeral": False,
-        }
+        name = {"groupName": "TILLS", "serviceName": service, "namespaceId": namespace, "ephemeral": False}
         self.server.request(method, "/v1/ns/instance", **name, ip=HOST, port=exporter.server_port, **more)
 
 
@@ -48,8 +28,9 @@ def jobs(server: Server, relay: Relay) -> list[dict[str, Any]]:
         server.request("POST", "/v1/auth/users", **reader)
         server.request("POST", "/v1/auth/roles", username="prometheus", role="scraper")
         server.request("POST", "/v1/auth/permissions", role="scraper", resource="mall:*:naming/*", action="r")
-        made = server.request("POST", "/v3/console/rnacos/access/tokens", name="prometheus", role="scraper", days=1)
-        token = json.loads(made)["data"]["token"]
+        token = server.json("POST", "/v3/console/rnacos/access/tokens", name="prometheus", role="scraper", days=1)[
+            "token"
+        ]
         ways = {"password": {"basic_auth": reader}, "token": {"authorization": {"credentials": token}}}
     paths = {
         "all": "",
@@ -61,8 +42,7 @@ def jobs(server: Server, relay: Relay) -> list[dict[str, Any]]:
         {
             "job_name": f"{name} by {way}",
             "http_sd_configs": [
-                {"url": f"http://{HOST}:{relay.server_port}/nacos/prometheus{path}", "refresh_interval": "1s"}
-                | credentials
+                {"url": f"http://{relay.address}/nacos/prometheus{path}", "refresh_interval": "1s"} | credentials
             ],
         }
         for way, credentials in ways.items()
@@ -70,19 +50,17 @@ def jobs(server: Server, relay: Relay) -> list[dict[str, Any]]:
     ]
 
 
-def targets(port: int) -> dict[str, dict[str, Any]]:
+def targets(prometheus: Prometheus) -> dict[str, dict[str, Any]]:
     """State of Prometheus' targets by job and address."""
-    with urllib.request.urlopen(f"http://{HOST}:{port}/api/v1/targets", timeout=5) as answer:
-        said = json.load(answer)["data"]
     found: dict[str, dict[str, Any]] = {}
-    for target in said["activeTargets"]:
+    for target in prometheus.get("targets")["activeTargets"]:
         kept = {name: target[name] for name in ("labels", "discoveredLabels", "scrapeUrl", "health", "lastError")}
         found.setdefault(target["scrapePool"], {})[target["discoveredLabels"]["__address__"]] = kept
     return found
 
 
 def target(exporter: Web, job: str, cluster: str, path: str = "/metrics", **labels: str) -> tuple[str, Any]:
-    address = f"{HOST}:{exporter.server_port}"
+    address = exporter.address
     return address, {
         "labels": labels | {"instance": address, "job": job},
         "discoveredLabels": {"__meta_clusterName": cluster},
@@ -94,7 +72,8 @@ def target(exporter: Web, job: str, cluster: str, path: str = "/metrics", **labe
 
 def check(checks: Checks, server: Server, prometheus: Path, folder: Path) -> None:
     with contextlib.ExitStack() as running:
-        exporters = [running.enter_context(Web(Exporter)) for _ in range(8)]
+        # Only these applications are registered, so that Prometheus contacts no other address.
+        exporters = [running.enter_context(Web(lambda _: METRICS)) for _ in range(8)]
         find(checks, server, prometheus, folder, exporters)
 
 
@@ -106,7 +85,7 @@ def find(checks: Checks, server: Server, prometheus: Path, folder: Path, exporte
     registry.change("POST", "bakery", plain, "mall")
     registry.change("POST", "bakery", odd, "mall", clusterName="east", metadata=metadata)
     # The metadata of an instance must not redirect Prometheus to other addresses.
-    elsewhere = {"state": "sick", "__address__": f"{HOST}:{gone.server_port}"}
+    elsewhere = {"state": "sick", "__address__": gone.address}
     registry.change("POST", "bakery", sick, "mall", healthy=False, metadata=elsewhere)
     registry.change("POST", "bakery", disabled, "mall", enabled=False, metadata={"__metrics_path__": "/stats"})
     registry.change("POST", "florist", other, "mall")
@@ -138,35 +117,26 @@ def find(checks: Checks, server: Server, prometheus: Path, folder: Path, exporte
     with Relay(server) as relay:
         scraped = jobs(server, relay)
         settings = {"global": {"scrape_interval": "1s", "scrape_timeout": "1s"}, "scrape_configs": scraped}
-        # Every JSON document is valid YAML.
-        (folder / "prometheus.yml").write_text(json.dumps(settings))
-        port = free_port()
-        command = [str(prometheus), f"--config.file={folder}/prometheus.yml", f"--storage.tsdb.path={folder}/tsdb"]
-        command.append(f"--web.listen-address={HOST}:{port}")
         names = [job["job_name"] for job in scraped]
-        with Process(command, folder / "prometheus.log", dict(os.environ)) as process:
-            expect(checks, process, port, "at first", {name: wanted(name) for name in names}, relay)
+        with Prometheus(prometheus, folder, settings) as process:
+            expect(checks, process, "at first", {name: wanted(name) for name in names}, relay)
             registry.change("DELETE", "bakery", plain, "mall")
             registry.change("POST", "bakery", late, "mall")
             plain = late
-            expect(checks, process, port, "after a change", {name: wanted(name) for name in names}, relay)
+            expect(checks, process, "after a change", {name: wanted(name) for name in names}, relay)
 
 
-def expect(checks: Checks, process: Process, port: int, when: str, wanted: dict[str, Any], relay: Relay) -> None:
+def expect(checks: Checks, prometheus: Prometheus, when: str, wanted: dict[str, Any], relay: Relay) -> None:
     """Waits until the targets are as expected. After the timeout it reports the differences."""
-    deadline = time.monotonic() + WITHIN
-    found: dict[str, Any] = {}
-    while time.monotonic() < deadline:
-        process.must_run()
-        try:
-            found = targets(port)
-        except OSError:
-            found = {}
-        if all(not problems(found.get(job, {}), all_of) for job, all_of in wanted.items()):
-            break
-        time.sleep(0.5)
-    for job, all_of in wanted.items():
-        checks.expect(f"Prometheus: job '{job}' {when}", problems(found.get(job, {}), all_of), [], relay)
+
+    def problems_by_job() -> dict[str, list[str]]:
+        found = targets(prometheus)
+        return {job: problems(found.get(job, {}), all_of) for job, all_of in wanted.items()}
+
+    with contextlib.suppress(WaitTimeout):
+        wait("the targets", lambda: not any(problems_by_job().values()), WITHIN, 0.5)
+    for job, lines in problems_by_job().items():
+        checks.expect(f"Prometheus: job '{job}' {when}", lines, [], relay)
 
 
 def problems(found: dict[str, Any], wanted: dict[str, Any]) -> list[str]:

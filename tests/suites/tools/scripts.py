@@ -1,12 +1,9 @@
 """Requests of scripts that people write for Nacos: to set a server up, and to copy all configs or services."""
 
-import http.client
-import json
-import urllib.parse
 from typing import Any
 
 from checks import Checks
-from testkit_old import HOST, PASSWORD, Server
+from testkit import HOST, Server, send
 
 # More than any list of Nacos' console has on a page.
 MANY = 1_100
@@ -24,19 +21,13 @@ def check(checks: Checks, server: Server) -> None:
 def set_up(checks: Checks, server: Server) -> None:
     """Creates the administrator, logs in and creates a namespace. Such scripts run again at each deployment."""
     if server.login:
-        connection = http.client.HTTPConnection(HOST, server.port, timeout=10)
-        form = urllib.parse.urlencode({"username": "nacos", "password": PASSWORD})
-        kind = {"Content-Type": "application/x-www-form-urlencoded"}
-        connection.request("POST", "/nacos/v3/auth/user/admin", form, kind)
-        answer = connection.getresponse()
-        said = json.loads(answer.read())
-        connection.close()
+        said = send("POST", f"{server.url}/nacos/v3/auth/user/admin", server.login).json()
         checks.expect("set-up: there is an administrator", said, {"code": 409})
-        old = json.loads(server.request("POST", "/v1/auth/login", **server.login))
+        old = server.json("POST", "/v1/auth/login", **server.login)
         checks.expect("set-up: login by v1", bool(old["accessToken"]), True)
     fields = {"customNamespaceId": NAMESPACE, "namespaceName": "Backup", "namespaceDesc": ""}
     checks.expect("set-up: namespace", server.request("POST", "/v1/console/namespaces", **fields), "true")
-    found = json.loads(server.request("GET", "/v1/console/namespaces"))["data"]
+    found = server.json("GET", "/v1/console/namespaces")
     checks.expect("set-up: namespaces", NAMESPACE in [one["namespace"] for one in found], True)
 
 
@@ -47,7 +38,7 @@ def save_configs(checks: Checks, server: Server) -> None:
         server.request("POST", "/v1/cs/configs", dataId=name, group="G", tenant=NAMESPACE, content=text, type="yaml")
     everything: Fields = {"dataId": "", "group": "", "appName": "", "config_tags": "", "pageNo": 1, "pageSize": 10_000}
     for search in ("accurate", "blur"):
-        page = json.loads(server.request("GET", "/v1/cs/configs", search=search, tenant=NAMESPACE, **everything))
+        page = server.json("GET", "/v1/cs/configs", search=search, tenant=NAMESPACE, **everything)
         found = {item["dataId"]: item["content"] for item in page["pageItems"]}
         checks.expect(f"backup: {search}, total", page["totalCount"], MANY)
         checks.expect(f"backup: {search}, all configs", found == texts, True)
@@ -65,7 +56,7 @@ def copy_services(checks: Checks, server: Server) -> None:
     def listed(with_instances: bool) -> Any:
         everything: Fields = {"hasIpCount": True, "pageNo": 1, "pageSize": 1_000_000, "withInstances": with_instances}
         filters = {"serviceNameParam": "", "groupNameParam": "", "namespaceId": NAMESPACE}
-        return json.loads(server.request("GET", "/v1/ns/catalog/services", **everything, **filters))
+        return server.json("GET", "/v1/ns/catalog/services", **everything, **filters)
 
     plain = listed(False)
     checks.expect("sync: number of services", plain["count"], MANY)
