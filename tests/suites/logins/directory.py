@@ -1,13 +1,10 @@
 """Debian's slapd with 10,000 users in its own directory."""
 
 import base64
-import subprocess
-import time
+import re
 from pathlib import Path
-from typing import Self
 
-import testkit_old as testkit
-from node import create_certificate
+import testkit
 
 BASE = "dc=example,dc=com"
 PEOPLE = f"ou=people,{BASE}"
@@ -78,7 +75,8 @@ class Slapd(testkit.Process):
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.authority = create_certificate(folder, "DNS:ldap.example.com,IP:::1")
+        testkit.certificate(folder, "tls", "DNS:ldap.example.com,IP:::1", "ca")
+        self.authority = folder / "ca.pem"
         conf = folder / "slapd.conf"
         conf.write_text(CONF.format(folder=folder, base=BASE, admin=ADMIN, account=ACCOUNT, secret=SECRET))
         (folder / "entries").mkdir()
@@ -91,11 +89,10 @@ class Slapd(testkit.Process):
             *(person(f"u{number:05}") for number in range(USERS)),
             *(person(user) for user in ODD),
         ]
-        subprocess.run(["/usr/sbin/slapadd", "-q", "-f", str(conf)], input="".join(entries), text=True, check=True)
+        testkit.execute("slapadd", "-q", "-f", conf, stdin="".join(entries))
         # 256: connections and requests.
-        command = ["/usr/sbin/slapd", "-d", "256", "-f", str(conf), "-h", f"{URL} ldaps://{testkit.HOST} ldaps://[::1]"]
+        command = ["slapd", "-d", "256", "-f", str(conf), "-h", f"{URL} ldaps://{testkit.HOST} ldaps://[::1]"]
         super().__init__(command, folder / "slapd.log", {})
-        self.add_groups()
 
     def add_groups(self) -> None:
         """Adds the groups while slapd is running, so that it maintains `memberOf`."""
@@ -105,21 +102,9 @@ class Slapd(testkit.Process):
             group("ops", [f"cn=inner,{GROUPS}"]),
             group("shop-developers", [name(f"u{number:05}") for number in SHOP]),
         ]
-        command = ["ldapadd", "-x", "-H", URL, "-D", ADMIN, "-w", SECRET]
-        deadline = time.monotonic() + 30
-        while True:
-            self.must_run()
-            added = subprocess.run(command, input="".join(groups), text=True, capture_output=True)
-            if added.returncode == 0:
-                return
-            if time.monotonic() > deadline:
-                raise RuntimeError(added.stderr)
-            time.sleep(0.1)
+        self.wait_listening(389, 30)
+        testkit.execute("ldapadd", "-x", "-H", URL, "-D", ADMIN, "-w", SECRET, stdin="".join(groups))
 
     def request_count(self) -> int:
         """Number of binds and searches so far."""
-        log = self.log.read_text(errors="replace")
-        return log.count('" method=') + log.count(" SRCH base=")
-
-    def __enter__(self) -> Self:
-        return self
+        return len(re.findall('" method=| SRCH base=', self.logged))

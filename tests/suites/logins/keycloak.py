@@ -1,23 +1,21 @@
 """Logins of users and programs at Keycloak, directly and through tinyproxy."""
 
-import asyncio
 import html
-import http.client
 import json
 import os
 import re
 import shutil
 import ssl
-import subprocess
 import urllib.parse
 from pathlib import Path
 from typing import Any
 
-import testkit_old as testkit
-from node import Node, create_certificate, documented_settings, until_listening
+import testkit
+from node import Node, documented_settings
 
 VERSION = "26.4.7"
 PROVIDER = "https://login.example.com"
+CONSOLE = "nacos.example.com"
 REALM = f"{PROVIDER}/admin/realms/example"
 SECRET = "a+b/c~d= %41"
 PASSWORD = "password of people"
@@ -26,8 +24,8 @@ PASSWORD = "password of people"
 def download(built: Path) -> None:
     if not (built / f"keycloak-{VERSION}").exists():
         artifact = f"-Dartifact=org.keycloak:keycloak-quarkus-dist:{VERSION}:tar.gz"
-        subprocess.run(["mvn", "-q", "-B", "dependency:copy", artifact, f"-DoutputDirectory={built}"], check=True)
-        subprocess.run(["tar", "xzf", f"keycloak-quarkus-dist-{VERSION}.tar.gz"], cwd=built, check=True)
+        testkit.execute("mvn", "-q", "-B", "dependency:copy", artifact, f"-DoutputDirectory={built}")
+        testkit.execute("tar", "xzf", f"keycloak-quarkus-dist-{VERSION}.tar.gz", cwd=built)
 
 
 def start(built: Path, folder: Path) -> testkit.Process:
@@ -77,72 +75,58 @@ def realm(redirect_url: str) -> dict[str, Any]:
 class Web:
     """Requests to Keycloak, as a browser and as its administrator."""
 
-    def __init__(self, certificate: Path) -> None:
-        self.tls = ssl.create_default_context(cafile=certificate)
-
-    def request(self, method: str, url: str, body: str, headers: dict[str, str], port: int = 0) -> tuple[int, Any, str]:
-        """Returns status, headers and body. With `port`, it acts as the load balancer in front of that node."""
-        at = urllib.parse.urlsplit(url)
-        if port:
-            connection = http.client.HTTPConnection(testkit.HOST, port, timeout=60)
-            headers = headers | {"Host": at.netloc, "X-Forwarded-Proto": at.scheme}
-        else:
-            connection = http.client.HTTPSConnection(at.netloc, timeout=120, context=self.tls)
-        try:
-            kind = {"Content-Type": "application/x-www-form-urlencoded"}
-            connection.request(method, at._replace(scheme="", netloc="").geturl(), body or None, kind | headers)
-            answer = connection.getresponse()
-            return answer.status, answer.headers, answer.read().decode()
-        finally:
-            connection.close()
+    def __init__(self, certificate: str) -> None:
+        self.options: dict[str, Any] = {"context": ssl.create_default_context(cafile=certificate), "timeout": 120}
 
     def token(self, realm_name: str, **form: str) -> str:
         url = f"{PROVIDER}/realms/{realm_name}/protocol/openid-connect/token"
-        status, _, body = self.request("POST", url, urllib.parse.urlencode(form), {})
-        assert status == 200, body
-        return str(json.loads(body)["access_token"])
+        return str(testkit.send("POST", url, form, **self.options).expect_ok(url).json()["access_token"])
 
     def administer(self, method: str, url: str, content: Any = None) -> Any:
         token = self.token("master", grant_type="password", client_id="admin-cli", username="admin", password=PASSWORD)
         headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
-        status, _, body = self.request(method, url, json.dumps(content) if content else "", headers)
+        sent = json.dumps(content).encode() if content else b""
+        status, body, _ = testkit.send(method, url, None, headers, sent, **self.options)
         assert status < 300, f"{url}: {status} {body}"
         return json.loads(body or "null")
 
     def log_in(self, node: Node, user: str) -> str:
         """Clicks the button and fills in the form. Returns `in`, or the error code that the login page gets."""
-        asyncio.run(node.admin())
-        url, form = "https://nacos.example.com/nacos/v3/auth/oidc/login", ""
+        url, form = f"https://{CONSOLE}/nacos/v3/auth/oidc/login", None
         cookies: dict[str, str] = {}
         for _ in range(10):
             cookie = {"Cookie": "; ".join(f"{name}={value}" for name, value in cookies.items())}
-            port = 0 if url.startswith(PROVIDER) else node.port
-            status, headers, body = self.request("POST" if form else "GET", url, form, cookie, port)
+            if url.startswith(PROVIDER):
+                status, body, headers = testkit.send("POST" if form else "GET", url, form, cookie, **self.options)
+            else:
+                # This acts as the load balancer in front of the node.
+                forwarded = cookie | {"Host": CONSOLE, "X-Forwarded-Proto": "https"}
+                target = url.replace(f"https://{CONSOLE}", node.url, 1)
+                status, body, headers = testkit.send("GET", target, None, forwarded, timeout=60)
+            assert status, f"{url}: {body}"
             cookies |= dict(line.split(";")[0].split("=", 1) for line in headers.get_all("Set-Cookie", []))
             if status == 200 and (action := re.search(r'<form[^>]* action="([^"]+)"', body)):
-                url, form = html.unescape(action[1]), urllib.parse.urlencode({"username": user, "password": PASSWORD})
+                url, form = html.unescape(action[1]), {"username": user, "password": PASSWORD}
                 continue
             assert status == 302, f"{url}: {status} {body[:500]}"
-            url, form = urllib.parse.urljoin(url, headers["Location"]), ""
+            url, form = urllib.parse.urljoin(url, headers["Location"]), None
             if "#" in url:
                 return url.partition("login=")[2] or "in"
         raise AssertionError(f"the login did not complete: {url}")
 
     def roles_after_login(self, node: Node, user: str) -> list[str]:
-        assert self.log_in(node, user) == "in", node.log.read_text()
-        return list(asyncio.run(node.user(user))["mappedRoles"])
+        assert self.log_in(node, user) == "in", node.logged
+        return list(node.listed_user(user)["mappedRoles"])
 
 
 def check_client_tokens(web: Web, node: Node) -> None:
     """A client's own token has the client's role; a user's token for that client does not."""
-    admin = asyncio.run(node.admin())
-    rule = {"role": "shop", "resource": "public:*:config/*", "action": "rw"}
-    assert asyncio.run(node.request("POST", f"/nacos/v1/auth/permissions?accessToken={admin}", rule))[0] == 200
+    node.request("POST", "/v1/auth/permissions", role="shop", resource="public:*:config/*", action="rw")
     of_person = {"grant_type": "password", "username": "eve", "password": PASSWORD}
     for grant, expected in (({"grant_type": "client_credentials"}, 200), (of_person, 403)):
         token = web.token("example", client_id="shop-ci", client_secret=SECRET, **grant)
         config = {"dataId": "a", "group": "g", "content": "1"}
-        status, told = asyncio.run(node.request("POST", f"/nacos/v1/cs/configs?accessToken={token}", config))
+        status, told, _ = testkit.send("POST", f"{node.url}/nacos/v1/cs/configs?accessToken={token}", config)
         assert status == expected, f"{grant}: {status} {told}"
 
 
@@ -152,12 +136,12 @@ def through_proxy(web: Web, binary: Path, folder: Path, manual: dict[str, str]) 
     proxied = manual | {"RNACOS_HTTP_PROXY": f"http://rnacos:proxy%2Dsecret@{testkit.HOST}:{port}"}
     strict = proxied | {"RNACOS_NO_PROXY": "corp.example.com"}
     with testkit.Process(["/usr/bin/tinyproxy", "-d", "-c", str(conf)], folder / "proxy.log", {}) as proxy:
-        until_listening(proxy, port)
+        proxy.wait_listening(port)
         with Node(binary, folder, strict) as node:
             assert web.roles_after_login(node, "ann") == ["ROLE_ADMIN"]
             check_client_tokens(web, node)
             node.hides(SECRET, "proxy%2Dsecret", "proxy-secret")
-    assert "CONNECT login.example.com:443" in proxy.log.read_text()
+    assert "CONNECT login.example.com:443" in proxy.logged
     # The proxy has ended.
     for settings, expected in (
         (strict, "silent"),
@@ -165,7 +149,7 @@ def through_proxy(web: Web, binary: Path, folder: Path, manual: dict[str, str]) 
         (proxied | {"RNACOS_NO_PROXY": "example.com"}, "in"),
     ):
         with Node(binary, folder, settings) as node:
-            assert web.log_in(node, "ann") == expected, node.log.read_text()
+            assert web.log_in(node, "ann") == expected, node.logged
 
 
 def add_realm_roles_to_id_tokens(web: Web) -> None:
@@ -176,12 +160,12 @@ def add_realm_roles_to_id_tokens(web: Web) -> None:
 
 
 def run(binary: Path, folder: Path, built: Path) -> None:
-    certificate = create_certificate(folder, "DNS:login.example.com", is_self_signed=True)
-    manual = documented_settings("Identity provider", folder, SECRET) | {"SSL_CERT_FILE": str(certificate)}
+    certificate, _ = testkit.certificate(folder, "tls", "DNS:login.example.com")
+    manual = documented_settings("Identity provider", folder, SECRET) | {"SSL_CERT_FILE": certificate}
     with_programs = manual | documented_settings("Programs", folder, SECRET)
     web = Web(certificate)
     with start(built, folder) as keycloak:
-        until_listening(keycloak, 443)
+        keycloak.wait_listening(443)
         web.administer("POST", f"{PROVIDER}/admin/realms", realm(manual["RNACOS_OIDC_REDIRECT_URL"]))
         with Node(binary, folder, manual) as node:
             for user, roles in (("ann", ["ROLE_ADMIN"]), ("bob", ["shop"]), ("eve", [])):

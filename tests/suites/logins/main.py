@@ -2,18 +2,15 @@
 
 import argparse
 import os
-import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
 import keycloak
 import openldap
 import samba_domain
-from node import ROOT
+import testkit
+from testkit import ROOT, TARGET, execute
 
-PARTS = ("slapd", "fleet", "samba", "keycloak")
-TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target"))
 # The hosts that the manual names.
 HOSTS = """
 127.0.0.1 localhost ldap.example.com login.example.com dc2.corp.example.com
@@ -22,10 +19,11 @@ HOSTS = """
 
 
 def build_loadtest(binary: Path) -> Path:
-    """The load generator, built like the server."""
+    """The load generator that was built with the server, or a new build of it."""
+    if binary.parent.name not in ("debug", "release") and binary.with_name("loadtest").exists():
+        return binary.with_name("loadtest")
     profile = ["--release"] if binary.parent.name == "release" else []
-    command = ["cargo", "build", "--quiet", "--package", "loadtest", *profile]
-    subprocess.run(command, cwd=ROOT, check=True)
+    execute("cargo", "build", "--quiet", "--package", "loadtest", *profile, cwd=ROOT)
     return TARGET / ("release" if profile else "debug") / "loadtest"
 
 
@@ -41,29 +39,27 @@ def enter_namespaces(arguments: argparse.Namespace, parts: list[str]) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", type=Path, default=TARGET / "debug/rnacos")
+    parser = testkit.parser(__doc__, "debug", ("slapd", "fleet", "samba", "keycloak"))
     parser.add_argument("--loadtest", type=Path, help="the load generator; it is built if this is not given")
-    parser.add_argument("--only", default=",".join(PARTS), help="parts, separated by commas (default: %(default)s)")
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     arguments = parser.parse_args()
-    binary: Path = arguments.server.resolve()
-    parts: list[str] = arguments.only.split(",")
-    if not set(parts) <= set(PARTS):
-        parser.error(f"the parts are {', '.join(PARTS)}")
+    binary, parts = arguments.server, arguments.only
     if not arguments.inside:
         enter_namespaces(arguments, parts)
-    with tempfile.TemporaryDirectory() as name:
-        hosts = Path(name, "hosts")
+    with testkit.Suite("logins") as suite:
+        hosts = suite.folder / "hosts"
         hosts.write_text(HOSTS)
-        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-        subprocess.run(["mount", "--bind", str(hosts), "/etc/hosts"], check=True)
+        execute("ip", "link", "set", "lo", "up")
+        execute("mount", "--bind", hosts, "/etc/hosts")
         if "slapd" in parts or "fleet" in parts:
-            openldap.run(binary, Path(tempfile.mkdtemp(dir=name)), arguments.loadtest if "fleet" in parts else None)
+            with suite.case("slapd") as case:
+                openldap.run(binary, case.folder, arguments.loadtest if "fleet" in parts else None)
         if "samba" in parts:
-            samba_domain.run(binary, Path(tempfile.mkdtemp(dir=name)))
+            with suite.case("samba") as case:
+                samba_domain.run(binary, case.folder)
         if "keycloak" in parts:
-            keycloak.run(binary, Path(tempfile.mkdtemp(dir=name)), TARGET / "keycloak")
+            with suite.case("keycloak") as case:
+                keycloak.run(binary, case.folder, TARGET / "keycloak")
 
 
 if __name__ == "__main__":

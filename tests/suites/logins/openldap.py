@@ -1,12 +1,10 @@
 """Logins through OpenLDAP, of users and of a fleet of applications."""
 
-import asyncio
 import json
-import subprocess
 from pathlib import Path
 
 import directory
-import testkit_old as testkit
+import testkit
 from node import Node, documented_settings
 
 FLEET = 500
@@ -17,49 +15,37 @@ QUESTIONS = 6
 SLOWER = 2.0
 
 
-async def check_user_logins(node: Node) -> None:
+def check_user_logins(node: Node) -> None:
     """Each user can log in with the right password, and gets the right name and the roles mapped from groups."""
-    await node.admin()
     for person in directory.ODD:
-        status, told = await node.login(person, directory.password(person))
-        assert status == 200, f"{person}: {status} {told}"
+        node.expect_login(person, directory.password(person), 200)
         for wrong in ("", "wrong", directory.password("u00007")):
-            status, told = await node.login(person, wrong)
-            assert status == 403, f"{person} with {wrong!r}: {status} {told}"
+            node.expect_login(person, wrong, 403)
     for sly in ("*", "u0000*", "u00007)(uid=*", "nobody"):
-        status, told = await node.login(sly, directory.password("u00007"))
-        assert status == 403, f"{sly}: {status} {told}"
+        node.expect_login(sly, directory.password("u00007"), 403)
     for user, roles in (("u00001", ["ROLE_ADMIN"]), ("u00002", ["shop"]), ("u09999", [])):
-        assert await node.roles_after_login(user, directory.password(user)) == roles, user
-        assert (await node.user(user))["source"] == "ldap"
+        assert node.roles_after_login(user, directory.password(user)) == roles, user
+        assert node.listed_user(user)["source"] == "ldap"
 
 
-async def check_mass_logins(node: Node, slapd: directory.Slapd, loadtest: Path) -> None:
+def check_mass_logins(node: Node, slapd: directory.Slapd, loadtest: Path) -> None:
     """500 applications log in at once, with an account of the directory and with a local one in turn."""
-    admin = await node.admin()
     there = [f"u{number:05}" for number in directory.SHOP[-ROUNDS:]]
     here = [f"local{number}" for number in range(ROUNDS)]
-    rule = {"role": "shop", "resource": "public:*:config/*", "action": "r"}
-    forms = [("permissions", rule)]
+    node.request("POST", "/v1/auth/permissions", role="shop", resource="public:*:config/*", action="r")
     for user in here:
-        forms += [
-            ("users", {"username": user, "password": directory.password(user)}),
-            ("roles", {"username": user, "role": "shop"}),
-        ]
-    for what, form in forms:
-        status, told = await node.request("POST", f"/nacos/v1/auth/{what}?accessToken={admin}", form)
-        assert status == 200, f"{what} {form}: {status} {told}"
-    command = [str(loadtest), "fleet", "--address", f"{testkit.HOST}:{node.port}", "--password", testkit.PASSWORD]
+        node.request("POST", "/v1/auth/users", username=user, password=directory.password(user))
+        node.request("POST", "/v1/auth/roles", username=user, role="shop")
+    command = [str(loadtest), "fleet", "--address", node.address, "--password", testkit.PASSWORD]
     command += ["--clients", str(FLEET), "--json"]
     for kind, users in (("directory", there), ("local", here)):
         file = slapd.folder / f"{kind}.accounts"
         file.write_text("".join(f"{user}\t{directory.password(user)}\n" for user in users))
         command += ["--accounts", f"{kind}={file}"]
     before = slapd.request_count()
-    run = subprocess.run(command, capture_output=True, text=True)
-    assert run.returncode == 0, run.stderr
+    run = testkit.execute(*command)
     questions = (slapd.request_count() - before) / ROUNDS
-    found = {figures["kind"]: figures for figures in map(json.loads, run.stdout.splitlines())}
+    found = {figures["kind"]: figures for figures in map(json.loads, run.out.splitlines())}
     print(f"{FLEET} applications log in at once, {ROUNDS} times: {questions:g} LDAP requests per account")
     for kind, figures in found.items():
         p99 = figures["reads_us"]["p99"] / 1000
@@ -69,21 +55,19 @@ async def check_mass_logins(node: Node, slapd: directory.Slapd, loadtest: Path) 
     assert slower <= SLOWER, f"other reads take {slower:.1f} times as long as with local accounts"
 
 
-async def check_ldap_outage(node: Node, slapd: directory.Slapd) -> None:
+def check_ldap_outage(node: Node, slapd: directory.Slapd) -> None:
     """While the LDAP server is down, recently authenticated users and local users can still log in."""
     slapd.stop()
-    status, _ = await node.login("u00001", directory.password("u00001"))
-    assert status == 200
-    status, told = await node.login("u00003", directory.password("u00003"))
-    assert status == 503, f"{status} {told}"
-    await node.admin()
+    node.expect_login("u00001", directory.password("u00001"), 200)
+    node.expect_login("u00003", directory.password("u00003"), 503)
+    node.expect_login(node.user, node.password, 200)
 
 
 def run(binary: Path, folder: Path, loadtest: Path | None) -> None:
     with directory.Slapd(folder) as slapd:
-        manual = documented_settings("LDAP directory", folder, directory.SECRET) | {
-            "SSL_CERT_FILE": str(slapd.authority)
-        }
+        slapd.add_groups()
+        manual = documented_settings("LDAP directory", folder, directory.SECRET)
+        manual["SSL_CERT_FILE"] = str(slapd.authority)
         ways = {
             "StartTLS, groups by their members": {
                 "RNACOS_LDAP_URL": "ldap://ldap.example.com",
@@ -95,7 +79,7 @@ def run(binary: Path, folder: Path, loadtest: Path | None) -> None:
         }
         for way, settings in ways.items():
             with Node(binary, folder, manual | settings) as node:
-                asyncio.run(check_user_logins(node))
+                check_user_logins(node)
                 node.hides(directory.SECRET, "password of")
             print(f"OpenLDAP, {way}: users log in")
         of_r_nacos = {
@@ -106,16 +90,16 @@ def run(binary: Path, folder: Path, loadtest: Path | None) -> None:
             "RNACOS_LDAP_USER_DEFAULT_ROLE": "VISITOR",
         }
         with Node(binary, folder, of_r_nacos) as node:
-            assert asyncio.run(node.roles_after_login("u00001", directory.password("u00001"))) == ["visitor"]
+            assert node.roles_after_login("u00001", directory.password("u00001")) == ["visitor"]
         with Node(binary, folder, manual | {"RNACOS_LDAP_GROUP_BASE_DN": f"ou=teams,{directory.BASE}"}) as node:
-            assert asyncio.run(node.roles_after_login("u00001", directory.password("u00001"))) == []
+            assert node.roles_after_login("u00001", directory.password("u00001")) == []
             node.until_logged("RNACOS_LDAP_GROUP_BASE_DN is ou=teams")
         print("OpenLDAP: the variables of r-nacos work, and the log reports a wrong base")
         with Node(binary, folder, manual) as node:
-            asyncio.run(check_user_logins(node))
+            check_user_logins(node)
             print("OpenLDAP, as in the manual: users log in")
             if loadtest:
-                asyncio.run(check_mass_logins(node, slapd, loadtest))
-            asyncio.run(check_ldap_outage(node, slapd))
+                check_mass_logins(node, slapd, loadtest)
+            check_ldap_outage(node, slapd)
             node.hides(directory.SECRET, "password of")
         print("without the directory: known accounts and local users log in")

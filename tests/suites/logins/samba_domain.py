@@ -1,16 +1,14 @@
 """Logins through Debian's Samba as a domain controller of Active Directory."""
 
-import asyncio
-import base64
 import os
 import socket
 import ssl
-import subprocess
 import threading
 from pathlib import Path
 
-import testkit_old as testkit
-from node import Node, create_certificate, documented_settings, until_listening
+import testkit
+from directory import entry
+from node import Node, documented_settings
 
 DOMAIN = "DC=corp,DC=example,DC=com"
 GROUPS = f"OU=Groups,{DOMAIN}"
@@ -21,20 +19,13 @@ LEVELS = 8
 MANY = 200
 
 
-def record(dn: str, kind: str, *values: tuple[str, str | bytes]) -> str:
-    """An entry as LDIF."""
-    lines = [("dn", dn), ("objectClass", kind), *values]
-    raw = ((name, value.encode() if isinstance(value, str) else value) for name, value in lines)
-    return "".join(f"{name}:: {base64.b64encode(value).decode()}\n" for name, value in raw) + "\n"
-
-
 def user(dn: str, name: str, control: int = NORMAL) -> str:
-    password = ("unicodePwd", f'"{SECRET}"'.encode("utf-16-le"))
-    return record(dn, "user", ("sAMAccountName", name), ("userAccountControl", str(control)), password)
+    password = f'"{SECRET}"'.encode("utf-16-le").decode()
+    return entry(dn, "user", sAMAccountName=name, userAccountControl=str(control), unicodePwd=password)
 
 
 def group(dn: str, *members: str) -> str:
-    return record(dn, "group", *(("member", member) for member in members))
+    return entry(dn, "group", member=list(members))
 
 
 def entries() -> str:
@@ -42,7 +33,7 @@ def entries() -> str:
     chain = [ann, *(f"CN=level{level},{GROUPS}" for level in range(LEVELS)), f"CN=Ops,{GROUPS}"]
     return "".join(
         [
-            *(record(f"OU={unit},{DOMAIN}", "organizationalUnit") for unit in ("Groups", "Services", "Teams")),
+            *(entry(f"OU={unit},{DOMAIN}", "organizationalUnit") for unit in ("Groups", "Services", "Teams")),
             user(f"CN=rnacos,OU=Services,{DOMAIN}", "rnacos"),
             user(ann, "Ann"),
             user(bob, "bob"),
@@ -75,10 +66,9 @@ def controller(folder: Path) -> testkit.Process:
     (folder / "empty.conf").touch()
     provision = ["samba-tool", "domain", "provision", f"--configfile={folder}/empty.conf", f"--targetdir={folder}/dc"]
     provision += ["--realm=CORP.EXAMPLE.COM", "--domain=CORP", "--host-name=dc2", f"--adminpass={SECRET}", *flags]
-    made = subprocess.run(provision, capture_output=True, text=True)
-    assert made.returncode == 0, made.stderr
+    testkit.execute(*provision)
     # With --interactive, Samba would exit when stdin closes.
-    command = ["/usr/sbin/samba", "--foreground", "--no-process-group", "--model=single", "--debug-stdout"]
+    command = ["samba", "--foreground", "--no-process-group", "--model=single", "--debug-stdout"]
     return testkit.Process([*command, f"--configfile={folder}/dc/etc/smb.conf", *flags], folder / "out.log", {})
 
 
@@ -91,28 +81,27 @@ def hang(listener: socket.socket, folder: Path) -> None:
             pass
 
 
-async def check_user_logins(node: Node, roles: dict[str, list[str]]) -> None:
+def check_user_logins(node: Node, roles: dict[str, list[str]]) -> None:
     for name, expected in roles.items():
-        found = await node.roles_after_login(name, SECRET)
+        found = node.roles_after_login(name, SECRET)
         assert found == expected, f"{name}: {found}"
     for name, password in (("bob", "wrong"), ("bob", ""), ("gone", SECRET), ("nobody", SECRET), ("*", SECRET)):
-        status, told = await node.login(name, password)
-        assert status == 403, f"{name}: {status} {told}"
+        node.expect_login(name, password, 403)
     node.hides(SECRET)
 
 
 def run(binary: Path, folder: Path) -> None:
-    authority = create_certificate(folder, f"DNS:dc1.corp.example.com,DNS:dc2.corp.example.com,IP:{testkit.HOST}")
+    testkit.certificate(folder, "tls", f"DNS:dc1.corp.example.com,DNS:dc2.corp.example.com,IP:{testkit.HOST}", "ca")
+    authority = folder / "ca.pem"
     with controller(folder) as samba, socket.create_server(("dc1.corp.example.com", 636)) as first:
-        until_listening(samba, 636)
+        samba.wait_listening(636)
         add = ["ldapadd", "-x", "-H", f"ldaps://{testkit.HOST}", "-D", "Administrator@corp.example.com", "-w", SECRET]
-        environment = os.environ | {"LDAPTLS_CACERT": str(authority)}
-        subprocess.run(add, input=entries(), text=True, env=environment, stdout=subprocess.DEVNULL, check=True)
+        testkit.execute(*add, stdin=entries(), env=os.environ | {"LDAPTLS_CACERT": str(authority)})
         threading.Thread(target=hang, args=(first, folder), daemon=True).start()
 
         manual = documented_settings("Active Directory", folder, SECRET) | {"SSL_CERT_FILE": str(authority)}
         with Node(binary, folder, manual) as node:
-            asyncio.run(check_user_logins(node, {"ANN": ["ROLE_ADMIN"], "bob": [], "alone": []}))
+            check_user_logins(node, {"ANN": ["ROLE_ADMIN"], "bob": [], "alone": []})
         print(f"Samba, as in the manual: users log in while the first controller hangs; {LEVELS} levels of groups")
 
         named = [
@@ -124,11 +113,10 @@ def run(binary: Path, folder: Path) -> None:
         second = manual | {"RNACOS_LDAP_URL": "ldap://dc2.corp.example.com", "RNACOS_LDAP_STARTTLS": "true"}
         more = {"RNACOS_LDAP_GROUP_BASE_DN": GROUPS, "RNACOS_LDAP_ROLES": ";".join(named)}
         with Node(binary, folder, second | more) as node:
-            asyncio.run(check_user_logins(node, {"ann": ["ROLE_ADMIN", "shop"], "bob": ["shop"], "alone": []}))
+            check_user_logins(node, {"ann": ["ROLE_ADMIN", "shop"], "bob": ["shop"], "alone": []})
         print(f"Samba, StartTLS: groups by their names, outside the base, and among {MANY} others")
 
         with Node(binary, folder, second | {"RNACOS_LDAP_USER_BASE_DN": f"OU=People,{DOMAIN}"}) as node:
-            asyncio.run(node.admin())
-            assert asyncio.run(node.login("ann", SECRET))[0] == 503
+            node.expect_login("ann", SECRET, 503)
             node.until_logged("RNACOS_LDAP_USER_BASE_DN is OU=People")
         print("Samba: the log reports a wrong base")
