@@ -18,6 +18,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::Timestamp;
+use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use tokio::sync::mpsc::Sender;
 
@@ -165,11 +166,8 @@ impl Tables for Dump {
 }
 
 fn unix_ms(time: &str) -> Value {
-    Some(
-        TimeZone::UTC
-            .to_timestamp(time.parse().ok()?)
-            .ok()?
-            .as_millisecond()
-            .to_string(),
-    )
+    // MySQL also accepts `2024/5/6 7:08:09`, which export tools write.
+    let unpadded = |_| DateTime::strptime("%Y-%m-%d %H:%M:%S%.f", time.replace('/', "-"));
+    let time = TimeZone::UTC.to_timestamp(time.parse().or_else(unpadded).ok()?);
+    Some(time.ok()?.as_millisecond().to_string())
 }

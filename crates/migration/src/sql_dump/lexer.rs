@@ -28,6 +28,8 @@ pub(super) struct Lexer<'a> {
     is_in_versioned_comment: bool,
     /// True between the header and the footer of `mysqldump`.
     expects_footer: bool,
+    /// True within a command of the client, which needs no delimiter.
+    pub(super) ends_with_line: bool,
     pub(super) has_backslash_escapes: bool,
     pub(super) has_ansi_quotes: bool,
 }
@@ -42,6 +44,7 @@ impl Lexer<'_> {
             statement_line: 1,
             is_in_versioned_comment: false,
             expects_footer: false,
+            ends_with_line: false,
             has_backslash_escapes: true,
             has_ansi_quotes: false,
         }
@@ -50,7 +53,7 @@ impl Lexer<'_> {
     /// Moves to the next statement. Returns false at the end of the file.
     pub(super) fn begin_statement(&mut self) -> Parsed<bool> {
         loop {
-            (self.peeked, self.statement_offset) = (None, self.input.offset);
+            (self.peeked, self.statement_offset, self.ends_with_line) = (None, self.input.offset, false);
             self.read_while(|byte| byte.is_ascii_whitespace())?;
             self.statement_line = self.input.line;
             self.skip_blanks()?;
@@ -65,13 +68,13 @@ impl Lexer<'_> {
             }
             // Between statements, the client needs no space after the dashes.
             if self.input.peek()?.starts_with(b"--") {
-                self.read_while(|byte| byte != b'\n')?;
+                self.read_line()?;
                 continue;
             }
             if !self.accept("delimiter")? {
                 return Ok(true);
             }
-            self.delimiter = self.read_while(|byte| byte != b'\n')?.trim_ascii().to_vec();
+            self.delimiter = self.read_line()?.trim_ascii().to_vec();
             if !(1..=LOOKAHEAD_BYTES).contains(&self.delimiter.len()) {
                 return Err(Fault::file("invalid DELIMITER"));
             }
@@ -152,6 +155,12 @@ impl Lexer<'_> {
     }
 
     fn read_token(&mut self) -> Parsed<Token> {
+        if self.ends_with_line {
+            self.read_while(|byte| byte == b' ' || byte == b'\t')?;
+            if let [b'\r' | b'\n', ..] = self.input.peek()? {
+                return Ok(Token::End);
+            }
+        }
         self.skip_blanks()?;
         if self.input.peek()?.starts_with(&self.delimiter) {
             self.input.advance(self.delimiter.len());
@@ -179,7 +188,7 @@ impl Lexer<'_> {
             self.read_while(|byte| byte.is_ascii_whitespace())?;
             match self.input.peek()? {
                 [b'#', ..] | [b'-', b'-'] | [b'-', b'-', ..=b' ' | b'-', ..] => {
-                    let comment = self.read_while(|byte| byte != b'\n')?;
+                    let comment = self.read_line()?;
                     self.expects_footer |=
                         comment.starts_with(b"-- MySQL dump 1") || comment.starts_with(b"-- MariaDB dump 1");
                     self.expects_footer &= !comment.starts_with(b"-- Dump completed");
@@ -242,6 +251,11 @@ impl Lexer<'_> {
         };
         self.input.advance(length);
         Ok(byte)
+    }
+
+    /// A single CR ends a line too. Otherwise a comment would hide statements that editors show below it.
+    fn read_line(&mut self) -> Parsed<Vec<u8>> {
+        self.read_while(|byte| byte != b'\n' && byte != b'\r')
     }
 
     fn read_while(&mut self, is_wanted: impl Fn(u8) -> bool) -> Parsed<Vec<u8>> {

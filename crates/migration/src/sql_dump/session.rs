@@ -121,6 +121,7 @@ impl<'a> Session<'a> {
         match verb.as_str() {
             "use" => {
                 self.selected = self.lexer.name()?;
+                self.lexer.ends_with_line = true;
                 while self.lexer.accept("-")? {
                     self.selected = format!("{}-{}", self.selected, self.lexer.name()?);
                 }

@@ -121,6 +121,22 @@ async fn computed_mode_and_quoted_character_set_apply() {
 }
 
 #[tokio::test]
+async fn comments_and_use_end_with_any_line_break() {
+    for line_break in ["\n", "\r\n", "\r"] {
+        let file = format!("use my-db \n{SCHEMA}-- note\nINSERT INTO config_info VALUES (1, 'a', 'b');\n");
+        let found = contents(file.replace('\n', line_break).as_bytes()).await;
+        assert_eq!(found, Ok([("a".into(), "b".into())].into()), "{line_break:?}");
+    }
+}
+
+#[test]
+fn times_need_no_padding() {
+    for time in ["2024-05-06 07:08:09", "2024-5-6 7:8:9", "2024/5/6 7:08:09.0"] {
+        assert_eq!(super::unix_ms(time).as_deref(), Some("1714979289000"), "{time}");
+    }
+}
+
+#[tokio::test]
 async fn unusable_files_are_rejected() {
     for (file, reason) in [
         ("CREATE TABLE users (a int);".to_owned(), "no Nacos tables"),
