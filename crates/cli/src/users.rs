@@ -60,6 +60,12 @@ pub(crate) async fn run_role_command(
     let must_exist = matches!(command, RoleCommand::Remove { existence, .. } if existence.must_exist);
     let request = match command {
         RoleCommand::Add { role, user } => LocalCommand::Bind { role, user },
+        // The node would delete the whole role, as if no user were specified.
+        RoleCommand::Remove { user: Some(user), .. } if user.is_empty() => {
+            return Err(Failure::Failed(
+                "the user name is empty; omit it to delete the role and its permissions".to_owned(),
+            ));
+        }
         RoleCommand::Remove { role, user, .. } => LocalCommand::Unbind { role, user },
         RoleCommand::List if server.json => LocalCommand::RolesAsJson,
         RoleCommand::List => LocalCommand::Roles,
@@ -163,7 +169,7 @@ async fn run(
             let created = created.map(|password| format!(" The password will be: {password}"));
             Err(Failure::Unknown(format!(
                 "the node with data directory {} did not respond within {} s. It will execute the command once it is \
-                 running and the cluster has a leader.{}",
+                 running and the cluster has a leader, unless you run another local command first.{}",
                 dir.display(),
                 RESPONSE_TIMEOUT.as_secs(),
                 created.unwrap_or_default()

@@ -346,6 +346,12 @@ fn access_commands_have_the_same_results_locally_and_remotely() {
         );
     }
     run("user delete ann").assert_exit(1, "not found");
+    server.run_ok("role add ops nacos");
+    // The trailing space adds an empty argument, as an unset shell variable does.
+    server
+        .run("role remove ops ")
+        .assert_exit(1, "user name is empty");
+    assert!(server.run_ok("role ls").contains("ops nacos"));
     server
         .run("user reset-password --user ann")
         .assert_exit(1, "require --url");
