@@ -45,6 +45,14 @@ fn dash_argument(command: &mut Command) -> Option<FileArgument<'_>> {
     })
 }
 
+/// The name of a source in the history and the sync base. That of the temporary file would differ in each run.
+pub(crate) fn source_name(path: &Path) -> String {
+    match path.ends_with("standard-input") {
+        true => "standard input".to_owned(),
+        false => path.display().to_string(),
+    }
+}
+
 /// Whether a command writes a file to standard output.
 pub(crate) fn writes_data(command: &mut Command) -> bool {
     match command {

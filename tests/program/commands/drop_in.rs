@@ -80,6 +80,22 @@ fn initial_data_is_imported_completely_and_only_once() {
 }
 
 #[test]
+fn standard_input_is_named_in_the_history() {
+    let server = TestServer::start();
+    server.write("dump.sql", DUMP);
+    let imported = Command::new(binary_path())
+        .env_clear()
+        .current_dir(&server.directory)
+        .args(["-e", "env", "import", "sql", "-"])
+        .stdin(fs::File::open(server.directory.path().join("dump.sql")).unwrap())
+        .output()
+        .unwrap();
+    assert!(imported.status.success(), "{imported:?}");
+    let history = server.run_ok("config history a --group g");
+    assert!(history.contains("from standard input"), "{history}");
+}
+
+#[test]
 fn commands_work_with_the_files_of_a_project() {
     let server = TestServer::start();
     server.write("dump.sql", &format!("{DUMP}DELETE FROM config_info LIMIT 1;"));

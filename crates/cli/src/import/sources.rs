@@ -61,7 +61,7 @@ impl fmt::Display for ImportOrigin {
             | ImportOrigin::Sql(path, _)
             | ImportOrigin::Directory(path)
             | ImportOrigin::Zip { file: path, .. } => {
-                write!(f, "{}", path.display())
+                f.write_str(&crate::standard_streams::source_name(path))
             }
         }
     }
