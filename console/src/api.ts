@@ -1,7 +1,7 @@
 // Requests to the server. The session is a cookie that counts only with the header below (crates/http/src/console/session.rs).
 
 import i18next from 'i18next';
-import { localizeMessage } from './i18n/server';
+import { loadServerMessages, localizeMessage } from './i18n/server';
 import type { Permission } from './lib/rights';
 
 export type Params = Record<string, string | number | boolean | undefined | null>;
@@ -80,7 +80,7 @@ async function send(method: string, path: string, params: Params, body?: BodyIni
   }
   if (response.ok) {
     const warning = response.headers.get('X-Rnacos-Warning');
-    if (warning) warned(decodeURIComponent(warning));
+    if (warning) await loadServerMessages().then(() => warned(decodeURIComponent(warning)));
     return response;
   }
   const refused = await refusal(response);
@@ -92,7 +92,7 @@ async function send(method: string, path: string, params: Params, body?: BodyIni
 const OF_LOGINS = /^v3\/(auth\/user\/(login|admin)|console\/rnacos\/session)$/;
 
 async function refusal(response: Response): Promise<ApiError> {
-  const text = await response.text();
+  const [text] = await Promise.all([response.text(), loadServerMessages()]);
   try {
     const told = JSON.parse(text) as { message?: string; data?: unknown; code?: number };
     const reason = typeof told.data === 'string' && told.data !== '' ? told.data : told.message;
@@ -107,6 +107,7 @@ async function ask<T>(method: string, path: string, params: Params = {}, body?: 
   const told = (await response.json()) as { code?: number; message?: string; data: T };
   // Some Nacos errors have HTTP status 200.
   if (told.code !== undefined && told.code !== 0 && told.code !== 200) {
+    await loadServerMessages();
     const reason = (told.data as { reason?: string } | null)?.reason;
     throw new ApiError(response.status, [told.message ?? String(told.code), reason].filter(Boolean).join(': '), told.code);
   }

@@ -1,7 +1,7 @@
 import i18next, { type PostProcessorModule } from 'i18next';
 import { initReactI18next } from 'react-i18next';
 import { en } from './en';
-import { loadChineseMessages } from './server';
+import { loadServerMessages } from './server';
 
 /** English texts are the keys; `zh.ts` has each of them, which a test checks. */
 export type Language = 'en' | 'zh-CN';
@@ -38,7 +38,9 @@ const allChinese = () => import('./zh');
 
 /** Loads the translations that the first page does not need. */
 export async function loadRemainingTranslations(): Promise<void> {
-  if (i18next.language === 'zh-CN') i18next.addResourceBundle('zh-CN', 'translation', (await allChinese()).zh);
+  if (i18next.language !== 'zh-CN') return;
+  const [{ zh }] = await Promise.all([allChinese(), loadServerMessages()]);
+  i18next.addResourceBundle('zh-CN', 'translation', zh);
 }
 
 /** Chinese is loaded on demand. If that fails, the current language stays. */
@@ -53,16 +55,10 @@ async function applyLanguage(loadChinese: typeof allChinese): Promise<void> {
   document.documentElement.lang = language;
 }
 
-/** If these translations fail to load, server messages stay in English. */
-const loadServerMessages = (): Promise<void> => (wanted() === 'zh-CN' ? loadChineseMessages().catch(() => undefined) : Promise.resolve());
-
-/** Resolves when the first page can be rendered. It does not wait for the translations of server messages. */
-export function initLanguage(): Promise<void> {
-  void loadServerMessages();
-  return applyLanguage(() => import('./zh.first'));
-}
+/** Resolves when the first page can be rendered. Server messages are translated on demand, to keep the first load small. */
+export const initLanguage = (): Promise<void> => applyLanguage(() => import('./zh.first'));
 
 export function setLanguage(language: Language): void {
   localStorage.setItem('language', language);
-  void loadServerMessages().then(() => applyLanguage(allChinese));
+  void applyLanguage(allChinese).then(loadServerMessages);
 }

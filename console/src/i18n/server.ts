@@ -34,6 +34,17 @@ export async function loadChineseMessages(): Promise<void> {
   chinese = all.map(([said, text]) => [new RegExp(`^${said.split('{}').map(literal).join('(.*?)')}$`, 's'), text]);
 }
 
+let loading: Promise<void> | undefined;
+
+/** Loads the Chinese messages if the page needs them. If that fails, messages stay in English until the next call. */
+export async function loadServerMessages(): Promise<void> {
+  if (i18next.language !== 'zh-CN' || chinese.length > 0) return;
+  await (loading ??= loadChineseMessages()
+    // Components that show a message render again.
+    .then(() => i18next.emit('languageChanged', i18next.language))
+    .catch(() => (loading = undefined)));
+}
+
 function inChinese(said: string): string {
   for (const [pattern, text] of chinese) {
     const found = pattern.exec(said);
@@ -56,5 +67,6 @@ export function localizeMessage(said: string): string {
     const values = Object.entries(found?.groups ?? {}).map(([name, value]) => [name, name === 'reason' ? localizeMessage(value) : value]);
     if (found) return i18next.t(text, Object.fromEntries(values) as Record<string, string>);
   }
+  void loadServerMessages();
   return formatMessage(i18next.language === 'zh-CN' ? inChinese(plain) : plain);
 }

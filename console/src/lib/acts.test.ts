@@ -41,7 +41,7 @@ test('an activity row describes an instance or gray release event', () => {
   // Rows of earlier versions.
   expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT`)).toEqual(['Instance changed', '10.0.0.1:80']);
   expect(of('config.publish', 'public:g:config/a variant beta')).toEqual(['Gray version published', 'gray release by IP address']);
-  expect(of('config.remove', 'public:g:config/a variant tag_x')).toEqual(['Gray release stopped', 'gray release for x']);
+  expect(of('config.remove', 'public:g:config/a variant tag_x')).toEqual(['Gray release ended', 'gray release for x']);
   expect(of('config.remove', 'public:g:config/a')).toEqual(['Config deleted']);
   expect(of('permission.revoke', 'readers prod:*:config/* rw')).toEqual(['Permission revoked', 'prod:*:config/*', 'read and write']);
   expect(of('logins.require', 'true')).toEqual(['Client authentication enabled']);

@@ -103,7 +103,7 @@ const IN_EMERGENCY: Record<string, string> = {
 /** Labels that depend on both the action and the target. */
 const CLEARER: [RegExp, string][] = [
   [/^config\.publish .* variant \S+$/s, say('Gray version published')],
-  [/^config\.remove .* variant \S+$/s, say('Gray release stopped')],
+  [/^config\.remove .* variant \S+$/s, say('Gray release ended')],
   [/^instance\.update .* \(taken out(?: until [^(),]*)?\)$/s, say('Instance taken offline')],
   [/^instance\.update .* \(put back\)$/s, say('Instance brought online')],
   [/^logins\.require true$/, say('Client authentication enabled')],
@@ -119,6 +119,7 @@ export function actionLabelOf({ action, target, kind = '', isEmergency, version 
 /** Details of a target other than its name. */
 const NOTES: [RegExp, string][] = [
   [/^variant beta$/, say('gray release by IP address')],
+  [/^variant percent$/, say('gray release by percent')],
   [/^variant (?:tag|label)_(?<name>\S+)$/, say('gray release for {{name}}')],
   [/^variant (?<name>\S+)$/, say('gray version {{name}}')],
   [/^cluster (?<name>\S+)$/, say('cluster {{name}}')],

@@ -1,5 +1,5 @@
 import { useQuery } from '@tanstack/react-query';
-import { useState } from 'react';
+import { useDeferredValue, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import { type Instance, type Page, ApiError, type ServiceHit, get, getAll } from '../api';
@@ -93,6 +93,16 @@ function useIsProtected({ namespaceId, groupName, serviceName }: ServiceName, en
   return !!data?.pageItems.some(one => one.groupName === groupName && one.name === serviceName && one.isProtected);
 }
 
+/** The instances whose address or metadata contains a text, ignoring case, ordered by cluster. */
+function useMatching(all: Instance[], typed: string): Instance[] {
+  const wanted = useDeferredValue(typed.trim().toLowerCase());
+  const rows = useMemo(() => {
+    const textOf = (one: Instance): string => [withPort(one), ...Object.entries(one.metadata).map(pair => pair.join('='))].join(' ').toLowerCase();
+    return [...all].sort((one, other) => placeOf(one).localeCompare(placeOf(other))).map(one => ({ one, text: textOf(one) }));
+  }, [all]);
+  return useMemo(() => rows.filter(row => row.text.includes(wanted)).map(row => row.one), [rows, wanted]);
+}
+
 function Instances({ service, all }: { service: ServiceName; all: Instance[] }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
@@ -102,9 +112,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   const [edited, setEdited] = useState<Instance | null>(null);
   const [taking, setTaking] = useState<Instance[] | null>(null);
   const canWrite = useCanWrite(service);
-  const holds = (one: Instance): boolean =>
-    `${withPort(one)} ${Object.entries(one.metadata).map(([name, value]) => `${name}=${value}`).join(' ')}`.includes(typed.trim());
-  const matching = all.filter(holds).sort((one, other) => placeOf(one).localeCompare(placeOf(other)));
+  const matching = useMatching(all, typed);
   const [filter, setFilters] = useFilters();
   const page = Math.max(1, Math.min(Number(filter('page')) || 1, Math.ceil(matching.length / PAGE_SIZE)));
   const shown = matching.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE);
@@ -194,6 +202,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           );
         })}
       </table>
+      {matching.length === 0 && <Empty title={t('No matching instances')} />}
       <div className="feet">
         <Pager total={matching.length} size={PAGE_SIZE} what={t('{{count}} instances', { count: matching.length })} />
         {selected.length > 0 && (

@@ -8,6 +8,9 @@ import { part } from '../lib/part';
 import type { CompletedRelease } from '../lib/release';
 import { useRefresh } from '../session';
 
+/** Number of warnings that a notice shows. */
+const WARNINGS_MAX = 3;
+
 const Arrival = part(() => import('./release/after'), 'Arrival');
 const UndoButton = part(() => import('./release/after'), 'UndoButton');
 
@@ -60,7 +63,11 @@ export function Notice({ told, notify, forget }: { told: Done; notify: (done: Do
     <div className={`note above ${warnings.length > 0 ? 'warn' : 'good'}`} role="status">
       <p>
         <strong>{told.text}</strong> <Suspense>{targets.length > 0 && <Arrival targets={targets} />}</Suspense>{' '}
-        {warnings.length > 0 && <span className="warn">{warnings.slice(0, 3).map(one => sentence(localizeMessage(one))).join(' ')}</span>}
+        {warnings.length > 0 && (
+          <span className="warn">
+            {warnings.slice(0, WARNINGS_MAX).map(one => sentence(localizeMessage(one))).join(' ')} {warnings.length > WARNINGS_MAX && t('and {{count}} more', { count: warnings.length - WARNINGS_MAX })}
+          </span>
+        )}
         {state.error && <span className="bad">{state.error}</span>}
       </p>
       {(told.undo || back) && (

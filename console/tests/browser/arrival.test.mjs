@@ -102,7 +102,7 @@ releasing('a new version is released to one client, then to all clients', async 
   await page.getByRole('row').filter({ hasText: 'Reverted release' }).getByText(/are up to date/).waitFor();
   await page.getByLabel('Name, address or reason').fill('SHOP-7');
   await page.getByRole('row').filter({ hasText: 'Reverted release' }).first().waitFor({ state: 'detached' });
-  await page.getByRole('row').filter({ hasText: 'Gray release on' }).filter({ hasNotText: /gray version|stopped/i }).getByRole('button', { name: 'Show diff' }).first().click();
+  await page.getByRole('row').filter({ hasText: 'Gray release on' }).filter({ hasNotText: /gray version|ended/i }).getByRole('button', { name: 'Show diff' }).first().click();
   await page.getByRole('dialog').getByText('size: 100').waitFor();
   assert.equal(await page.getByText(/are up to date/).count(), 0);
   for (const one of all) one.end();
@@ -126,7 +126,7 @@ releasing('a fix during a gray release excludes the gray client, and is kept on 
   await shoot(page, 'apart');
   await context.close();
 
-  await trying.page.getByText('nacos published a new stable version after this gray release started.').waitFor();
+  await trying.page.getByText('After this gray release started, nacos published a new stable version.').waitFor();
   await trying.page.getByRole('button', { name: 'Release to all clients' }).click();
   assert.ok(await trying.page.getByLabel('Merge changes').isChecked());
   await shoot(trying.page, 'together');
@@ -134,6 +134,28 @@ releasing('a fix during a gray release excludes the gray client, and is kept on 
   await until('both have both changes', async () => (await Promise.all(all.map(one => one.read()))).every(text => text === 'pool: 2\nname: shop\nhost: older'));
   for (const one of all) one.end();
   assert.deepEqual([...wrong, ...trying.wrong], []);
+});
+
+test('an expansion keeps the warning about a newer stable version, and the history shows the share of each step', async () => {
+  const name = { namespaceId: 'public', groupName: GROUP, dataId: 'steps.txt' };
+  await at.server.publish(name.dataId, 'stable');
+  const { expression } = await at.server.ask('GET', '/v3/console/rnacos/gray/plan', { ...name, grayName: 'percent', percent: 10 });
+  await at.server.ask('POST', '/v3/console/cs/config/gray', { ...name, content: 'gray', grayName: 'percent', grayType: 'percent', grayRuleExp: expression, grayPriority: 1 });
+  await at.server.publish(name.dataId, 'hotfix');
+  const { page, wrong } = await visit(at, `config/public/${GROUP}/steps.txt/readers`);
+  for (const percent of [50, 100]) {
+    await page.getByRole('button', { name: 'Expand…' }).click();
+    await confirm(page, 'Expand');
+    await page.getByRole('heading', { name: `Gray release running on ${percent}% of clients` }).waitFor();
+  }
+  await page.reload();
+  await page.getByText('After this gray release started, nacos published a new stable version.').waitFor();
+  assert.equal(await page.getByRole('button', { name: 'Expand…' }).count(), 0);
+  await page.getByRole('link', { name: 'History' }).click();
+  const shares = page.getByRole('table', { name: 'Versions, newest first' }).getByText(/^Gray version for/);
+  await shares.first().waitFor();
+  assert.deepEqual(await shares.allInnerTexts(), [100, 50, 10].map(percent => `Gray version for ${percent}% of clients`));
+  assert.deepEqual(wrong, []);
 });
 
 test('releasing to all clients starts from the current version, and its undo shows which clients get which version', async () => {

@@ -408,8 +408,8 @@ test('a config gets an application, is found by its tag, and is cloned under ano
   await page.getByRole('row', { name: /template\.txt/ }).getByRole('checkbox').check();
   await page.getByRole('button', { name: 'Clone…' }).click();
   const dialog = page.getByRole('dialog');
-  await dialog.getByLabel('Target namespace').selectOption('public');
   await dialog.getByLabel('New Data ID').fill('template.txt');
+  assert.equal(await dialog.getByLabel('Target namespace').inputValue(), 'public');
   await dialog.getByRole('button', { name: 'Continue' }).click();
   await dialog.getByRole('button', { name: 'Choose another name' }).click();
   await dialog.getByLabel('New Data ID').fill('billing.txt');

@@ -59,7 +59,7 @@ test('the audit log describes instance and gray release events', async () => {
   await go(page, 'activity?part=told');
   await page.getByText(/DEFAULT_GROUP, 10\.3\.2\.1:80, until \d/).first().waitFor();
   const acts = (await page.locator('tbody th .under[title]').allInnerTexts()).map(line => line.split(',')[0]);
-  assert.deepEqual(acts, ['Gray release stopped', 'Gray version published', 'Instance brought online', 'Instance taken offline', 'Config published']);
+  assert.deepEqual(acts, ['Gray release ended', 'Gray version published', 'Instance brought online', 'Instance taken offline', 'Config published']);
   await isAccessible(page);
   await shoot(page, 'first-audit');
   assert.deepEqual(wrong, []);

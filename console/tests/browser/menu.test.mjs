@@ -1,6 +1,9 @@
 // The menu, what the overview tells unasked, and the addresses that pages had in earlier versions.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+import { pipeline } from 'node:stream';
 import { test } from 'node:test';
 import { PASSWORD, configPage, fits, go, isAccessible, login, openPage, setUp, shoot, typeAtEnd, until, visit } from './server.mjs';
 
@@ -8,6 +11,23 @@ const at = setUp();
 
 const menu = page => page.getByRole('navigation', { name: 'Main' });
 const entries = page => menu(page).getByRole('listitem').filter({ visible: true }).allInnerTexts();
+
+test('behind a port mapping, the examples use the mapped port', async t => {
+  const mapping = createServer(client => {
+    const server = connect(new URL(at.server.address).port, '127.0.0.1');
+    pipeline(client, server, client, () => client.destroy());
+  });
+  await once(mapping.listen(0, '127.0.0.1'), 'listening');
+  const address = `127.0.0.1:${mapping.address().port}`;
+  const { page, context, wrong } = await openPage(at.browser, `http://${address}`);
+  t.after(() => context.close().then(() => mapping.close()));
+  await page.goto(`http://${address}/nacos/`);
+  await login(page);
+  await page.getByText(`server-addr=${address}`).waitFor();
+  await page.getByText('curl', { exact: true }).click();
+  await page.getByText(`http://${address}/nacos/v1/ns/instance`).waitFor();
+  assert.deepEqual(wrong, []);
+});
 
 test('connection instructions are shown until an application connects', async () => {
   await at.server.publish('shop.yaml', 'size: 1');

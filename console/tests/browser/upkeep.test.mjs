@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
-import { PROGRAM, setUp, shoot, visit } from './server.mjs';
+import { PROGRAM, setUp, shoot, until, visit } from './server.mjs';
 
 const at = setUp();
 
@@ -37,6 +37,16 @@ test('language, theme and density stay in this browser', async () => {
   await page.getByRole('button', { name: 'English' }).click();
   await page.getByRole('heading', { name: 'Settings' }).waitFor();
   assert.deepEqual(wrong, []);
+});
+
+test('the first load in Chinese is below 200 KiB', async () => {
+  const { page } = await visit(at, '', { locale: 'zh-CN' });
+  const files = await page.evaluate(() => window.performance.getEntriesByType('resource').map(({ name, startTime, encodedBodySize }) => ({ name, startTime, encodedBodySize })));
+  // The overview asks for its data once it is loaded. Later files are prefetched.
+  const loaded = await until('the overview asks for its data', () => page.evaluate(() => window.performance.getEntriesByType('resource').find(one => one.name.includes('/rnacos/services?'))?.startTime));
+  const first = files.filter(one => one.name.includes('/assets/') && one.startTime < loaded);
+  const bytes = first.reduce((sum, one) => sum + one.encodedBodySize, 0);
+  assert.ok(first.length > 3 && bytes < 200 << 10, `${bytes} bytes in ${first.map(one => one.name).join(' ')}`);
 });
 
 test('the overview is in Chinese before the remaining translations load', async () => {

@@ -51,6 +51,7 @@ export const services: Record<string, string> = {
   'Delete service…': '删除此服务…',
   'Every service has other instances that will receive the traffic.': '每个服务都有其他实例承接流量。',
   Unhealthy: '异常',
+  'No matching instances': '没有匹配的实例',
   'Filter instances': '筛选实例',
   Module: '模块',
   'Health check for persistent instances': '持久化实例的健康检查',

@@ -13,7 +13,7 @@ import { Dialog } from '../../ui/parts';
 import { Release } from '../../ui/release';
 import { useGrayScope } from '../../ui/grayscope';
 import type { Published } from '../config';
-import { joined, grayHistoryOf } from './story';
+import { joined, grayHistoryOf, hasChangedSince } from './story';
 
 interface Props {
   name: ConfigName;
@@ -51,7 +51,7 @@ export function ReleaseToAll({ name, published: { rights }, gray: shown, onClose
   }
   const { config, gray, reason, base } = query.data;
   const { type, encryptedDataKey, secretVersions } = gray;
-  const isOlder = config !== null && base !== null && normalizeLineEndings(base) !== normalizeLineEndings(config.content);
+  const isOlder = config !== null && base !== null && hasChangedSince(query.data, config);
   // Encrypted content cannot be merged.
   const merged = isOlder && !encryptedDataKey && !name.dataId.startsWith('cipher-') ? merge(normalizeLineEndings(gray.content), normalizeLineEndings(base), normalizeLineEndings(config.content), { mine: 'variant', theirs: 'published' }) : null;
   const content = merged && kept !== 'none' ? restoreLineEndings(gray.content, merged.conflicts > 0 ? resolveConflicts(merged.text, kept) : merged.text) : gray.content;
@@ -75,7 +75,7 @@ export function ReleaseToAll({ name, published: { rights }, gray: shown, onClose
       <p className="second">{t('The gray version for {{who}} becomes the stable version, and the gray release ends.', { who })} {affected > 0 && t('{{count}} more clients will get it.', { count: affected })}</p>
       {isOlder && (
         <fieldset className="stack">
-          <legend className="warn">{t('{{user}} published a new stable version after this gray release started.', { user: config.createUser ?? t('another user') })}</legend>
+          <legend className="warn">{t('After this gray release started, {{user}} published a new stable version.', { user: config.createUser ?? t('another user') })}</legend>
           {merged &&
             [...together, ['none', t('Use the gray version as is, and discard the later changes')] as const].map(([one, label]) => (
               <label key={one} className="pick">

@@ -11,13 +11,15 @@ import { Field } from '../../ui/parts';
 import { Release } from '../../ui/release';
 import { Share } from '../../ui/release/share';
 
+export const canExpand = (gray: GrayVersion): boolean => ruleOf(gray).type === 'percent' && parseInt(ruleOf(gray).expr) < 100;
+
 /** A field for the share, and the rule for its value. `least`: the share of the running release. */
 export function usePercentField(name: ConfigName, initial: number, { grayName = 'percent', least = 1, enabled = true }) {
   const { t } = useTranslation();
   const [typed, setTyped] = useState(String(initial));
   const percent = Number(typed);
   const isValid = Number.isInteger(percent) && percent >= least && percent <= 100;
-  const { data: plan, error } = useQuery({ queryKey: ['percent', name, grayName, percent], queryFn: () => planPercent(name, percent, grayName), enabled: enabled && isValid, gcTime: 0, retry: false });
+  const { data: plan, error } = useQuery({ queryKey: ['percent', name, grayName, least, percent], queryFn: () => planPercent(name, percent, grayName), enabled: enabled && isValid, gcTime: 0, retry: false });
   const problem = isValid ? error && messageOf(error) : t('Enter a whole number from {{least}} to 100.', { least });
   const field = (
     <>

@@ -18,7 +18,7 @@ import { FIRST_PERCENT } from '../../ui/release/firststep';
 import { UnreachableNodes } from '../clients/silent';
 import type { Published } from '../config';
 import { StopGrayRelease, ReleaseToAll } from './ending';
-import { Expand, usePercentField } from './expand';
+import { Expand, canExpand, usePercentField } from './expand';
 
 /** The same gray version for other addresses. */
 const withAddresses = (name: ConfigName, gray: GrayVersion, addresses: string[]): Change =>
@@ -179,7 +179,7 @@ export function GrayActions({ name, published, gray, isChanged }: ActionsProps) 
         {t('Release to all clients…')}
       </button>
       {isChanged && <p className="help">{t('Publish or discard your changes first.')}</p>}
-      {(isOfAddresses || ruleOf(gray).type === 'percent') && (
+      {(isOfAddresses || canExpand(gray)) && (
         <button type="button" className="button wide" onClick={() => setAsked('who')}>
           {isOfAddresses ? t('Edit addresses…') : t('Expand…')}
         </button>

@@ -1,16 +1,18 @@
 // A running gray release: the stable and the gray version side by side, each with its clients, and the next steps.
 
+import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName, GrayVersion } from '../../api';
 import { part } from '../../lib/part';
-import { type Audience, type Listeners, audienceOf, ruleOf } from '../../lib/published';
+import { type Audience, type Listeners, audienceOf } from '../../lib/published';
 import { Time } from '../../ui/parts';
 import { useGrayScope } from '../../ui/grayscope';
 import type { Published } from '../config';
 import { StopGrayRelease, ReleaseToAll } from './ending';
 import { usePublished } from './published';
-import { Expand } from './expand';
+import { Expand, canExpand } from './expand';
+import { grayHistoryOf, hasChangedSince } from './story';
 
 const Diff = part(() => import('../../ui/editor'), 'Diff');
 
@@ -26,6 +28,8 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
   // Keep the data stable while a dialog is open.
   usePublished(name, asked === null && WATCH_MS);
   const { config, grayVersions, canWrite, rights } = published;
+  // The times do not tell: an expansion modifies the gray version too.
+  const history = useQuery({ queryKey: ['gray history', name, gray.grayName, config?.md5], queryFn: () => grayHistoryOf(name, gray) }).data;
   const shared = { name, published, gray, onClose: () => setAsked(null) };
   return (
     <section className="release" aria-label={grayVersions.length > 1 ? t('Gray version for {{who}}', { who }) : t('Gray release')}>
@@ -36,7 +40,7 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
             <button type="button" className="button danger" onClick={() => setAsked(asked ?? { what: 'stop' })}>
               {t('Stop gray release…')}
             </button>
-            {ruleOf(gray).type === 'percent' && (
+            {canExpand(gray) && (
               <button type="button" className="button" onClick={() => setAsked(asked ?? { what: 'next' })}>
                 {t('Expand…')}
               </button>
@@ -47,9 +51,9 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
           </div>
         )}
       </div>
-      {config && config.modifyTime > gray.modifyTime && (
+      {config && history && hasChangedSince(history, config) && (
         <div className="note warn" role="status">
-          <p>{t('{{user}} published a new stable version after this gray release started.', { user: config.createUser ?? t('another user') })}</p>
+          <p>{t('After this gray release started, {{user}} published a new stable version.', { user: config.createUser ?? t('another user') })}</p>
         </div>
       )}
       {asked?.what === 'stop' && <StopGrayRelease {...shared} />}

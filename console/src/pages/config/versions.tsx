@@ -36,10 +36,13 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
   const stableReleases = new Set(found.pageItems.filter(one => one.publishType !== 'gray' && one.opType.trim() !== 'D').map(one => one.release));
   const operationOf = ({ opType, publishType, release }: HistoryRow): string =>
     publishType === 'gray' && opType.trim() === 'D' && release && stableReleases.has(release) ? t('released a gray version to all clients') : (publishType === 'gray' ? grayOperations : operations)[opType.trim()] ?? opType;
-  /** The current scope of a gray version. The row of a change has the scope from before it. */
-  const clientsOf = ({ grayName = '', grayRule = '' }: HistoryRow): string => {
-    const gray = published.grayVersions.find(one => one.grayName === grayName) ?? { grayName, grayRule };
-    return gray.grayRule ? who(gray) : grayName;
+  /** The scope after a change. The row of an update has the scope from before it, so the next row or the running version is used. */
+  const clientsOf = (changed: HistoryRow): string => {
+    const { grayName = '' } = changed;
+    const isOwn = (one: { grayName?: string }): boolean => one.grayName === grayName;
+    const next = found.pageItems.slice(0, found.pageItems.indexOf(changed)).findLast(isOwn) ?? (found.pageNumber === 1 ? published.grayVersions.find(isOwn) : undefined);
+    const grayRule = (changed.opType.trim() === 'U' ? next : changed)?.grayRule;
+    return grayRule ? who({ grayName, grayRule }) : grayName;
   };
   const row = (id: string, canChoose: boolean, content: React.ReactNode) => (
     <tr key={id} className={older === newer ? undefined : id === older ? 'older' : id === newer ? 'newer' : undefined} onClick={canChoose ? () => onChoose(id) : undefined}>

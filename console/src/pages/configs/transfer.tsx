@@ -235,11 +235,14 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   const { data: all = [] } = useNamespaces();
   const rights = useRights();
   const { own } = useWritable(true);
-  const [wanted, setGoal] = useState<Goal>({ namespaceId: '', policy: 'SKIP' });
+  const [selected, setGoal] = useState<Goal>({ namespaceId: '', policy: 'SKIP' });
   const [brings, setBrings] = useState(false);
   const [typed, setTyped] = useState({ dataId: '', groupName: '' });
-  const renamings = chosen.map(from => ({ from, to: { namespaceId: wanted.namespaceId, groupName: typed.groupName || from.groupName, dataId: typed.dataId || from.dataId } }));
   const isRenamed = typed.dataId !== '' || typed.groupName !== '';
+  // A renamed clone stays in its namespace unless the user selects another.
+  const [source = '', ...others] = new Set(chosen.map(one => one.namespaceId));
+  const wanted = selected.namespaceId === '' && isRenamed && others.length === 0 ? { ...selected, namespaceId: source } : selected;
+  const renamings = chosen.map(from => ({ from, to: { namespaceId: wanted.namespaceId, groupName: typed.groupName || from.groupName, dataId: typed.dataId || from.dataId } }));
   const twice = renamings.map(({ to }) => `${to.groupName} / ${to.dataId}`).sort().find((name, at, names) => name === names[at + 1]);
   const rename = (field: keyof typeof typed, label: string) => (
     <Field name={label}>

@@ -120,7 +120,7 @@ export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outloo
       ))}
       {Object.keys(programs).length > 0 && (
         <p className="warn">
-          {t('These API clients published in the last 30 days and would be rejected:')} {inList(Object.keys(programs).slice(0, 20))}
+          {t('These API clients published in the last 30 days and would be rejected:')} {truncatedList(Object.keys(programs))}
         </p>
       )}
       {(leftOpen.length > 0 || !rules.some(isForAll)) && (

@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useEffect, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type ConfigName, get } from '../../api';
+import { type ConfigName, base, get } from '../../api';
 import { useReadable, useRights, useSession } from '../../session';
 import { Command } from '../../ui/copy';
 import { FromNacos } from '../import/link';
@@ -14,17 +14,24 @@ interface Example extends ConfigName {
   exists: boolean;
 }
 
+interface Address {
+  host: string;
+  port: string;
+  /** The base URL of the HTTP API. */
+  url: string;
+}
+
 /** As in docs/getting-started.md. */
 const FIRST_CONFIG: ConfigName = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'app.yaml' };
 
 /** SDKs use the namespace `public` unless another one is set. */
 const unlessPublic = (namespaceId: string, code: string): string => (namespaceId === 'public' ? '' : code);
 
-const LANGUAGES: { name: string; install: string; code: (host: string, port: string, config: Example) => string }[] = [
+const LANGUAGES: { name: string; install: string; code: (address: Address, config: Example) => string }[] = [
   {
     name: 'Java (Spring)',
     install: 'com.alibaba.cloud:spring-cloud-starter-alibaba-nacos-config\ncom.alibaba.cloud:spring-cloud-starter-alibaba-nacos-discovery',
-    code: (host, port, { namespaceId, groupName, dataId }) => `# application.properties
+    code: ({ host, port }, { namespaceId, groupName, dataId }) => `# application.properties
 spring.application.name=shop
 spring.cloud.nacos.server-addr=${host}:${port}${unlessPublic(namespaceId, `\nspring.cloud.nacos.config.namespace=${namespaceId}\nspring.cloud.nacos.discovery.namespace=${namespaceId}`)}
 spring.config.import=optional:nacos:${dataId}${groupName === FIRST_CONFIG.groupName ? '' : `?group=${groupName}`}`,
@@ -32,7 +39,7 @@ spring.config.import=optional:nacos:${dataId}${groupName === FIRST_CONFIG.groupN
   {
     name: 'Go',
     install: 'go get github.com/nacos-group/nacos-sdk-go/v2@v2.3.5',
-    code: (host, port, { namespaceId, groupName, dataId }) => `settings := vo.NacosClientParam{
+    code: ({ host, port }, { namespaceId, groupName, dataId }) => `settings := vo.NacosClientParam{
 	ClientConfig:  constant.NewClientConfig(${unlessPublic(namespaceId, `constant.WithNamespaceId("${namespaceId}")`)}),
 	ServerConfigs: []constant.ServerConfig{*constant.NewServerConfig("${host}", ${port})},
 }
@@ -42,7 +49,7 @@ content, err := configs.GetConfig(vo.ConfigParam{DataId: "${dataId}", Group: "${
   {
     name: 'Python',
     install: 'pip install nacos-sdk-python==3.2.0',
-    code: (host, port, { namespaceId, groupName, dataId }) => `from v2.nacos import ClientConfigBuilder, ConfigParam, NacosConfigService
+    code: ({ host, port }, { namespaceId, groupName, dataId }) => `from v2.nacos import ClientConfigBuilder, ConfigParam, NacosConfigService
 
 settings = ClientConfigBuilder().server_address("${host}:${port}")${unlessPublic(namespaceId, `.namespace_id("${namespaceId}")`)}.build()
 configs = await NacosConfigService.create_config_service(settings)
@@ -51,7 +58,7 @@ content = await configs.get_config(ConfigParam(data_id="${dataId}", group="${gro
   {
     name: 'Node',
     install: 'npm install nacos@2.6.3',
-    code: (host, port, { namespaceId, groupName, dataId }) => `const { NacosConfigClient } = require('nacos');
+    code: ({ host, port }, { namespaceId, groupName, dataId }) => `const { NacosConfigClient } = require('nacos');
 
 const configs = new NacosConfigClient({ serverAddr: '${host}:${port}'${unlessPublic(namespaceId, `, namespace: '${namespaceId}'`)} });
 const content = await configs.getConfig('${dataId}', '${groupName}');`,
@@ -59,8 +66,8 @@ const content = await configs.getConfig('${dataId}', '${groupName}');`,
   {
     name: 'curl',
     install: '',
-    code: (host, port, { namespaceId, groupName, dataId, exists }) => {
-      const api = `http://${host}:${port}/nacos/v1`;
+    code: ({ url }, { namespaceId, groupName, dataId, exists }) => {
+      const api = `${url}v1`;
       const name = `dataId=${dataId}&group=${groupName}${unlessPublic(namespaceId, `&tenant=${namespaceId}`)}`;
       // An example must not overwrite a real config.
       const publish = exists ? [] : [`curl -d '${name}&content=greeting: hello' ${api}/cs/configs`];
@@ -69,9 +76,19 @@ const content = await configs.getConfig('${dataId}', '${groupName}');`,
   },
 ];
 
-/** The host by which the browser reaches the server. The console may be served at a port of its own, which is not that of applications. */
-function useAddress(): [string, string] {
-  return [location.hostname, String(useSession().httpPort ?? location.port)];
+/**
+ * The address for applications. Behind a port mapping or a proxy, that is the address of the page rather than the port of the
+ * server. The console port does not serve applications, so there it is the server's port.
+ */
+function useAddress(): Address {
+  const { httpPort } = useSession();
+  const { hostname: host, port, protocol, origin } = location;
+  const isOwnPort = port === String(httpPort);
+  const queryFn = async (): Promise<boolean> => (await fetch(`${base()}v1/console/server/state`)).ok;
+  const { data: servesApi = isOwnPort } = useQuery({ queryKey: ['serves applications'], queryFn, enabled: !isOwnPort, staleTime: 'static' });
+  if (!servesApi) return { host, port: String(httpPort), url: `${protocol}//${host}:${httpPort}/nacos/` };
+  // A proxy at the default port forwards no gRPC, so SDKs need the server's port.
+  return { host, port: port || String(httpPort), url: `${origin}${base() === '/' ? '/nacos/' : base()}` };
 }
 
 /** The listeners of this many of the newest configs are counted: HTTP clients are in no other list. */
@@ -117,7 +134,7 @@ export function Connect({ config, isEmpty, onHide }: { config?: ConfigName; isEm
   const { t } = useTranslation();
   const session = useSession();
   const [chosen, setChosen] = useState(0);
-  const [host, port] = useAddress();
+  const address = useAddress();
   const namespaceId = useReadable('config')[0]?.namespace ?? FIRST_CONFIG.namespaceId;
   const { install, code } = LANGUAGES[chosen]!;
   return (
@@ -143,7 +160,7 @@ export function Connect({ config, isEmpty, onHide }: { config?: ConfigName; isEm
         </fieldset>
       </div>
       {install && <Command text={install} />}
-      <Command text={code(host, port, { ...(config ?? { ...FIRST_CONFIG, namespaceId }), exists: config !== undefined })} />
+      <Command text={code(address, { ...(config ?? { ...FIRST_CONFIG, namespaceId }), exists: config !== undefined })} />
       <p className="pad second" style={{ paddingTop: 0 }}>
         {session.loginsRequired && <>{t('Client authentication is enabled: add a username and password.')} </>}
         {isEmpty && (

@@ -144,7 +144,7 @@ function One({ change, all, issue, isShown }: { change: Change; all: readonly Ch
         </span>{' '}
         {gray && <span className="tag gray">{t('Gray version for {{who}}', { who: who(gray) })}</span>}
       </h3>
-      {!after && <p className={gray ? 'second' : 'bad'}>{gray ? t('This gray release will be stopped.') : t('This config will be deleted.')}</p>}
+      {!after && <p className={gray ? 'second' : 'bad'}>{gray ? t('This gray release will end.') : t('This config will be deleted.')}</p>}
       <Attributes changed={changed} />
       {issue && (
         <p className="bad" role="alert">
