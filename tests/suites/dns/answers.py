@@ -6,7 +6,8 @@ import socket
 import struct
 import time
 
-from world import PASSWORD, PORT, World, assert_equal, wait
+from testkit import ADMIN, equal
+from world import PORT, World, wait
 
 NOTHING: list[str] = []
 
@@ -39,16 +40,16 @@ def names(world: World) -> None:
     ):
         for transport in ("+notcp", "+tcp"):
             answer = node.dig(name, transport)
-            assert_equal((name, *answer.result), (name, code, data))
-            assert_equal(answer.flags, {"qr", "rd"} if code == "REFUSED" else {"qr", "rd", "aa"})
-            assert_equal(answer.section("QUESTION")[0][0], f";{name}.")
+            equal((name, *answer.result), (name, code, data))
+            equal(answer.flags, {"qr", "rd"} if code == "REFUSED" else {"qr", "rd", "aa"})
+            equal(answer.section("QUESTION")[0][0], f";{name}.")
     soa = ["nacos.", "1", "IN", "SOA", "nacos. hostmaster.nacos. 1 3600 600 86400 1"]
-    assert_equal(node.dig("bank.nacos").section("AUTHORITY"), [soa])
-    assert_equal(node.dig("nacos", "SOA").section("ANSWER"), [soa])
-    assert_equal(node.dig("nacos", "NS").data, ["10-0-0-1.addr.nacos."])
+    equal(node.dig("bank.nacos").section("AUTHORITY"), [soa])
+    equal(node.dig("nacos", "SOA").section("ANSWER"), [soa])
+    equal(node.dig("nacos", "NS").data, ["10-0-0-1.addr.nacos."])
     assert "Transfer failed" in node.dig("nacos", "AXFR").text
-    assert_equal(node.dig("pay.nacos", "+edns=1", "+noednsnegotiation").code, "BADVERS")
-    assert "node 1 serves DNS: *.nacos at 10.0.0.1:5353, for namespaces public, dev\n" in node.status()
+    equal(node.dig("pay.nacos", "+edns=1", "+noednsnegotiation").code, "BADVERS")
+    assert "node 1 serves DNS: *.nacos at 10.0.0.1:5353, for namespaces public, dev\n" in node.cluster("status").out
 
 
 def records_over_ipv6(world: World) -> None:
@@ -60,17 +61,17 @@ def records_over_ipv6(world: World) -> None:
     node.register("s", "10.0.1.3", enabled="false")
     node.register("s", "10.0.1.4", healthy="false")
     v4, v6 = "10-0-1-1.addr.svc.example.", "fd000000000000000000000000000007.addr.svc.example."
-    assert_equal(node.dig("s.svc.example").section("ANSWER"), [["s.svc.example.", "30", "IN", "A", "10.0.1.1"]])
-    assert_equal(node.dig("s.svc.example", "AAAA", "+tcp").data, ["fd00::7"])
+    equal(node.dig("s.svc.example").section("ANSWER"), [["s.svc.example.", "30", "IN", "A", "10.0.1.1"]])
+    equal(node.dig("s.svc.example", "AAAA", "+tcp").data, ["fd00::7"])
     for name in ("s.svc.example", "_http._tcp.s.svc.example"):
         answer = node.dig(name, "SRV")
-        assert_equal(answer.data, ["1 1 83 db.example.", f"1 250 81 {v4}", f"1 65535 82 {v6}"])
-        assert_equal({(one[0], one[4]) for one in answer.section("ADDITIONAL")}, {(v4, "10.0.1.1"), (v6, "fd00::7")})
-    assert_equal(node.dig(v6, "AAAA").data, ["fd00::7"])
-    node.must("PUT", "/v1/ns/service", serviceName="s", protectThreshold=0.9)
-    assert_equal(node.dig("s.svc.example").data, ["10.0.1.1", "10.0.1.4"])
+        equal(answer.data, ["1 1 83 db.example.", f"1 250 81 {v4}", f"1 65535 82 {v6}"])
+        equal({(one[0], one[4]) for one in answer.section("ADDITIONAL")}, {(v4, "10.0.1.1"), (v6, "fd00::7")})
+    equal(node.dig(v6, "AAAA").data, ["fd00::7"])
+    node.request("PUT", "/v1/ns/service", serviceName="s", protectThreshold=0.9)
+    equal(node.dig("s.svc.example").data, ["10.0.1.1", "10.0.1.4"])
     node.register("ill", "10.0.1.4", healthy="false")
-    assert_equal(node.dig("ill.svc.example").result, ("NOERROR", NOTHING))
+    equal(node.dig("ill.svc.example").result, ("NOERROR", NOTHING))
 
 
 def a_wide_service(world: World) -> str:
@@ -79,11 +80,11 @@ def a_wide_service(world: World) -> str:
         node.register("wide", str(ipaddress.ip_address("10.1.0.0") + number))
     for size, count in (("+noedns", 30), ("+bufsize=1232", 74), ("+bufsize=4096", 253)):
         first, second = (node.dig("wide.nacos", size, "+ignore") for _ in range(2))
-        assert_equal((len(set(first.data)), "tc" in first.flags), (count, False))
+        equal((len(set(first.data)), "tc" in first.flags), (count, False))
         assert first.data != second.data
     marked = node.dig("wide.nacos", "SRV", "+ignore")
     assert "tc" in marked.flags and marked.size <= 1_232 and marked.data
-    assert_equal(node.dig("wide.nacos", "SRV", "+ignore").data, marked.data)
+    equal(node.dig("wide.nacos", "SRV", "+ignore").data, marked.data)
     counts = []
     for kind in ("A", "SRV"):
         first, second, other = (node.dig("wide.nacos", kind, "+tcp", "-b", f"10.0.2.{last}") for last in (1, 1, 2))
@@ -108,8 +109,8 @@ def large_answers_are_limited(world: World) -> str:
                 sizes.append(len(asker.recv(512)))
     excess, seconds = sum(max(size - 3 * len(asked), 0) for size in sizes), time.monotonic() - began
     assert excess <= 64_000 + 32_000 * (seconds + 0.01), f"{excess} bytes in {seconds} s"
-    assert_equal(set(sizes), {508, len(asked)})
-    assert_equal(len(node.dig("wide.nacos", "+tcp", "-b", "10.0.2.1").data), 40)
+    equal(set(sizes), {508, len(asked)})
+    equal(len(node.dig("wide.nacos", "+tcp", "-b", "10.0.2.1").data), 40)
     return f"{sizes.count(508)} of {len(sizes)} answers in {seconds:.1f} s were not truncated"
 
 
@@ -122,24 +123,23 @@ def malformed_messages_are_dropped(world: World) -> None:
             asker.settimeout(20)
             asker.sendto(message, (node.host, PORT))
             asker.sendto(b"ok" + good[2:], (node.host, PORT))
-            assert_equal(asker.recv(512)[:2], b"ok")
+            equal(asker.recv(512)[:2], b"ok")
         with socket.create_connection((node.host, PORT), 20) as asker, contextlib.suppress(ConnectionError):
             asker.sendall(struct.pack(">H", len(message)) + message)
-            assert_equal(asker.recv(512), b"")
+            equal(asker.recv(512), b"")
     with socket.create_connection((node.host, PORT), 30) as slow:
         slow.sendall(b"\0\x20 half")
-        assert_equal(slow.recv(512), b"")
+        equal(slow.recv(512), b"")
 
 
 def logins_close_the_zone(world: World) -> None:
-    node = world.node(RNACOS_INIT_ADMIN_PASSWORD=PASSWORD)
+    node = world.node(1, **ADMIN)
     node.register("orders", "10.0.1.1", ephemeral="false")
-    node.log_in()
-    assert_equal(node.dig("orders.nacos").data, ["10.0.1.1"])
-    node.must("PUT", "/v3/console/rnacos/access/required", required="true", force="true")
+    equal(node.dig("orders.nacos").data, ["10.0.1.1"])
+    node.request("PUT", "/v3/console/rnacos/access/required", required="true", force="true")
     for name in ("orders.nacos", "other.nacos", "default_group.nacos"):
-        assert_equal(node.dig(name).result, ("REFUSED", NOTHING))
-    assert "for no namespace, because client authentication is required" in node.status()
+        equal(node.dig(name).result, ("REFUSED", NOTHING))
+    assert "for no namespace, because client authentication is required" in node.cluster("status").out
     node.kill()
     node.settings["RNACOS_DNS_NAMESPACES"] = "public"
     node.start()
@@ -147,13 +147,10 @@ def logins_close_the_zone(world: World) -> None:
 
 
 def copies_of_a_followed_registry(world: World) -> None:
-    other, node = world.node(2), world.node(RNACOS_INIT_ADMIN_PASSWORD=PASSWORD)
-    node.log_in()
+    other, node = world.node(2), world.node(1, **ADMIN)
     other.register("orders", "10.0.1.1")
     node.register("orders", "10.0.1.2")
-    login = ("--url", f"http://{node.host}:8848", "--user", "nacos", "--password", PASSWORD)
-    begun = node.run_remotely("follow", "nacos", f"http://{other.host}:8848", *login)
-    assert begun.returncode == 0, begun
+    node.run_remotely("follow", "nacos", other.url)
     wait("the copy", lambda: node.dig("orders.nacos").data == ["10.0.1.1", "10.0.1.2"])
     other.instance("DELETE", "orders", "10.0.1.1")
     wait("the end of the copy", lambda: node.dig("orders.nacos").data == ["10.0.1.2"])

@@ -1,66 +1,30 @@
 """Tests the documented HAProxy and nginx setups under load while instances are added, removed and disabled."""
 
-import contextlib
-import http.client
-import http.server
 import signal
-import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 from resolvers import addresses, dnsmasq, for_nodes
-from world import TTL, WITHIN, MissingProgram, World, assert_equal, wait
-
-
-class Instance(http.server.BaseHTTPRequestHandler):
-    """Answers with the address at which it was called, so one server stands for all instances."""
-
-    def do_GET(self) -> None:
-        self.send_response(200)
-        self.end_headers()
-        self.wfile.write(self.connection.getsockname()[0].encode())
-
-    def log_message(self, format: str, *arguments: object) -> None:
-        pass
+from testkit import Reply, Web, check, equal, repeating, send
+from world import TTL, WITHIN, World, wait
 
 
 class Traffic:
-    """Requests to a proxy, some 50 a second."""
+    """Requests to a proxy."""
 
     def __init__(self, port: int, path: str = "/") -> None:
-        self.port = port
-        self.path = path
+        self.url = f"http://127.0.0.1:{port}{path}"
         # When each request began, how long it took, and the instance that has answered or the failure.
         self.seen: list[tuple[float, float, str]] = []
 
     def request(self) -> str:
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
-        try:
-            connection.request("GET", self.path)
-            answer = connection.getresponse()
-            return answer.read().decode() if answer.status == 200 else f"status {answer.status}"
-        except (OSError, http.client.HTTPException) as error:
-            return repr(error)
-        finally:
-            connection.close()
+        reply = send("GET", self.url)
+        return reply.text if reply.status == 200 else f"status {reply.status}: {reply.text[:100]}"
 
-    @contextlib.contextmanager
-    def running(self) -> Iterator[None]:
-        done = threading.Event()
-
-        def run() -> None:
-            while not done.wait(0.02):
-                began, result = time.monotonic(), self.request()
-                self.seen.append((began, time.monotonic() - began, result))
-
-        thread = threading.Thread(target=run)
-        thread.start()
-        try:
-            yield
-        finally:
-            done.set()
-            thread.join()
+    def record(self) -> None:
+        began, result = time.monotonic(), self.request()
+        self.seen.append((began, time.monotonic() - began, result))
 
     def results(self, since: float = 0) -> set[str]:
         return {result for began, _, result in list(self.seen) if began >= since}
@@ -98,26 +62,25 @@ def nginx(world: World, count: int) -> int:
 
 def case(start: Callable[[World, int], int], count: int) -> Callable[[World], str]:
     def run(world: World) -> str:
-        server = world.stack.enter_context(http.server.ThreadingHTTPServer(("", 8080), Instance))
-        threading.Thread(target=server.serve_forever).start()
-        world.stack.callback(server.shutdown)
+        # It answers with the address at which it was called, so one server stands for all instances.
+        world.case.enter_context(Web(lambda request: Reply(200, request.connection.getsockname()[0]), 8080, ""))
         nodes = world.nodes(count)
         node, ips = nodes[-1], [f"10.0.1.{last}" for last in range(1, 6)]
 
         def change(method: str, ip: str, **fields: str) -> None:
-            node.must(method, "/v1/ns/instance", serviceName="orders", ip=ip, port=8080, ephemeral="false", **fields)
+            node.instance(method, "orders", ip, 8080, ephemeral="false", **fields)
 
         for ip in ips[:4]:
             change("POST", ip)
         traffic = Traffic(start(world, count))
         wait("the proxy", lambda: traffic.request() in ips, 30)
-        with traffic.running():
+        with repeating(traffic.record, 0.02):
             lates = [traffic.leave(ips[0], lambda: change("DELETE", ips[0]))]
             change("POST", ips[4])
             traffic.reach(*ips[1:])
             if count > 1:
                 nodes[0].kill()
-                wait("a leader", lambda: "leader node" in node.status())
+                wait("a leader", lambda: "leader node" in node.cluster("status").out)
             lates.append(traffic.leave(ips[1], lambda: change("PUT", ips[1], enabled="false")))
             if count > 1:
                 nodes[0].start()
@@ -130,7 +93,7 @@ def case(start: Callable[[World, int], int], count: int) -> Callable[[World], st
                     restarted.start()
                     restarted.wait_until_complete()
                     traffic.reach(ips[4])
-            assert_equal(traffic.results(), set(ips))
+            equal(traffic.results(), set(ips))
             served = list(traffic.seen)
             # Without the last instance, requests fail.
             lates.append(traffic.leave(ips[4], lambda: change("DELETE", ips[4])))
@@ -155,22 +118,21 @@ def haproxy_checks_the_nodes(world: World) -> None:
     traffic = Traffic(8000, "/nacos/v1/console/health/liveness")
     for _ in range(2):
         time.sleep(3)
-        assert_equal({traffic.request() for _ in range(20)}, {"OK"})
+        equal({traffic.request() for _ in range(20)}, {"OK"})
         nodes[0].kill()
 
 
 def tomcat_accepts_the_name(world: World) -> None:
     """Java's HttpClient calls Tomcat by the name of a service in the default group of another namespace."""
     jars = [Path(f"/usr/share/java/tomcat10-{name}.jar") for name in ("embed-core", "annotations-api")]
-    if not all(jar.exists() for jar in jars):
-        raise MissingProgram("libtomcat10-embed-java")
+    check(all(jar.exists() for jar in jars), "libtomcat10-embed-java is missing")
     node = world.node(RNACOS_DNS_NAMESPACES="*")
     node.register("orders", "10.0.1.1", namespaceId="dev")
     dnsmasq(world, 1)
     wait("the resolver", lambda: addresses("orders.default-group.dev.nacos") == ["10.0.1.1"], 30)
     program = str(Path(__file__).with_name("CallTomcat.java"))
     java = world.start("java", "-cp", ":".join(map(str, jars)), program, "orders.default-group.dev.nacos")
-    assert_equal(java.wait(WITHIN), 0)
+    equal(java.child.wait(WITHIN), 0)
 
 
 CASES: list[Callable[[World], str | None]] = [

@@ -7,7 +7,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from world import RESOLVER, TTL, Node, World, assert_equal, dig, example, wait
+from testkit import blocks, equal, page
+from world import RESOLVER, TTL, Node, World, dig, wait
 
 WIDE = 60
 SERVICES = 226
@@ -15,7 +16,7 @@ SERVICES = 226
 
 def for_nodes(heading: str, count: int) -> str:
     """The example of the manual, without the nodes that do not exist."""
-    text = example(heading)
+    text = blocks(page("guides/dns-resolvers", "guides/dns-load-balancers"), below=heading)[0]
     for number in range(count + 1, 4):
         lines = text.replace(f" 10.0.0.{number}:5353", "").splitlines(keepends=True)
         text = "".join(line for line in lines if f"10.0.0.{number}" not in line)
@@ -74,17 +75,17 @@ def addresses(name: str) -> list[str] | int:
 
 
 def check_names(node: Node) -> None:
-    assert_equal(addresses("ORDERS.nacos"), ["10.0.1.1", "10.0.1.2", "fd00::7"])
-    assert_equal(addresses("pay.shop.eu.public.nacos"), ["10.0.1.3"])
-    assert_equal(addresses("10-0-1-9.addr.nacos"), ["10.0.1.9"])
-    assert_equal(addresses("later.nacos"), socket.EAI_NONAME)
-    assert_equal(dig(RESOLVER, 53, "ill.nacos").result, ("NOERROR", []))
-    assert_equal(dig(RESOLVER, 53, "_http._tcp.pay.shop.eu.nacos", "SRV").data, ["1 100 8080 10-0-1-3.addr.nacos."])
-    assert_equal(len(dig(RESOLVER, 53, "wide.nacos", "SRV").data), WIDE)
+    equal(addresses("ORDERS.nacos"), ["10.0.1.1", "10.0.1.2", "fd00::7"])
+    equal(addresses("pay.shop.eu.public.nacos"), ["10.0.1.3"])
+    equal(addresses("10-0-1-9.addr.nacos"), ["10.0.1.9"])
+    equal(addresses("later.nacos"), socket.EAI_NONAME)
+    equal(dig(RESOLVER, 53, "ill.nacos").result, ("NOERROR", []))
+    equal(dig(RESOLVER, 53, "_http._tcp.pay.shop.eu.nacos", "SRV").data, ["1 100 8080 10-0-1-3.addr.nacos."])
+    equal(len(dig(RESOLVER, 53, "wide.nacos", "SRV").data), WIDE)
     some = addresses("wide.nacos")
     assert isinstance(some, list) and len(some) >= 29, some
     # A resolver that has seen the NS record must keep querying the configured port.
-    assert_equal(dig(RESOLVER, 53, "nacos", "NS").code, "NOERROR")
+    equal(dig(RESOLVER, 53, "nacos", "NS").code, "NOERROR")
     node.register("later", "10.0.1.4")
     wait("expiry of the negative cache entry", lambda: addresses("later.nacos") == ["10.0.1.4"], 4)
     node.instance("DELETE", "orders", "10.0.1.2")
@@ -98,7 +99,7 @@ def check_restarts(nodes: list[Node]) -> str:
     def look_up(count: int) -> None:
         for number in itertools.islice(numbers, count):
             began = time.monotonic()
-            assert_equal((number, addresses(f"s{number}.nacos")), (number, [f"10.0.3.{number}"]))
+            equal((number, addresses(f"s{number}.nacos")), (number, [f"10.0.3.{number}"]))
             waits.append(time.monotonic() - began)
             time.sleep(0.05)
 

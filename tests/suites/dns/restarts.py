@@ -3,12 +3,12 @@
 import collections
 import signal
 import socket
-import threading
 import time
 from collections.abc import Callable
 
 from answers import question
-from world import PORT, Node, World, assert_equal, wait
+from testkit import equal, repeating
+from world import PORT, Node, World, wait
 
 # The number of instances of each service.
 SERVICES = {"orders": 2, "db": 1}
@@ -18,34 +18,24 @@ SERVFAIL = (2, 0)
 def watch(node: Node, work: Callable[[], None]) -> str:
     """Queries both services while `work` runs."""
     seen: collections.Counter[tuple[str, tuple[int, int]]] = collections.Counter()
-    done = threading.Event()
 
     def ask() -> None:
-        # Queries can time out throughout a quick restart, so one round follows it.
-        is_last = False
-        while not is_last:
-            is_last = done.wait(0.003)
-            for name in SERVICES:
-                with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as asker:
-                    asker.settimeout(1)
-                    try:
-                        asker.connect((node.host, PORT))
-                        asker.send(question(f"{name}.nacos"))
-                        answer = asker.recv(512)
-                    except (ConnectionRefusedError, TimeoutError):
-                        continue
-                    seen[name, (answer[3] & 15, answer[7])] += 1
+        for name in SERVICES:
+            with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as asker:
+                asker.settimeout(1)
+                try:
+                    asker.connect((node.host, PORT))
+                    asker.send(question(f"{name}.nacos"))
+                    answer = asker.recv(512)
+                except (ConnectionRefusedError, TimeoutError):
+                    continue
+                seen[name, (answer[3] & 15, answer[7])] += 1
 
-    thread = threading.Thread(target=ask)
-    thread.start()
-    try:
+    with repeating(ask, 0.003):
         work()
-    finally:
-        done.set()
-        thread.join()
-    assert_equal(
-        {(name, result) for name, result in seen if result != SERVFAIL}, {(s, (0, n)) for s, n in SERVICES.items()}
-    )
+    # Queries can time out throughout a quick restart, so one round follows it.
+    ask()
+    equal({(name, result) for name, result in seen if result != SERVFAIL}, {(s, (0, n)) for s, n in SERVICES.items()})
     return f"{seen.total()} answers, {sum(seen[name, SERVFAIL] for name in SERVICES)} of them SERVFAIL"
 
 
@@ -93,7 +83,7 @@ def a_node_without_a_majority_denies_nothing(world: World) -> None:
         node.end(signal.SIGTERM)
     nodes[0].start()
     wait("the node answers from its own data", lambda: nodes[0].dig("db.nacos").data == ["10.0.1.3"])
-    assert_equal(nodes[0].dig("created-meanwhile.nacos", "+time=1", "+tries=1").code, "")
+    equal(nodes[0].dig("created-meanwhile.nacos", "+time=1", "+tries=1").code, "")
     nodes[1].start()
     nodes[0].wait_until_complete()
 
