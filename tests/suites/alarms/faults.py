@@ -8,16 +8,14 @@ import shutil
 import signal
 import socket
 import struct
-import subprocess
 import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from cluster import Cluster, Node, replace
 from monitor import Monitor
 from relay import Relays
-from testkit_old import GRPC_OFFSET, HOST, wait
+from testkit import CLUSTER_TOKEN, HOST, Case, Cluster, Node, WaitTimeout, certificate, check, execute, wait
 
 # As in jepsen/src/disk.rs.
 FS_IOC_SHUTDOWN = 0x8004587D
@@ -31,38 +29,22 @@ SETTLED_AFTER_S = 450
 ENDS_WITHIN_S = 2400
 
 
-class UnexpectedAlerts(Exception):
-    """Other alerts fired than expected."""
-
-
-class Skipped(Exception):
-    """The fault cannot be injected on this machine."""
-
-
 class Testbed:
     """Three nodes and a Prometheus, for one fault."""
 
-    def __init__(self, binary: Path, programs: Path, folder: Path, faster: float) -> None:
-        self.programs = programs
-        self.folder = folder
-        self.faster = faster
-        self.cluster = Cluster(binary, folder)
+    def __init__(self, binary: Path, programs: Path, case: Case, faster: float) -> None:
+        self.programs, self.case, self.folder, self.faster = programs, case, case.folder, faster
+        self.cluster = Cluster(binary, case.folder, 3, **CLUSTER_TOKEN)
         self.nodes = self.cluster.nodes
-        self.running = contextlib.ExitStack()
-        self.monitor: Monitor
         self.expected: set[str] = set()
 
-    def __enter__(self) -> "Testbed":
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.running.close()
-
     def start(self, **settings: str) -> list[Node]:
-        """Returns the nodes, the leader first."""
-        self.running.enter_context(self.cluster)
-        self.cluster.start(**settings)
-        self.monitor = self.running.enter_context(Monitor(self.programs, self.folder, self.nodes, self.faster, 1))
+        """Returns the nodes, the leader first. Their own settings take precedence."""
+        for node in self.nodes:
+            node.settings = settings | node.settings
+        self.case.enter_context(self.cluster).wait_healthy()
+        self.monitor = self.case.enter_context(Monitor(self.programs, self.folder, self.nodes, self.faster, 1))
+        self.monitor.wait_scraped(len(self.nodes))
         leads = 'rnacos_raft_role{role="leader"} == 1'
         wait("a leader", lambda: len(self.monitor.query(leads)) == 1)
         leader = self.monitor.query(leads)[0]["metric"]["instance"]
@@ -72,7 +54,7 @@ class Testbed:
         """Waits until these alerts have fired, and checks that no others do."""
         self.expected |= set(alarms)
         begun = time.monotonic()
-        with contextlib.suppress(TimeoutError):
+        with contextlib.suppress(WaitTimeout):
             wait("the alarms", lambda: self.monitor.fired() >= self.expected, FIRES_WITHIN_S / self.faster)
         settled = begun + SETTLED_AFTER_S / self.faster
         wait("the end of the watch", lambda: time.monotonic() > settled)
@@ -86,8 +68,8 @@ class Testbed:
     def compare(self) -> None:
         fired = self.monitor.fired()
         lists = {"missing": self.expected - fired, "not expected": fired - self.expected}
-        if problems := [f"{what}: {', '.join(sorted(alarms))}" for what, alarms in lists.items() if alarms]:
-            raise UnexpectedAlerts("; ".join(problems))
+        problems = [f"{what}: {', '.join(sorted(alarms))}" for what, alarms in lists.items() if alarms]
+        check(not problems, "; ".join(problems))
 
 
 def node_down_alerts(lab: Testbed, *gone: Node) -> list[str]:
@@ -101,7 +83,7 @@ def node_down_alerts(lab: Testbed, *gone: Node) -> list[str]:
 def killed(lab: Testbed) -> None:
     """The leader is killed."""
     leader, *_ = lab.start()
-    leader.end(signal.SIGKILL)
+    leader.kill()
     lab.expect(*node_down_alerts(lab, leader))
     leader.start()
     lab.expect_resolved()
@@ -120,7 +102,7 @@ def majority_killed(lab: Testbed) -> None:
     """Two of three nodes are killed."""
     leader, one, two = lab.start()
     for node in (leader, one):
-        node.end(signal.SIGKILL)
+        node.kill()
     # The third node has no other node to compare its data with.
     lab.expect(*node_down_alerts(lab, leader, one), f"NodeWithoutLeader {two}", "NoLeader", f"DataNotCompared {two}")
     for node in (leader, one):
@@ -130,7 +112,7 @@ def majority_killed(lab: Testbed) -> None:
 
 def link_cut(lab: Testbed) -> None:
     """The link between the leader and another node is cut."""
-    relays = lab.running.enter_context(Relays(lab.nodes))
+    relays = Relays(lab.case, lab.nodes)
     leader, one, _ = lab.start()
     relays.cut = {frozenset([leader, one])}
     # The third node still hears the leader, so it does not vote for another one.
@@ -143,12 +125,11 @@ def link_cut(lab: Testbed) -> None:
 
 def mount(lab: Testbed, node: Node, *words: str) -> Path:
     """Puts the data of a node on its own volume."""
-    if os.geteuid() != 0:
-        raise Skipped("only root can mount a volume")
+    check(os.geteuid() == 0, "only root can mount a volume")
     volume = lab.folder / "volume"
     volume.mkdir()
-    subprocess.run(["mount", *words, str(volume)], check=True)
-    lab.running.callback(subprocess.run, ["umount", "-l", str(volume)], check=True)
+    execute("mount", *words, volume)
+    lab.case.callback(execute, "umount", "-l", volume)
     node.settings["RNACOS_DATA_DIR"] = str(volume / "db")
     return volume
 
@@ -171,13 +152,13 @@ def disk_failed(lab: Testbed) -> None:
     image = lab.folder / "image"
     with image.open("wb") as file:
         file.truncate(2 << 30)
-    subprocess.run(["mkfs.ext4", "-q", "-F", str(image)], check=True)
+    execute("mkfs.ext4", "-q", "-F", image)
     volume = mount(lab, ill, "-o", "loop", str(image))
     leader, *_ = lab.start()
     root = os.open(volume, os.O_RDONLY)
     fcntl.ioctl(root, FS_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
     os.close(root)
-    leader.publish("a", "b")
+    leader.try_publish("a", "alarms", "b")
     lab.expect(*node_down_alerts(lab, ill))
 
 
@@ -191,7 +172,12 @@ def old_copy(lab: Testbed) -> None:
 
 def write(node: Node, count: int) -> None:
     for number in range(count):
-        wait("a write", partial(node.publish, f"config{number}", str(node)))
+        wait("a write", partial(node.try_publish, f"config{number}", "alarms", str(node)))
+
+
+def replace(folder: Path, copy: Path) -> None:
+    shutil.rmtree(folder)
+    shutil.copytree(copy, folder)
 
 
 def restore_stale_copy(lab: Testbed, node: Node, writer: Node) -> None:
@@ -232,7 +218,7 @@ def majority_put_back(lab: Testbed) -> None:
         shutil.copytree(node.data, lab.folder / f"copy{node}")
     for node in lab.nodes:
         node.start()
-    wait("a healthy cluster", lab.cluster.is_healthy)
+    lab.cluster.wait_healthy()
     write(newest, 20)
     for node in lab.nodes:
         node.end()
@@ -249,29 +235,10 @@ def majority_put_back(lab: Testbed) -> None:
     lab.expect(f"LogConflict {newest}", f"DataDiffer {newest}", f"NodeLagging {newest}", f"RegistryNotReady {newest}")
 
 
-def certificate(folder: Path, name: str, authority: str, days: int = 30) -> None:
-    """Creates a key and a certificate. A CA certificate is self-signed."""
-
-    def openssl(*words: str) -> None:
-        subprocess.run(["openssl", *words], cwd=folder, check=True, capture_output=True)
-
-    files = ["-keyout", f"{name}.key", "-out", f"{name}.pem"]
-    key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj", f"/CN={name}", *files]
-    if name == authority:
-        openssl("req", "-x509", *key)
-        return
-    openssl("req", "-addext", "subjectAltName=DNS:rnacos", *key)
-    signed = ["-CA", f"{authority}.pem", "-CAkey", f"{authority}.key", "-CAcreateserial", "-days", str(days)]
-    openssl("x509", "-req", "-in", f"{name}.pem", "-copy_extensions", "copyall", *signed, "-out", f"{name}.pem")
-
-
 def certificates(lab: Testbed, **settings: str) -> Callable[[str], None]:
     """Starts nodes with TLS. The returned function gives the last node another certificate."""
-    for authority in ("ours", "theirs"):
-        certificate(lab.folder, authority, authority)
-    certificate(lab.folder, "good", "ours")
-    certificate(lab.folder, "foreign", "theirs")
-    certificate(lab.folder, "expired", "ours", days=-1)
+    for name, authority, days in ("good", "ours", 30), ("foreign", "theirs", 30), ("expired", "ours", -1):
+        certificate(lab.folder, name, "DNS:rnacos", authority, days)
     ill = lab.nodes[2]
 
     def use(name: str) -> None:
@@ -293,7 +260,7 @@ def certificate_unchecked(lab: Testbed) -> None:
     """Nodes do not check each other's certificates, even with a CA for clients. Only the expiry is reported."""
     use = certificates(lab, RNACOS_TLS_CLIENT_CA_FILE=str(lab.folder / "ours.pem"))
     use("foreign")
-    wait("a healthy cluster", lab.cluster.is_healthy)
+    lab.cluster.wait_healthy()
     lab.expect()
     use("expired")
     lab.expect(f"CertificateEnded {lab.nodes[2]}")
@@ -304,18 +271,12 @@ def certificate_unchecked(lab: Testbed) -> None:
 def secrets_key_missing(lab: Testbed) -> None:
     """One node loses the key for secrets, and gets it back without a restart."""
     node, key, copy = lab.nodes[2], lab.folder / "secrets.key", lab.folder / "copy.key"
-
-    def rnacos(*words: str, stdin: str = "") -> str:
-        command = [str(node.binary), *words]
-        environment = {"RNACOS_URL": f"http://{HOST}:{node.port}"}
-        return subprocess.check_output(command, input=stdin, env=environment, cwd=lab.folder, text=True)
-
-    key.write_text(rnacos("secret", "new-key"))
+    key.write_text(node.run_remotely("secret", "new-key").out)
     shutil.copy(key, copy)
     node.settings["RNACOS_SECRETS_KEY_FILE"] = f"-{copy}"
     lab.start(RNACOS_SECRETS_KEY_FILE=str(key))
-    rnacos("secret", "set", "db", stdin="a password")
-    rnacos("config", "put", "app.yaml", stdin="password: ${rnacos.secret.db}")
+    node.run_remotely("secret", "set", "db", stdin="a password")
+    node.run_remotely("config", "put", "app.yaml", stdin="password: ${rnacos.secret.db}")
     copy.unlink()
     lab.expect(f"SecretsUnresolvable {node}")
     shutil.copy(key, copy)
@@ -337,7 +298,7 @@ def many_connections(lab: Testbed) -> None:
     lab.start()
     # Port scanners and load balancers speak no HTTP/2 to the gRPC port. The alert is not about them.
     for _ in range(5):
-        with socket.create_connection((HOST, ill.port + GRPC_OFFSET)) as probe:
+        with socket.create_connection((HOST, ill.grpc_port)) as probe:
             probe.sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
             with contextlib.suppress(ConnectionResetError):
                 probe.recv(1)
@@ -365,7 +326,7 @@ def leader_changes(lab: Testbed) -> None:
     nodes = lab.start()
 
     def transfer(target: Node) -> bool:
-        return nodes[0].command("transfer", str(target)).returncode == 0
+        return nodes[0].cluster("transfer", str(target)).code == 0
 
     for number in range(15):
         wait("a new leader", partial(transfer, nodes[(number + 1) % 3]))
@@ -376,8 +337,7 @@ def leader_changes(lab: Testbed) -> None:
 def node_removed(lab: Testbed) -> None:
     """A node is removed from the cluster. Only Prometheus reports it as down, until its target is removed."""
     leader, _, gone = lab.start()
-    removed = leader.command("remove", str(gone))
-    assert removed.returncode == 0, removed
+    leader.cluster("remove", str(gone), code=0)
     lab.expect(f"NodeDown {gone}")
 
 

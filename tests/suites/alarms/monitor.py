@@ -1,19 +1,14 @@
 """Prometheus with the packaged rules, which scrapes the nodes."""
 
-import json
 import math
-import os
 import re
 import time
-import urllib.parse
-import urllib.request
 from pathlib import Path
 from typing import Any
 
-from cluster import Node
-from testkit_old import HOST, Process, free_port, wait
+from testkit import ROOT, Node, Prometheus, wait
 
-RULES = Path(__file__).resolve().parents[3] / "packaging/prometheus/rules.yaml"
+RULES = ROOT / "packaging/prometheus/rules.yaml"
 SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 # Shorter durations are not scaled: an election must not look like a fault.
 SHORTEST_S = 10
@@ -35,40 +30,25 @@ def scale_durations(rules: str, faster: float) -> str:
     return re.sub(r"(time\(\) - \w+ > )(\d+(?: \* \d+)*)", age, rules)
 
 
-class Monitor(Process):
+class Monitor(Prometheus):
     def __init__(self, programs: Path, folder: Path, nodes: list[Node], faster: float, every_s: int) -> None:
         (folder / "rules.yaml").write_text(scale_durations(RULES.read_text(), faster))
-        targets = [{"targets": [f"{HOST}:{node.port}"], "labels": {"instance": str(node)}} for node in nodes]
+        targets = [{"targets": [node.address], "labels": {"instance": str(node)}} for node in nodes]
         every = f"{every_s}s"
         settings = {
             "global": {"scrape_interval": every, "scrape_timeout": every, "evaluation_interval": every},
             "rule_files": ["rules.yaml"],
             "scrape_configs": [{"job_name": "rnacos", "static_configs": targets}],
         }
-        # Every JSON document is valid YAML.
-        (folder / "prometheus.yml").write_text(json.dumps(settings))
-        self.port = free_port()
-        command = [str(programs / "prometheus"), f"--config.file={folder}/prometheus.yml"]
-        command += [f"--storage.tsdb.path={folder}/tsdb", f"--web.listen-address={HOST}:{self.port}"]
-        super().__init__(command, folder / "prometheus.log", dict(os.environ))
-        wait("Prometheus is ready", self.is_ready)
-        wait("Prometheus scrapes all nodes", lambda: len(self.query("up == 1")) == len(nodes))
+        super().__init__(programs / "prometheus", folder, settings)
+        self.begun = 0.0
+
+    def wait_scraped(self, count: int) -> None:
+        wait("Prometheus scrapes all nodes", lambda: len(self.query("up == 1")) == count)
         self.begun = time.time()
 
-    def is_ready(self) -> bool:
-        self.must_run()
-        try:
-            with urllib.request.urlopen(f"http://{HOST}:{self.port}/-/ready", timeout=5):
-                return True
-        except OSError:
-            return False
-
     def query(self, expression: str) -> list[dict[str, Any]]:
-        self.must_run()
-        address = f"http://{HOST}:{self.port}/api/v1/query?{urllib.parse.urlencode({'query': expression})}"
-        with urllib.request.urlopen(address, timeout=60) as answer:
-            found: list[dict[str, Any]] = json.load(answer)["data"]["result"]
-            return found
+        return list(self.get("query", query=expression)["result"])
 
     def firing(self) -> set[str]:
         """Alerts that fire now."""

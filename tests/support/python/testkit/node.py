@@ -2,7 +2,6 @@
 
 import os
 import random
-from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Self
 
@@ -11,7 +10,6 @@ from .checks import equal, wait
 from .ports import GRPC_OFFSET, HOST, free_port
 from .process import Output, Process, execute
 
-Settings = Mapping[str, str]
 PASSWORD = "correct horse"
 # Settings for an administrator, for one whose login all clients need, and for nodes that authenticate each other.
 ADMIN = {"RNACOS_INIT_ADMIN_PASSWORD": PASSWORD}

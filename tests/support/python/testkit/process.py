@@ -24,6 +24,22 @@ def located(command: Sequence[str | Path]) -> list[str | Path]:
     return [os.path.abspath(path), *command[1:]]
 
 
+def open_files(pid: int) -> set[str]:
+    found = set()
+    # The process, or one of its files, may be gone.
+    with contextlib.suppress(OSError):
+        for number in os.listdir(f"/proc/{pid}/fd"):
+            with contextlib.suppress(OSError):
+                found.add(os.readlink(f"/proc/{pid}/fd/{number}"))
+    return found
+
+
+def connections() -> dict[str, list[int]]:
+    """The local and the remote port of each established TCP connection, by its name in `open_files`."""
+    rows = [row.split() for table in Path("/proc/net").glob("tcp*") for row in table.read_text().splitlines()]
+    return {f"socket:[{row[9]}]": [int(it[-4:], 16) for it in row[1:3]] for row in rows if row[3] == "01"}
+
+
 @dataclass
 class Output:
     """Exit code and output of a command."""
@@ -146,13 +162,8 @@ class Process:
 
     def ports(self, local: bool = False) -> list[int]:
         """Remote or local ports of the established connections of the process and its descendants."""
-        files = set()
-        for pid in self.family():
-            with contextlib.suppress(OSError):
-                files |= {os.path.basename(os.path.realpath(file)) for file in Path(f"/proc/{pid}/fd").iterdir()}
-        rows = [row.split() for table in Path("/proc/net").glob("tcp*") for row in table.read_text().splitlines()]
-        own = [row for row in rows if row[3] == "01" and f"socket:[{row[9]}]" in files]
-        return [int(row[1 if local else 2].rsplit(":", 1)[1], 16) for row in own]
+        files = {file for pid in self.family() for file in open_files(pid)}
+        return [ports[0 if local else 1] for name, ports in connections().items() if name in files]
 
 
 class Prometheus(Process):
