@@ -211,7 +211,7 @@ async fn set_up(
 ) -> anyhow::Result<(Disks, Vec<FaultGroup>, Network, Cluster)> {
     // The path must be absolute, since each server has its own working directory.
     let server: PathBuf = std::path::absolute(server)?;
-    let mut specs = Cluster::node_specs(&server, plan.nodes, directory)?;
+    let mut specs = NodeSpec::cluster(&server, plan.nodes, directory)?;
     let drawn = (plan.seed % 2 == 1).then_some(LONG_WRITE_TIMEOUT);
     for spec in &mut specs {
         if let Some(timeout) = plan.write_timeout.or(drawn) {
@@ -269,9 +269,7 @@ pub(crate) async fn form_cluster(
     network: &Network,
     limits: ChaosTimeouts,
 ) -> anyhow::Result<Cluster> {
-    let mut cluster = Cluster {
-        nodes: specs.into_iter().map(Node::new).collect(),
-    };
+    let mut cluster = Cluster::new(specs);
     for place in 0..cluster.nodes.len() {
         cluster.nodes[place].start()?;
         network.set_pids(&cluster.nodes.iter().map(Node::pid).collect::<Vec<_>>());

@@ -14,6 +14,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use crate::api::GROUP;
 use crate::cluster::{Cluster, START_TIMEOUT};
+use crate::node::NodeSpec;
 use crate::session::{ADMIN, PASSWORD, Session, retry};
 use crate::verdict::{Report, log_progress};
 
@@ -24,7 +25,7 @@ const PERIODS: u32 = 9;
 
 /// Runs for this many minutes.
 pub async fn run(server: &Path, scratch: &ScratchDir, minutes: u64) -> anyhow::Result<Report> {
-    let mut specs = Cluster::node_specs(server, 3, scratch.path())?;
+    let mut specs = NodeSpec::cluster(server, 3, scratch.path())?;
     // The harness reads the Raft status without a login.
     let settings = [
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),

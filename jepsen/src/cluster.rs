@@ -1,10 +1,9 @@
 //! A test cluster of server processes.
 
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
-use loadtest::ports;
 use tokio::time::{Instant, sleep};
 
 use crate::api::RaftStatus;
@@ -24,29 +23,16 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Creates specs for `count` nodes on loopback, as in r-nacos' three-node example: node 1 bootstraps the
-    /// cluster, and the others join it.
-    pub fn node_specs(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Vec<NodeSpec>> {
-        let mut specs: Vec<NodeSpec> = Vec::new();
-        for (place, port) in ports::free_port_pairs(count)?.into_iter().enumerate() {
-            let id = place as u64 + 1;
-            let mut spec = NodeSpec::standalone(
-                PathBuf::from(server),
-                id,
-                port,
-                directory.join(format!("node{id}")),
-            )?;
-            spec.join = specs.first().map(|founder| founder.advertised.clone());
-            specs.push(spec);
-        }
-        Ok(specs)
+    /// Creates a cluster without starting its nodes.
+    #[must_use]
+    pub fn new(specs: Vec<NodeSpec>) -> Self {
+        let nodes = specs.into_iter().map(Node::new).collect();
+        Self { nodes }
     }
 
     /// Starts the nodes for the first time, each after the previous one accepts writes.
     pub async fn bootstrap(specs: Vec<NodeSpec>) -> anyhow::Result<Self> {
-        let mut cluster = Self {
-            nodes: specs.into_iter().map(Node::new).collect(),
-        };
+        let mut cluster = Self::new(specs);
         for node in &mut cluster.nodes {
             node.start()?;
             node.wait_until_writable(START_TIMEOUT).await?;
@@ -57,7 +43,7 @@ impl Cluster {
 
     /// Starts a cluster of `count` nodes on loopback, with data directories under `directory`.
     pub async fn start_on_loopback(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Self> {
-        Self::bootstrap(Self::node_specs(server, count, directory)?).await
+        Self::bootstrap(NodeSpec::cluster(server, count, directory)?).await
     }
 
     /// Returns the HTTP addresses of all nodes.

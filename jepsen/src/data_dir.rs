@@ -17,7 +17,7 @@ use anyhow::Context as _;
 use loadtest::process::ScratchDir;
 use tokio::time::Instant;
 
-use crate::cluster::Cluster;
+use crate::node::NodeSpec;
 use crate::strace;
 use crate::verdict::{Report, log_progress};
 use case::{Fault, FaultCase};
@@ -139,7 +139,7 @@ async fn create_sample_dirs(
     let (mut all, mut taken) = (BTreeMap::new(), Vec::new());
     for shape in &plan.on {
         let nodes = if shape.is_single_node() { 1 } else { 3 };
-        let specs = Cluster::node_specs(server, nodes, &scratch.path().join(shape.to_string()))?;
+        let specs = NodeSpec::cluster(server, nodes, &scratch.path().join(shape.to_string()))?;
         // Reserve these ports, so that the nodes of the next sample directory get different ones.
         for spec in &specs {
             taken.push(TcpListener::bind(spec.address())?);

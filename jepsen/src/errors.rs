@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use loadtest::ports;
-use loadtest::process::{ScratchDir, describe_exit_status};
+use loadtest::process::{ScratchDir, describe_exit_status, last_log_lines};
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Outcome, Reply};
@@ -49,12 +49,7 @@ struct CaseEnvironment<'a> {
 impl CaseEnvironment<'_> {
     /// Creates a standalone node called `name` on two free ports.
     fn create_node(&self, name: &str, id: u64) -> anyhow::Result<Node> {
-        let spec = NodeSpec::standalone(
-            self.server.into(),
-            id,
-            ports::free_port_pairs(1)?[0],
-            self.directory.join(name),
-        )?;
+        let spec = NodeSpec::on_free_ports(self.server, id, self.directory.join(name))?;
         Ok(Node::new(spec))
     }
 }
@@ -175,7 +170,7 @@ fn expect_output(node: &Node, words: &[&str]) -> anyhow::Result<CaseOutcome> {
     anyhow::ensure!(
         missing.is_empty(),
         "the error message does not mention {missing:?}:\n{}",
-        crate::node::last_log_lines(&output)
+        last_log_lines(&output)
     );
     anyhow::ensure!(!output.contains("panicked"), "the node panicked:\n{output}");
     Ok(CaseOutcome::Output(warning_and_error_lines(&output)))
@@ -196,7 +191,7 @@ fn warning_and_error_lines(output: &str) -> String {
         .lines()
         .filter(|line| !line.contains(" INFO ") && !line.trim().is_empty())
         .collect();
-    crate::node::last_log_lines(&if lines.is_empty() {
+    last_log_lines(&if lines.is_empty() {
         output.to_owned()
     } else {
         lines.join("\n")
@@ -320,7 +315,7 @@ async fn check_cluster_token_mismatch(
 
 async fn check_join_address_unreachable(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     let mut node = ground.create_node("node", 2)?;
-    let nobody = format!("127.0.0.1:{}", ports::free_port_pairs(2)?[1]);
+    let nobody = format!("127.0.0.1:{}", ports::free_port_pair()?);
     node.spec.join = Some(nobody.clone());
     expect_unavailable(&mut node, &["RNACOS_RAFT_JOIN_ADDR", &nobody]).await
 }
@@ -328,12 +323,8 @@ async fn check_join_address_unreachable(ground: &CaseEnvironment<'_>) -> anyhow:
 async fn check_conflicting_settings(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     let mut node = ground.create_node("node", 2)?;
     node.spec.join = Some("127.0.0.1:1".to_owned());
-    node.spec
-        .extra
-        .push(("RNACOS_RAFT_AUTO_INIT".to_owned(), "true".to_owned()));
-    node.spec
-        .extra
-        .push(("RNACOS_HTTP_WORKERS".to_owned(), "many".to_owned()));
+    node.spec.set("RNACOS_RAFT_AUTO_INIT", "true");
+    node.spec.set("RNACOS_HTTP_WORKERS", "many");
     // Both errors must be reported together, not one per start.
     expect_startup_error(
         &mut node,

@@ -6,7 +6,6 @@
 use std::path::Path;
 use std::time::Duration;
 
-use loadtest::ports;
 use loadtest::process::ScratchDir;
 use loadtest::procfs;
 use tokio::time::Instant;
@@ -43,12 +42,7 @@ pub async fn run(
             break;
         }
         lowest_load = lowest_load.min(procfs::load_average()?);
-        let spec = NodeSpec::standalone(
-            server.into(),
-            1,
-            ports::free_port_pairs(1)?[0],
-            scratch.path().join(format!("start{round}")),
-        )?;
+        let spec = NodeSpec::on_free_ports(server, 1, scratch.path().join(format!("start{round}")))?;
         let mut node = Node::new(spec);
         match check_first_start(&mut node).await {
             Ok((first_write, end)) => {

@@ -11,6 +11,7 @@ use tokio::time::sleep;
 
 use crate::api::{Client, Outcome};
 use crate::cluster::Cluster;
+use crate::node::NodeSpec;
 use crate::strace::{self, Syscall};
 use crate::verdict::{Report, log_progress};
 
@@ -51,7 +52,7 @@ async fn start_traced_cluster(
     nodes: usize,
     calls: &str,
 ) -> anyhow::Result<(Cluster, Vec<PathBuf>)> {
-    let mut specs = Cluster::node_specs(server, nodes, directory)?;
+    let mut specs = NodeSpec::cluster(server, nodes, directory)?;
     let mut files = Vec::new();
     for spec in &mut specs {
         let file = spec.directory.join("calls.strace");

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use loadtest::content::SeededRng;
 use loadtest::process::ScratchDir;
-use loadtest::{ports, procfs};
+use loadtest::procfs;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -74,12 +74,7 @@ pub fn attack_names() -> Vec<&'static str> {
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &HostilePlan) -> anyhow::Result<Report> {
     let mut report = Report::new("hostile");
     report.add_measurement("seed", plan.seed);
-    let spec = NodeSpec::standalone(
-        server.into(),
-        1,
-        ports::free_port_pairs(1)?[0],
-        scratch.path().join("node"),
-    )?;
+    let spec = NodeSpec::on_free_ports(server, 1, scratch.path().join("node"))?;
     let mut node = Node::new(spec);
     node.start()?;
     node.wait_until_writable(START_TIMEOUT).await?;

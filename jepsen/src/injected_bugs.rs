@@ -12,9 +12,9 @@ use loadtest::process::ScratchDir;
 use crate::chaos::faults::FaultGroup;
 use crate::chaos::network::PartitionMethod;
 use crate::chaos::{self, ChaosTimeouts};
-use crate::cluster::{Cluster, START_TIMEOUT};
+use crate::cluster::START_TIMEOUT;
 use crate::naming;
-use crate::node::Node;
+use crate::node::{Node, NodeSpec};
 use crate::verdict::{Report, Verdict, log_progress};
 
 /// A bug, its effect, and the faults that reveal it.
@@ -224,7 +224,7 @@ async fn run_once(
 /// Checks that the server was built with injected bugs. An ordinary server would pass every run, which would prove
 /// nothing.
 async fn require_bug_injection_build(server: &Path, scratch: &ScratchDir) -> anyhow::Result<()> {
-    let specs = Cluster::node_specs(server, 1, &scratch.path().join("confession"))?;
+    let specs = NodeSpec::cluster(server, 1, &scratch.path().join("confession"))?;
     for spec in specs {
         let mut node = Node::new(spec);
         node.start()?;

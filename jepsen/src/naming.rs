@@ -19,8 +19,7 @@ use crate::chaos::history::History;
 use crate::chaos::nemesis::{FaultTargets, Nemesis};
 use crate::chaos::network::{Network, PartitionMethod};
 use crate::chaos::{ChaosTimeouts, form_cluster};
-use crate::cluster::Cluster;
-use crate::node::POLL_INTERVAL;
+use crate::node::{NodeSpec, POLL_INTERVAL};
 use crate::verdict::{DurationSamples, Report, log_progress};
 use checker::{EXPIRY_SLACK, Findings, LOST_NODE_GRACE_PERIOD, QUIET_PERIOD};
 use clients::{REQUEST_TIMEOUT, SERVICES, SharedClientState};
@@ -93,7 +92,7 @@ pub async fn run(
     report.add_measurement("seed", plan.seed);
     fs::create_dir_all(directory)?;
     fs::create_dir_all(output)?;
-    let mut specs = Cluster::node_specs(&std::path::absolute(server)?, plan.nodes, directory)?;
+    let mut specs = NodeSpec::cluster(&std::path::absolute(server)?, plan.nodes, directory)?;
     for spec in &mut specs {
         spec.extra.extend(plan.environment.iter().cloned());
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 pub use loadtest::node::NodeSpec;
-use loadtest::process::{Child, describe_exit_status};
+use loadtest::process::Child;
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep};
 
@@ -102,18 +102,12 @@ impl Node {
     /// Waits for the process to exit after SIGTERM, and kills it after `timeout`. Returns the exit status if it exited
     /// on its own.
     pub async fn wait_for_exit(&mut self, timeout: Duration) -> anyhow::Result<Option<ExitStatus>> {
-        let deadline = Instant::now() + timeout;
-        loop {
-            if let Some(status) = self.exit_status()? {
-                self.child = None;
-                return Ok(Some(status));
-            }
-            if self.child.is_none() || Instant::now() > deadline {
-                self.kill()?;
-                return Ok(None);
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+        let Some(child) = &mut self.child else {
+            return Ok(None);
+        };
+        let status = child.wait_for_exit(timeout).await?;
+        self.kill()?;
+        Ok(status)
     }
 
     /// Sends SIGTERM and waits for the process to exit; see [`Self::wait_for_exit`].
@@ -185,42 +179,23 @@ impl Node {
     /// Waits until the node acknowledges a publish. Returns an error with the node's output if it exits, or after
     /// `timeout`.
     pub async fn wait_until_writable(&mut self, timeout: Duration) -> anyhow::Result<Duration> {
-        let started = Instant::now();
-        let mut client = self.client(Duration::from_secs(3));
-        let mut last = String::new();
-        while started.elapsed() < timeout {
-            if let Some(status) = self.exit_status()? {
-                anyhow::bail!(
-                    "node {} exited ({}); output:\n{}",
-                    self.spec.id,
-                    describe_exit_status(status),
-                    last_log_lines(&self.output())
-                );
+        let (started, id, address) = (Instant::now(), self.spec.id, self.spec.address());
+        let content = format!("node {id} start {}", self.starts);
+        let probe = || async {
+            let mut client = Client::new(address, Duration::from_secs(3));
+            match client.publish("probe", &content).await {
+                Outcome::Done(()) => Ok(Ok(())),
+                Outcome::Refused(reason) | Outcome::Unknown(reason) => Ok(Err(reason)),
             }
-            match client
-                .publish("probe", &format!("node {} start {}", self.spec.id, self.starts))
-                .await
-            {
-                Outcome::Done(()) => return Ok(started.elapsed()),
-                Outcome::Refused(reason) | Outcome::Unknown(reason) => last = reason,
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        let output = last_log_lines(&self.output());
-        anyhow::bail!(
-            "node {} accepted no write within {} s ({last}); output:\n{output}",
-            self.spec.id,
-            timeout.as_secs()
-        )
+        };
+        let child = self
+            .child
+            .as_mut()
+            .with_context(|| format!("node {id} is not started"))?;
+        let ready = child.wait_until_ready(timeout, probe).await;
+        ready.map_err(|error| anyhow::anyhow!("node {id} accepted no write: {error}"))?;
+        Ok(started.elapsed())
     }
-}
-
-/// The last lines of a log.
-#[must_use]
-pub fn last_log_lines(text: &str) -> String {
-    const LOG_TAIL_LINES: usize = 15;
-    let lines: Vec<&str> = text.lines().collect();
-    lines[lines.len().saturating_sub(LOG_TAIL_LINES)..].join("\n")
 }
 
 /// Returns true if any thread of the process is neither stopped nor exited.
@@ -253,7 +228,7 @@ mod tests {
                 .collect::<Vec<_>>()
         };
         assert_eq!(value(&spec, "RNACOS_RAFT_AUTO_INIT"), ["true"]);
-        spec.extra.push(("RNACOS_RAFT_AUTO_INIT".into(), "false".into()));
+        spec.set("RNACOS_RAFT_AUTO_INIT", "false");
         assert_eq!(value(&spec, "RNACOS_RAFT_AUTO_INIT"), ["false"]);
         spec.join = Some("127.0.0.1:1".into());
         assert_eq!(value(&spec, "RNACOS_RAFT_JOIN_ADDR"), ["127.0.0.1:1"]);

@@ -10,15 +10,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use loadtest::content::ContentGenerator;
-use loadtest::process::ScratchDir;
+use loadtest::process::{ScratchDir, last_log_lines};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome};
-use crate::cluster::{Cluster, START_TIMEOUT};
+use crate::cluster::START_TIMEOUT;
 use crate::data_dir_image::{self, is_quarantined_wal_tail, is_sst_file};
 use crate::ledger::{Ledger, WriteOutcome, Writers};
-use crate::node::{Node, POLL_INTERVAL, last_log_lines};
+use crate::node::{Node, NodeSpec, POLL_INTERVAL};
 use crate::verdict::{Report, log_progress};
 
 /// Number of clients that write large configs as fast as they can.
@@ -57,10 +57,9 @@ struct WriteCount {
 /// start and after it is killed too.
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &CrashUpgradePlan) -> anyhow::Result<Report> {
     let mut report = Report::new("old-crash");
-    let mut spec = Cluster::node_specs(&plan.from, 1, scratch.path())?.remove(0);
+    let mut spec = NodeSpec::cluster(&plan.from, 1, scratch.path())?.remove(0);
     // Raise the write timeout: a busy machine could otherwise cause a timeout, and a client stops at its first one.
-    spec.extra
-        .push(("RNACOS_WRITE_TIMEOUT_MS".into(), "60000".into()));
+    spec.set("RNACOS_WRITE_TIMEOUT_MS", "60000");
     let mut node = Node::new(spec);
     node.start()?;
     node.wait_until_writable(START_TIMEOUT).await?;

@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::disk::Disk;
 use crate::ledger::{Ledger, WriteOutcome, Writers};
+use crate::node::NodeSpec;
 use crate::verdict::{Report, log_progress};
 
 /// Number of writers.
@@ -44,7 +45,7 @@ pub async fn run(
             }
         }
     }
-    let mut specs = Cluster::node_specs(server, nodes, scratch.path())?;
+    let mut specs = NodeSpec::cluster(server, nodes, scratch.path())?;
     for (spec, disk) in specs.iter_mut().zip(&disks) {
         spec.data = disk.path().join("db");
     }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::ledger::{Ledger, Writers};
-use crate::node::Node;
+use crate::node::{Node, NodeSpec};
 use crate::verdict::{DurationSamples, Report, log_progress};
 
 /// Maximum and final number of nodes in the scaling scenario.
@@ -28,10 +28,8 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Scales the cluster up and down, restarts it, and replaces a lost disk, all under write load.
 pub async fn run(server: &Path, scratch: &ScratchDir, writers: usize, rate: f64) -> anyhow::Result<Report> {
     let mut report = Report::new("scale");
-    let specs = Cluster::node_specs(server, NODES_MAX, scratch.path())?;
-    let mut cluster = Cluster {
-        nodes: specs.into_iter().map(Node::new).collect(),
-    };
+    let specs = NodeSpec::cluster(server, NODES_MAX, scratch.path())?;
+    let mut cluster = Cluster::new(specs);
     start(&mut cluster.nodes[0]).await?;
     // A node that has not started yet refuses connections. Such a write has definitely failed, so the writers can use
     // all addresses from the beginning.

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, GROUP, Outcome, Reply, md5_hex};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
-use crate::node::POLL_INTERVAL;
+use crate::node::{NodeSpec, POLL_INTERVAL};
 use crate::verdict::{Report, log_progress};
 
 /// How far in the future each release is scheduled.
@@ -50,7 +50,7 @@ pub struct ScheduledReleasePlan {
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: ScheduledReleasePlan) -> anyhow::Result<Report> {
     let mut report = Report::new("given-time");
     report.add_measurement("seed", plan.seed);
-    let mut specs = Cluster::node_specs(server, 3, scratch.path())?;
+    let mut specs = NodeSpec::cluster(server, 3, scratch.path())?;
     let offsets: Vec<Duration> = (0..3).map(|place| plan.clocks * place / 2).collect();
     for spec in &mut specs {
         // Disable console authentication, because the test schedules changes through the console API.

@@ -14,7 +14,7 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, GROUP, Outcome, Reply, classify_write_response};
-use crate::node::{NodeSpec, POLL_INTERVAL};
+use crate::node::NodeSpec;
 
 pub(crate) const ADMIN: &str = "nacos";
 /// The password of all users.
@@ -235,28 +235,15 @@ pub(crate) async fn run_rnacos_command(
         COMMAND_COUNTER.fetch_add(1, Ordering::Relaxed),
         arguments[0]
     );
-    let program = Program {
-        path: spec.server.clone(),
-        arguments: arguments.iter().map(Into::into).collect(),
-        environment,
-        directory: spec.directory.clone(),
-        output: spec.directory.join(name),
-    };
-    let (mut child, started) = (program.start()?, Instant::now());
-    loop {
-        if let Some(status) = child.exit_status()? {
-            return Ok(CliOutput {
-                code: status.code(),
-                text: child.output(),
-            });
-        }
-        anyhow::ensure!(
-            started.elapsed() < COMMAND_TIMEOUT,
-            "`rnacos {}` timed out",
-            arguments.join(" ")
-        );
-        sleep(POLL_INTERVAL).await;
-    }
+    let mut program = Program::new(&spec.server, arguments, &spec.directory, &name);
+    program.environment = environment;
+    let mut child = program.start()?;
+    let status = child.wait_for_exit(COMMAND_TIMEOUT).await?;
+    let status = status.with_context(|| format!("`rnacos {}` timed out", arguments.join(" ")))?;
+    Ok(CliOutput {
+        code: status.code(),
+        text: child.output(),
+    })
 }
 
 /// Retries an operation until it succeeds. Returns the last error after the timeout.

@@ -8,12 +8,11 @@
 use std::path::Path;
 use std::time::Duration;
 
-use loadtest::ports;
 use loadtest::process::ScratchDir;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome};
-use crate::cluster::{HEAL_TIMEOUT, START_TIMEOUT};
+use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::disk::SmallVolume;
 use crate::node::{Node, NodeSpec};
 use crate::verdict::{Report, log_progress};
@@ -44,13 +43,8 @@ pub async fn run(
                 return Ok(report);
             }
         };
-        let mut nodes = Vec::new();
-        for (id, http) in (1..).zip(ports::free_port_pairs(2)?) {
-            let spec = NodeSpec::standalone(server.into(), id, http, directory.join(format!("node{id}")))?;
-            nodes.push(Node::new(spec));
-        }
+        let mut nodes = Cluster::new(NodeSpec::cluster(server, 2, &directory)?).nodes;
         nodes[0].spec.data = volume.path().join("db");
-        nodes[1].spec.join = Some(nodes[0].spec.advertised.clone());
         let filled = fill_and_empty_volume(&mut nodes, &volume, rounds).await;
         // The processes must exit first, since a volume in use cannot be unmounted.
         for node in &mut nodes {

@@ -33,7 +33,7 @@ const WRITE_LATENCY_MAX: Duration = Duration::from_secs(2);
 /// Runs each scenario with an outdated, foreign or duplicated data directory.
 pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     let mut report = Report::new("old-folders");
-    let specs = Cluster::node_specs(server, 3, scratch.path())?;
+    let specs = NodeSpec::cluster(server, 3, scratch.path())?;
     let mut stranger = create_foreign_cluster_node(server, &specs, scratch.path()).await?;
     let mut cluster = Cluster::bootstrap(specs).await?;
     let ledger = Arc::new(Ledger::default());
@@ -102,17 +102,7 @@ async fn create_foreign_cluster_node(
     specs: &[NodeSpec],
     directory: &Path,
 ) -> anyhow::Result<Node> {
-    let port = loadtest::ports::free_port_pairs(4)?;
-    let port = port
-        .into_iter()
-        .find(|port| specs.iter().all(|spec| spec.http != *port));
-    let port = port.ok_or_else(|| anyhow::anyhow!("no free port"))?;
-    let mut founder = Node::new(NodeSpec::standalone(
-        server.into(),
-        2,
-        port,
-        directory.join("stranger"),
-    )?);
+    let mut founder = Node::new(NodeSpec::on_free_ports(server, 2, directory.join("stranger"))?);
     founder.start()?;
     founder.wait_until_writable(START_TIMEOUT).await?;
     let mut listed = specs[0].clone();
@@ -180,10 +170,8 @@ async fn run_duplicate_node(
     ledger: &Arc<Ledger>,
     report: &mut Report,
 ) -> anyhow::Result<()> {
-    let port = loadtest::ports::free_port_pairs(1)?;
-    let port = port.first().copied().unwrap_or_default();
     let directory = cluster.nodes[2].spec.directory.join("copy");
-    let spec = NodeSpec::standalone(cluster.nodes[2].spec.server.clone(), 3, port, directory)?;
+    let spec = NodeSpec::on_free_ports(&cluster.nodes[2].spec.server, 3, directory)?;
     cluster.nodes[2].kill()?;
     copy_data_dir(&cluster.nodes[2].spec.data, &spec.data)?;
     cluster.nodes[2].start()?;

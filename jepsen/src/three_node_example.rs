@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::api::{Client, Outcome, Reply};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
-use crate::node::{Node, NodeSpec};
+use crate::node::NodeSpec;
 use crate::verdict::Report;
 use loadtest::process::ScratchDir;
 use loadtest::run::CONFIGS_PATH;
@@ -62,16 +62,14 @@ pub(crate) async fn start_example_cluster(
     own_ports: bool,
     report: &mut Report,
 ) -> anyhow::Result<Cluster> {
-    let mut specs = Cluster::node_specs(server, PORTS.len(), scratch.path())?;
+    let mut specs = NodeSpec::cluster(server, PORTS.len(), scratch.path())?;
     if own_ports {
         use_example_ports(&mut specs);
     }
     for spec in &mut specs {
         use_example_data_dir(spec);
     }
-    let mut cluster = Cluster {
-        nodes: specs.into_iter().map(Node::new).collect(),
-    };
+    let mut cluster = Cluster::new(specs);
     for node in &mut cluster.nodes {
         node.start()?;
         // Start the nodes one at a time, as a user who follows the r-nacos example would.

@@ -15,15 +15,15 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
 use loadtest::content::ContentGenerator;
-use loadtest::process::ScratchDir;
+use loadtest::process::{ScratchDir, last_log_lines};
 use loadtest::procfs;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::api::{GROUP, Outcome, Reply};
-use crate::cluster::{Cluster, START_TIMEOUT};
+use crate::cluster::START_TIMEOUT;
 use crate::data_dir_image::{ignore_not_found, list_recursively};
-use crate::node::{Node, POLL_INTERVAL, last_log_lines};
+use crate::node::{Node, NodeSpec, POLL_INTERVAL};
 use crate::verdict::{Report, log_progress};
 use budget::{MIB, ResourceBudget, UsageSeries};
 
@@ -128,7 +128,7 @@ impl YearSimulation {
         );
         let clock = scratch.path().join("clock");
         fs::write(&clock, "+0")?;
-        let mut spec = Cluster::node_specs(server, 1, scratch.path())?.remove(0);
+        let mut spec = NodeSpec::cluster(server, 1, scratch.path())?.remove(0);
         let settings = [
             ("LD_PRELOAD", &*plan.library.to_string_lossy()),
             ("FAKETIME_TIMESTAMP_FILE", &*clock.to_string_lossy()),

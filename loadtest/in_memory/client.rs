@@ -5,28 +5,18 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use bytes::Bytes;
+use loadtest::frames::{
+    ACK, DATA, END_STREAM, GOAWAY, HEADERS, RST_STREAM, SETTINGS, SETTINGS_ACK, STREAM_PATH, UNARY_PATH,
+    encode_data, encode_headers, encode_preface,
+};
 use proto::grpc::FrameDecoder;
 use proto::nacos::remote::{Ack, ConnectionSetupRequest, HealthCheckRequest, ServerCheckRequest};
 use proto::nacos::{self, Payload, SUCCESS};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use tokio::time::timeout;
 
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// Timeout of a call, and of the connection setup.
 const CALL_TIMEOUT: Duration = Duration::from_secs(15);
-
-// HTTP/2 frame types.
-const DATA: u8 = 0;
-const HEADERS: u8 = 1;
-const RESET: u8 = 3;
-const SETTINGS: u8 = 4;
-const GO_AWAY: u8 = 7;
-const WINDOW_UPDATE: u8 = 8;
-
-// HTTP/2 frame flags.
-const END_STREAM: u8 = 1;
-const ACK: u8 = 1;
-const END_HEADERS: u8 = 4;
 
 pub(crate) struct Client {
     pipe: DuplexStream,
@@ -37,10 +27,7 @@ impl Client {
     /// Connects and registers the connection, as an SDK does.
     pub(crate) async fn connect_and_register(pipe: DuplexStream) -> anyhow::Result<Client> {
         let mut client = Client { pipe, next_stream: 1 };
-        let mut out = PREFACE.to_vec();
-        append_frame(&mut out, SETTINGS, 0, 0, &[]);
-        append_frame(&mut out, WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes());
-        client.pipe.write_all(&out).await?;
+        client.pipe.write_all(&encode_preface(Some(1 << 30))).await?;
         let is_checked = client.call(&ServerCheckRequest::default()).await?;
         anyhow::ensure!(is_checked, "the node rejected the server check request");
         let setup = ConnectionSetupRequest {
@@ -52,9 +39,7 @@ impl Client {
             .into(),
             ..Default::default()
         };
-        client
-            .open_stream("/BiRequestStream/requestBiStream", &setup, 0)
-            .await?;
+        client.open_stream(STREAM_PATH, &setup, false).await?;
         let known = async {
             while !client.is_registered().await? {}
             anyhow::Ok(())
@@ -70,7 +55,7 @@ impl Client {
 
     /// Sends a request, and returns whether it succeeded.
     async fn call(&mut self, request: &impl nacos::Message) -> anyhow::Result<bool> {
-        let stream = self.open_stream("/Request/request", request, END_STREAM).await?;
+        let stream = self.open_stream(UNARY_PATH, request, true).await?;
         let response = timeout(CALL_TIMEOUT, self.read_response(stream))
             .await
             .context("no answer")??;
@@ -82,25 +67,12 @@ impl Client {
         &mut self,
         path: &str,
         message: &impl nacos::Message,
-        flags: u8,
+        end: bool,
     ) -> anyhow::Result<u32> {
         let stream = self.next_stream;
         self.next_stream += 2;
-        // HPACK static table entries (RFC 7541): POST and http; then `:path`, `:authority` and `content-type` with
-        // literal values.
-        let mut headers = vec![0x83, 0x86];
-        for (name, value) in [(&[4][..], path), (&[1], "node"), (&[15, 16], "application/grpc")] {
-            headers.extend([name, &[u8::try_from(value.len())?], value.as_bytes()].concat());
-        }
-        let mut out = Vec::new();
-        append_frame(&mut out, HEADERS, END_HEADERS, stream, &headers);
-        append_frame(
-            &mut out,
-            DATA,
-            flags,
-            stream,
-            &nacos::request_frame(message, &[], ""),
-        );
+        let mut out = encode_headers(stream, path, &[], false);
+        out.extend(encode_data(stream, &nacos::request_frame(message, &[], ""), end));
         self.pipe.write_all(&out).await?;
         Ok(stream)
     }
@@ -118,11 +90,9 @@ impl Client {
             match kind {
                 DATA if is_awaited => decoder.push(Bytes::from(body)),
                 HEADERS if is_awaited && flags & END_STREAM != 0 => break,
-                SETTINGS if flags & ACK == 0 => {
-                    self.pipe.write_all(&[0, 0, 0, SETTINGS, ACK, 0, 0, 0, 0]).await?
-                }
-                RESET if is_awaited => anyhow::bail!("the node reset the HTTP/2 stream"),
-                GO_AWAY => anyhow::bail!("the node is closing the connection"),
+                SETTINGS if flags & ACK == 0 => self.pipe.write_all(&SETTINGS_ACK).await?,
+                RST_STREAM if is_awaited => anyhow::bail!("the node reset the HTTP/2 stream"),
+                GOAWAY => anyhow::bail!("the node is closing the connection"),
                 _ => {}
             }
         }
@@ -131,11 +101,4 @@ impl Client {
             .context("the response contains no gRPC message")?;
         Ok(Payload::decode(frame.message)?)
     }
-}
-
-fn append_frame(out: &mut Vec<u8>, kind: u8, flags: u8, stream: u32, body: &[u8]) {
-    out.extend_from_slice(&(body.len() as u32).to_be_bytes()[1..]);
-    out.extend_from_slice(&[kind, flags]);
-    out.extend_from_slice(&stream.to_be_bytes());
-    out.extend_from_slice(body);
 }

@@ -5,10 +5,9 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use clap::Args;
 use loadtest::capacity::{self, CapacityCase, CapacityPlan};
-use loadtest::ports;
 use loadtest::process::ScratchDir;
 
-use crate::{print_line, single_node_program, start_and_wait_until_serving};
+use crate::{print_figures, single_node};
 
 #[derive(Debug, Args)]
 pub(super) struct CapacityArguments {
@@ -72,20 +71,14 @@ pub(super) async fn run(arguments: CapacityArguments) -> anyhow::Result<()> {
 }
 
 async fn run_case(arguments: &CapacityArguments, case: CapacityCase, scale: f64) -> anyhow::Result<()> {
-    let (scratch, port) = (
-        ScratchDir::new(None, "loadtest-capacity")?,
-        ports::free_port_pairs(1)?[0],
-    );
-    let mut program = single_node_program(&arguments.server, port, &scratch)?;
-    let memory = arguments
-        .memory
-        .clone()
-        .map(|memory| ("RNACOS_MEMORY".to_owned(), memory));
-    program.environment.extend(memory);
-    let address = format!("127.0.0.1:{port}");
-    let server = start_and_wait_until_serving(&program, &address).await?;
+    let scratch = ScratchDir::new(None, "loadtest-capacity")?;
+    let mut node = single_node(&arguments.server, &scratch)?;
+    if let Some(memory) = &arguments.memory {
+        node.set("RNACOS_MEMORY", memory);
+    }
+    let server = node.start_serving().await?;
     let plan = CapacityPlan {
-        address: address.parse()?,
+        address: node.address(),
         pids: vec![server.pid()],
         scale,
         items_per_owner: arguments.each,
@@ -95,9 +88,5 @@ async fn run_case(arguments: &CapacityArguments, case: CapacityCase, scale: f64)
     };
     let figures = Box::pin(capacity::run(case, &plan)).await;
     let figures = figures.with_context(|| format!("{case:?} failed; server output:\n{}", server.output()))?;
-    Ok(print_line(&if arguments.json {
-        serde_json::to_string(&figures)?
-    } else {
-        figures.to_string()
-    })?)
+    print_figures(arguments.json, &figures, &figures)
 }

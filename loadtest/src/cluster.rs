@@ -14,11 +14,11 @@ use crate::cpu_quota::CpuQuota;
 use crate::delay_proxy::DelayProxy;
 use crate::metrics::{metric_sum, metrics_text};
 use crate::node::NodeSpec;
-use crate::peers::wait_until_serving;
-use crate::ports;
+use crate::peers::start_serving;
 use crate::process::Child;
 use crate::procfs;
-use crate::run::{LoadPlan, VerificationLevel, Workload, run};
+use crate::run::{FSYNC_COUNT_METRIC, LoadPlan, VerificationLevel, Workload, run};
+use crate::statistics::upper_median;
 
 /// If every node uses less than this fraction of its CPU quota, the measurement was not CPU-bound.
 const SATURATION_THRESHOLD: f64 = 0.9;
@@ -131,9 +131,9 @@ impl Servers {
             cpu_quotas: Vec::new(),
         };
         let mut founder = None;
-        for (number, http) in ports::free_port_pairs(nodes)?.into_iter().enumerate() {
-            let directory = dir.join(format!("{nodes}-{}", number + 1));
-            let mut spec = NodeSpec::standalone(path.clone(), number as u64 + 1, http, directory)?.quiet();
+        for mut spec in NodeSpec::cluster(&path, nodes, &dir.join(nodes.to_string()))? {
+            // Logging would distort the measurement.
+            spec.set("RUST_LOG", "warn");
             if !plan.delay.is_zero() && nodes > 1 {
                 let relay = DelayProxy::open(SocketAddr::new(spec.host, spec.grpc), plan.delay).await?;
                 spec.advertised = format!("127.0.0.1:{}", relay.port);
@@ -148,18 +148,8 @@ impl Servers {
                 None => program,
             };
             servers.cpu_quotas.extend(share);
-            let mut child = program.start()?;
-            let address = format!("127.0.0.1:{http}");
-            wait_until_serving(&address, VerificationLevel::Content, || {
-                anyhow::ensure!(
-                    child.exit_status()?.is_none(),
-                    "a node exited: {}",
-                    child.output()
-                );
-                Ok(())
-            })
-            .await?;
-            servers.addresses.push(address);
+            let child = start_serving(&program, spec.address(), VerificationLevel::Content).await?;
+            servers.addresses.push(spec.address().to_string());
             servers.children.push(child);
         }
         Ok(servers)
@@ -238,7 +228,6 @@ impl Servers {
 }
 
 const LOG_ENTRIES_METRIC: &str = "rnacos_log_entries_total";
-const LOG_SYNCS_METRIC: &str = "rnacos_log_syncs_total";
 const PEER_MESSAGES_METRIC: &str = "rnacos_peer_sent_messages_total";
 
 fn cost_per_write(after: &NodeCounters, before: &NodeCounters, writes: f64) -> NodeWriteCost {
@@ -260,7 +249,7 @@ fn cost_per_write(after: &NodeCounters, before: &NodeCounters, writes: f64) -> N
         cpu_us: per_write(used.cpu),
         threads_us: threads.collect(),
         messages: ["control", "log", "forward"].map(by_lane).into(),
-        syncs: count(LOG_SYNCS_METRIC),
+        syncs: count(FSYNC_COUNT_METRIC),
         written_bytes: used.written_bytes as f64 / writes,
     }
 }
@@ -311,9 +300,7 @@ pub async fn compare(plan: &ClusterPlan, dir: &Path) -> anyhow::Result<Vec<Clust
 }
 
 fn median(turns: &[ClusterMeasurement], of: impl Fn(&ClusterMeasurement) -> f64) -> f64 {
-    let mut values: Vec<f64> = turns.iter().map(of).collect();
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or(0.0)
+    upper_median(turns.iter().map(of))
 }
 
 impl ClusterComparison {

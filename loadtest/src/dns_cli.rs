@@ -11,9 +11,10 @@ use loadtest::dns::{self, DnsLoadClient, DnsMeasurement};
 use loadtest::grpc::SdkClient;
 use loadtest::ports;
 use loadtest::process::{Child, Program, ScratchDir};
+use loadtest::statistics::upper_median;
 use tokio::time::sleep;
 
-use crate::{print_line, single_node_program, start_and_wait_until_serving};
+use crate::{print_line, single_node};
 
 /// How long the CPU usage of the idle servers is measured. A registry scans all its services once in this time.
 const IDLE_MEASUREMENT_DURATION: Duration = Duration::from_secs(10);
@@ -66,11 +67,9 @@ struct MeasuredServer {
 }
 
 pub(super) async fn run(arguments: DnsArguments) -> anyhow::Result<()> {
-    let mut ports = ports::free_port_pairs(1 + 2 * arguments.services.len())?.into_iter();
-    let mut port = || ports.next().context("a port");
-    let mut sides = vec![start_echo_server(port()?).await?];
+    let mut sides = vec![start_echo_server(ports::free_port_pair()?).await?];
     for services in &arguments.services {
-        sides.push(start_node(&arguments, *services, port()?, port()?).await?);
+        sides.push(start_node(&arguments, *services).await?);
     }
     let before = sides.iter().map(|side| side.client.server_cpu_time());
     let before: Vec<Duration> = before.collect::<anyhow::Result<_>>()?;
@@ -91,14 +90,8 @@ pub(super) async fn run(arguments: DnsArguments) -> anyhow::Result<()> {
 
 async fn start_echo_server(port: u16) -> anyhow::Result<MeasuredServer> {
     let scratch = ScratchDir::new(None, "loadtest-echo")?;
-    let program = Program {
-        path: std::env::current_exe()?,
-        arguments: ["echo", "--port", &port.to_string()].map(Into::into).into(),
-        environment: Vec::new(),
-        directory: scratch.path().to_path_buf(),
-        output: scratch.path().join("output.log"),
-    };
-    let server = program.start()?;
+    let (path, arguments) = (std::env::current_exe()?, ["echo", "--port", &port.to_string()]);
+    let server = Program::new(path, &arguments, scratch.path(), "output.log").start()?;
     let mut client = DnsLoadClient::new(port, server.pid(), 1_000, None)?;
     wait_until_ready(&mut client).await?;
     Ok(MeasuredServer {
@@ -111,20 +104,15 @@ async fn start_echo_server(port: u16) -> anyhow::Result<MeasuredServer> {
     })
 }
 
-async fn start_node(
-    arguments: &DnsArguments,
-    services: usize,
-    port: u16,
-    dns_port: u16,
-) -> anyhow::Result<MeasuredServer> {
+async fn start_node(arguments: &DnsArguments, services: usize) -> anyhow::Result<MeasuredServer> {
     let scratch = ScratchDir::new(None, "loadtest-dns")?;
-    let mut program = single_node_program(&arguments.server, port, &scratch)?;
-    program
-        .environment
-        .push(("RNACOS_DNS_PORT".to_owned(), dns_port.to_string()));
-    let address = format!("127.0.0.1:{port}");
-    let server = start_and_wait_until_serving(&program, &address).await?;
-    let clients = dns::register_services(address.parse()?, services, arguments.instances).await?;
+    let (mut node, dns_port) = (
+        single_node(&arguments.server, &scratch)?,
+        ports::free_port_pair()?,
+    );
+    node.set("RNACOS_DNS_PORT", dns_port);
+    let server = node.start_serving().await?;
+    let clients = dns::register_services(node.address(), services, arguments.instances).await?;
     let mut client = DnsLoadClient::new(dns_port, server.pid(), services, Some(arguments.instances))?;
     wait_until_ready(&mut client).await?;
     let first = client.measure(services, 32)?;
@@ -173,8 +161,8 @@ fn compare(sides: &mut [MeasuredServer], arguments: &DnsArguments, burst: usize)
             "  {:>16}: {:.2} µs of CPU per query, {:.2} × the echo; a burst takes {} µs, p99 {} µs; idle {:.1} % of \
              a core",
             side.title,
-            median(own.clone()),
-            median(ratios.collect()),
+            upper_median(own.clone()),
+            upper_median(ratios),
             latency_us.value_at_quantile(0.5),
             latency_us.value_at_quantile(0.99),
             side.idle * 100.0,
@@ -186,9 +174,4 @@ fn compare(sides: &mut [MeasuredServer], arguments: &DnsArguments, burst: usize)
 /// Returns the CPU time per query, excluding the server's idle usage.
 fn cpu_us_per_query(turn: &DnsMeasurement, idle: f64) -> f64 {
     (turn.cpu.as_secs_f64() - idle * turn.elapsed.as_secs_f64()) * 1e6 / turn.queries as f64
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
 }

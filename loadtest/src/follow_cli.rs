@@ -7,7 +7,7 @@ use clap::Args;
 use loadtest::follow::migration::{self, MigrationPlan};
 use loadtest::follow::{self, RegistrySyncPlan, ServerBinary};
 
-use crate::print_line;
+use crate::print_figures;
 
 #[derive(Debug, Args)]
 pub(crate) struct SyncArguments {
@@ -78,11 +78,7 @@ pub(crate) async fn run(arguments: SyncArguments) -> anyhow::Result<()> {
         idle_period: Duration::from_secs_f64(arguments.rest),
     })
     .await?;
-    print_line(&if arguments.json {
-        serde_json::to_string(&figures)?
-    } else {
-        figures.to_string()
-    })?;
+    print_figures(arguments.json, &figures, &figures)?;
     let is_within = figures.meets_time_limits(Duration::from_secs(600), Duration::from_secs(2));
     anyhow::ensure!(
         is_within,
@@ -100,11 +96,7 @@ pub(crate) async fn run_migration(arguments: MigrationArguments) -> anyhow::Resu
         is_alone: arguments.alone,
     })
     .await?;
-    print_line(&if arguments.json {
-        serde_json::to_string(&found)?
-    } else {
-        found.to_string()
-    })?;
+    print_figures(arguments.json, &found, &found)?;
     let is_whole = arguments.alone || found.has_no_incomplete_lists();
     anyhow::ensure!(
         is_whole,

@@ -1,6 +1,5 @@
 //! The `growth` subcommand: starts servers, fills them alternately, and checks whether their costs grow.
 
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -9,11 +8,11 @@ use clap::Args;
 use loadtest::growth::{
     GrowingServer, GrowthStep, MEASURED_STEPS, compare_restored_node, excessive_growth, grow_and_compare,
 };
-use loadtest::ports;
-use loadtest::process::{Child, Program, ScratchDir};
-use loadtest::run::{LoadPlan, VerificationLevel, Workload};
+use loadtest::node::NodeSpec;
+use loadtest::process::{Child, ScratchDir};
+use loadtest::run::LoadPlan;
 
-use crate::{FSYNC_COUNT_METRIC, print_line, single_node_program, start_and_wait_until_serving};
+use crate::{print_figures, print_line, single_node};
 
 #[derive(Debug, Args)]
 pub(super) struct GrowthArguments {
@@ -100,7 +99,7 @@ async fn check(
     let run_dir = ScratchDir::new(Some(dir), "run")?;
     let dir = run_dir.path();
     let start_node = || start_server(arguments, binary, dir, preload, reported.to_owned());
-    let (mut server, child, scratch) = start_node().await?;
+    let (mut server, node, running) = start_node().await?;
     let step_count = MEASURED_STEPS.min(arguments.configs / arguments.step - 1);
     server
         .insert(arguments.configs - step_count * arguments.step)
@@ -113,21 +112,14 @@ async fn check(
         print_step(arguments, &step)?;
         steps.push(step);
     }
-    let (file, port) = (
-        dir.join("backup"),
-        server.plan.addresses[0].parse::<SocketAddr>()?.port(),
-    );
-    run_subcommand(&node_program(binary, port, &scratch, None)?, "backup", &file)?;
-    drop((child, scratch));
-    let (scratch, port) = (
-        ScratchDir::new(Some(dir), "restored")?,
-        ports::free_port_pairs(1)?[0],
-    );
-    let program = node_program(binary, port, &scratch, preload)?;
-    run_subcommand(&program, "restore", &file)?;
-    let address = SocketAddr::from(([127, 0, 0, 1], port));
-    let child = start_and_wait_until_serving(&program, &address.to_string()).await?;
-    server.switch_server(format!("restored, {reported}"), address, child.pid());
+    let file = dir.join("backup");
+    run_subcommand(&node, "backup", &file)?;
+    drop(running);
+    let scratch = ScratchDir::new(Some(dir), "restored")?;
+    let node = node_spec(binary, &scratch, preload)?;
+    run_subcommand(&node, "restore", &file)?;
+    let child = node.start_serving().await?;
+    server.switch_server(format!("restored, {reported}"), node.address(), child.pid());
     let mut reference = start_node().await?;
     reference.0.insert(arguments.step).await?;
     let restored = compare_restored_node([&mut server, &mut reference.0]).await?;
@@ -140,29 +132,21 @@ async fn check(
 }
 
 fn print_step(arguments: &GrowthArguments, step: &GrowthStep) -> anyhow::Result<()> {
-    Ok(print_line(&if arguments.json {
-        serde_json::to_string(step)?
-    } else {
-        step.to_string()
-    })?)
+    print_figures(arguments.json, step, step)
 }
 
-fn node_program(
-    binary: &Path,
-    port: u16,
-    scratch: &ScratchDir,
-    preload: Option<&Path>,
-) -> anyhow::Result<Program> {
-    let mut program = single_node_program(binary, port, scratch)?;
-    let preload = preload.map(|path| ("LD_PRELOAD".to_owned(), path.to_string_lossy().into_owned()));
-    program.environment.extend(preload);
-    Ok(program)
+fn node_spec(binary: &Path, scratch: &ScratchDir, preload: Option<&Path>) -> anyhow::Result<NodeSpec> {
+    let mut node = single_node(binary, scratch)?;
+    if let Some(library) = preload {
+        node.set("LD_PRELOAD", library.display());
+    }
+    Ok(node)
 }
 
 /// Runs a subcommand of the server binary on a file, with the settings of this node.
-fn run_subcommand(node: &Program, name: &str, file: &Path) -> anyhow::Result<()> {
-    let mut command = Command::new(&node.path);
-    command.arg(name).arg(file).envs(node.environment.clone());
+fn run_subcommand(node: &NodeSpec, name: &str, file: &Path) -> anyhow::Result<()> {
+    let mut command = Command::new(&node.server);
+    command.arg(name).arg(file).envs(node.environment());
     let output = command.current_dir(&node.directory).output()?;
     anyhow::ensure!(
         output.status.success(),
@@ -178,28 +162,13 @@ async fn start_server(
     dir: &Path,
     preload: Option<&Path>,
     name: String,
-) -> anyhow::Result<(GrowingServer, Child, ScratchDir)> {
+) -> anyhow::Result<(GrowingServer, NodeSpec, (Child, ScratchDir))> {
     let scratch = ScratchDir::new(Some(dir), "server")?;
-    let port = ports::free_port_pairs(1)?[0];
-    let address = format!("127.0.0.1:{port}");
-    let program = node_program(binary, port, &scratch, preload)?;
-    let child = start_and_wait_until_serving(&program, &address).await?;
-    let server = GrowingServer::new(LoadPlan {
-        name,
-        addresses: vec![address],
-        workload: Workload::Read,
-        connections: 1,
-        duration: std::time::Duration::ZERO,
-        warm_up: std::time::Duration::ZERO,
-        size: arguments.size,
-        keys: arguments.configs,
-        rate: None,
-        check: VerificationLevel::Content,
-        seed: 1,
-        pids: vec![child.pid()],
-        sync_metric: FSYNC_COUNT_METRIC.to_owned(),
-    })?;
-    Ok((server, child, scratch))
+    let node = node_spec(binary, &scratch, preload)?;
+    let (address, child) = (node.address().to_string(), node.start_serving().await?);
+    let plan = LoadPlan::for_stored_configs(&address, child.pid(), arguments.size, arguments.configs);
+    let server = GrowingServer::new(LoadPlan { name, ..plan })?;
+    Ok((server, node, (child, scratch)))
 }
 
 /// Builds a preload library that fakes the number of available cores, so that limits derived from the core count match

@@ -8,7 +8,7 @@ use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 /// Maximum size of a response in bytes, including its headers. A larger one fails as [`ExchangeError::Malformed`]. The
@@ -79,8 +79,8 @@ impl HttpResponse<'_> {
 /// After an error, or a response with `Connection: close`, the connection cannot be reused ([`Connection::is_usable`]
 /// is false).
 #[derive(Debug)]
-pub struct Connection {
-    stream: TcpStream,
+pub struct Connection<S = TcpStream> {
+    stream: S,
     /// Bytes of the current response. The next request clears the buffer but keeps its capacity.
     inbound: Vec<u8>,
     /// Reassembled body of the last chunked response.
@@ -107,12 +107,19 @@ impl Connection {
     pub async fn open(address: SocketAddr) -> io::Result<Self> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
-        Ok(Self {
+        Ok(Self::new(stream))
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
+    /// Uses a stream that is already connected.
+    pub fn new(stream: S) -> Self {
+        Self {
             stream,
             inbound: Vec::with_capacity(INITIAL_RECEIVE_BUFFER_BYTES),
             joined: Vec::new(),
             usable: true,
-        })
+        }
     }
 
     /// True if another request can be sent on this connection.
@@ -276,7 +283,9 @@ fn parse_status(head: &str) -> Option<u16> {
     head.strip_prefix("HTTP/1.")?.get(2..5)?.parse().ok()
 }
 
-fn find_header<'h>(head: &'h str, name: &str) -> Option<&'h str> {
+/// Returns the value of the first header with this name in the head of a message.
+#[must_use]
+pub fn find_header<'h>(head: &'h str, name: &str) -> Option<&'h str> {
     head.split("\r\n").skip(1).find_map(|line| {
         let (found, value) = line.split_once(':')?;
         found.eq_ignore_ascii_case(name).then(|| value.trim())

@@ -4,18 +4,18 @@
 //! twice under valgrind: once it only creates the configs, and once it also overwrites them. The difference between the
 //! two counts excludes startup and shutdown, but includes flushing and compacting the rows.
 
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
 use loadtest::content::ContentGenerator;
-use loadtest::process::{Program, ScratchDir};
-use loadtest::run::{LoadPlan, VerificationLevel, Workload};
-use loadtest::{ports, stored_configs};
+use loadtest::node::NodeSpec;
+use loadtest::process::ScratchDir;
+use loadtest::run::LoadPlan;
+use loadtest::stored_configs;
 
-use crate::{FSYNC_COUNT_METRIC, print_line, single_node_program, start_and_wait_until_serving};
+use crate::{print_line, single_node};
 
 /// File to which valgrind writes its counts.
 const INSTRUCTION_COUNTS_FILE: &str = "counts";
@@ -78,24 +78,14 @@ async fn count_instructions(
     rounds: u32,
 ) -> anyhow::Result<u64> {
     let scratch = ScratchDir::new(arguments.scratch.as_deref(), "loadtest-instructions")?;
-    let address = SocketAddr::from(([127, 0, 0, 1], ports::free_port_pairs(1)?[0]));
-    let program = wrap_in_valgrind(single_node_program(server, address.port(), &scratch)?);
-    let mut child = start_and_wait_until_serving(&program, &address.to_string()).await?;
-    let plan = LoadPlan {
-        name: server.display().to_string(),
-        addresses: vec![address.to_string()],
-        workload: Workload::Write,
-        connections: 1,
-        duration: Duration::ZERO,
-        warm_up: Duration::ZERO,
-        size: arguments.size,
-        keys: arguments.configs,
-        rate: None,
-        check: VerificationLevel::Content,
-        seed: 1,
-        pids: Vec::new(),
-        sync_metric: FSYNC_COUNT_METRIC.to_owned(),
-    };
+    let node = wrap_in_valgrind(single_node(server, &scratch)?);
+    let (address, mut child) = (node.address(), node.start_serving().await?);
+    let plan = LoadPlan::for_stored_configs(
+        &address.to_string(),
+        child.pid(),
+        arguments.size,
+        arguments.configs,
+    );
     let (contents, keys) = (
         ContentGenerator::new(plan.seed, plan.size),
         Vec::from_iter(0..plan.keys),
@@ -123,19 +113,13 @@ async fn count_instructions(
 ///
 /// strace makes `prctl` fail, as `PR_GET_AUXV` does before Linux 6.4. The server would otherwise get the address of the
 /// vDSO from it and crash, because valgrind has unmapped the vDSO. strace intercepts no other call.
-fn wrap_in_valgrind(mut node: Program) -> Program {
+fn wrap_in_valgrind(mut node: NodeSpec) -> NodeSpec {
     let words = format!(
-        "-DD --follow-forks --seccomp-bpf --output=calls --trace=prctl --inject=prctl:error=EINVAL \
+        "strace -DD --follow-forks --seccomp-bpf --output=calls --trace=prctl --inject=prctl:error=EINVAL \
          valgrind --tool=cachegrind --cache-sim=no --fair-sched=yes --cachegrind-out-file={INSTRUCTION_COUNTS_FILE}"
     );
-    let server = std::mem::replace(&mut node.path, "strace".into());
-    node.arguments = words.split(' ').map(Into::into).collect();
-    node.arguments.push(server.into());
-    let limits = [
-        ("RNACOS_WRITE_TIMEOUT_MS", 60_000),
-        ("RNACOS_SHUTDOWN_TIMEOUT_SECOND", SHUTDOWN_TIMEOUT.as_secs()),
-    ];
-    node.environment
-        .extend(limits.map(|(name, value)| (name.to_owned(), value.to_string())));
+    node.wrapper = words.split(' ').map(Into::into).collect();
+    node.set("RNACOS_WRITE_TIMEOUT_MS", 60_000);
+    node.set("RNACOS_SHUTDOWN_TIMEOUT_SECOND", SHUTDOWN_TIMEOUT.as_secs());
     node
 }

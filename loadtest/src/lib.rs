@@ -1,13 +1,14 @@
 //! Load tests for any Nacos-compatible server, and shared components of all black-box test harnesses.
 //!
 //! This crate uses no code of the server, only the wire types of `proto`. It starts a server with environment
-//! variables, sends requests over HTTP/1.1 and gRPC, and measures the process through `/proc`. `jepsen` uses the same
-//! parts.
+//! variables, sends requests over HTTP/1.1 and gRPC, and measures the process through `/proc`. `jepsen` and the tests
+//! of the binary use the same parts.
 //!
 //! - [`http`]: a client with one request in flight per connection and reused buffers. For every failure it reports
 //!   whether the request may have been executed;
-//! - [`grpc`]: a client that registers like an SDK, based on h2;
-//! - [`process`]: child processes that always exit with their parent;
+//! - [`grpc`]: a client that registers like an SDK, based on h2; [`frames`]: HTTP/2 and gRPC byte by byte;
+//! - [`process`]: child processes that always exit with their parent, their logs and readiness; [`node`]: the settings
+//!   of a server or a cluster;
 //! - [`ports`]: free pairs of HTTP and gRPC ports; [`procfs`]: CPU time, memory and written bytes of a process;
 //! - [`content`]: keys and contents that can be checked without being stored;
 //! - [`stored_configs`]: publishes a given list of configs;
@@ -41,6 +42,7 @@ pub mod doc_commands;
 pub mod fanout;
 pub mod follow;
 pub mod footprint;
+pub mod frames;
 pub mod growth;
 pub mod grpc;
 mod grpc_workload;
@@ -59,7 +61,7 @@ pub mod procfs;
 pub mod report;
 pub mod results;
 pub mod run;
-mod statistics;
+pub mod statistics;
 pub mod stored_configs;
 pub mod traffic;
 pub mod workload;

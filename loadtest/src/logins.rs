@@ -18,6 +18,7 @@ use crate::http::{Connection, encode_form, write_form};
 use crate::procfs;
 use crate::results::{Latency, latency_histogram, record_latency};
 use crate::run::CONFIGS_PATH;
+use crate::statistics::upper_median;
 
 /// Login path on every Nacos-compatible server.
 const LOGIN_PATH: &str = "/nacos/v1/auth/login";
@@ -300,15 +301,10 @@ async fn measure_token_cost(
     Ok(TokenValidationCost {
         kind,
         tokens: count,
-        open_us: median(&mut open),
-        guarded_us: median(&mut guarded),
-        check_us: median(&mut differences),
+        open_us: upper_median(open),
+        guarded_us: upper_median(guarded),
+        check_us: upper_median(differences),
     })
-}
-
-fn median(values: &mut [f64]) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or_default()
 }
 
 pub(crate) fn read_request(token: &str) -> Vec<u8> {

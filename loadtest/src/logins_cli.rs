@@ -8,10 +8,9 @@ use anyhow::Context as _;
 use clap::Args;
 use loadtest::login_storm::{Accounts, LoginStormPlan, run_login_storms};
 use loadtest::logins::{AuthBenchmarkPlan, ServerUnderTest, enforce_authentication, measure_logins};
-use loadtest::ports;
 use loadtest::process::ScratchDir;
 
-use crate::{print_line, single_node_program, start_and_wait_until_serving};
+use crate::{print_figures, single_node};
 
 const PASSWORD: &str = "correct horse battery";
 
@@ -32,28 +31,17 @@ pub(super) struct LoginsArguments {
 }
 
 pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
-    let mut running = Vec::new();
-    for (port, applications) in ports::free_port_pairs(2)?.into_iter().zip([None, Some("false")]) {
+    let start = async |settings: &[(&str, &str)]| {
         let scratch = ScratchDir::new(None, "loadtest-logins")?;
-        let mut program = single_node_program(&arguments.server, port, &scratch)?;
-        let password = ("RNACOS_INIT_ADMIN_PASSWORD".to_owned(), PASSWORD.to_owned());
-        program.environment.push(password);
-        let applications =
-            applications.map(|value| ("RNACOS_ENABLE_OPEN_API_AUTH".to_owned(), value.to_owned()));
-        program.environment.extend(applications);
-        let address = format!("127.0.0.1:{port}");
-        let child = start_and_wait_until_serving(&program, &address).await?;
-        let subject = ServerUnderTest {
-            address: address.parse().context("invalid address")?,
-            pid: child.pid(),
-        };
-        running.push((subject, child, scratch));
-    }
-    let mut subjects = running.iter().map(|(subject, ..)| subject.clone());
-    let (with_auth, without_auth) = subjects
-        .next()
-        .zip(subjects.next())
-        .context("expected two servers")?;
+        let mut node = single_node(&arguments.server, &scratch)?;
+        node.set("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD);
+        settings.iter().for_each(|(name, value)| node.set(name, value));
+        let child = node.start_serving().await?;
+        let (address, pid) = (node.address(), child.pid());
+        anyhow::Ok((ServerUnderTest { address, pid }, (child, scratch)))
+    };
+    let (with_auth, _first) = start(&[]).await?;
+    let (without_auth, _second) = start(&[("RNACOS_ENABLE_OPEN_API_AUTH", "false")]).await?;
     enforce_authentication(with_auth.address, PASSWORD).await?;
     let plan = AuthBenchmarkPlan {
         with_auth,
@@ -63,11 +51,7 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
         checks: arguments.checks,
     };
     let figures = measure_logins(&plan).await?;
-    Ok(print_line(&if arguments.json {
-        serde_json::to_string(&figures)?
-    } else {
-        figures.to_string()
-    })?)
+    print_figures(arguments.json, &figures, &figures)
 }
 
 #[derive(Debug, Args)]
@@ -100,11 +84,7 @@ pub(super) async fn run_login_storm(arguments: LoginStormArguments) -> anyhow::R
         accounts: accounts.collect::<anyhow::Result<_>>()?,
     };
     for figures in run_login_storms(&plan).await? {
-        print_line(&if arguments.json {
-            serde_json::to_string(&figures)?
-        } else {
-            figures.to_string()
-        })?;
+        print_figures(arguments.json, &figures, &figures)?;
     }
     Ok(())
 }

@@ -15,10 +15,8 @@ use loadtest::footprint::{self, Footprint};
 use loadtest::idle_connections::{IdlePlan, hold_idle_connections};
 use loadtest::mcp_polling::{McpPollingPlan, measure_mcp_polling};
 use loadtest::node::NodeSpec;
-use loadtest::peers::wait_until_serving;
-use loadtest::ports;
-use loadtest::process::{Child, Program, ScratchDir, describe_exit_status};
-use loadtest::run::{LoadPlan, VerificationLevel, Workload, run};
+use loadtest::process::{Child, ScratchDir};
+use loadtest::run::{FSYNC_COUNT_METRIC, LoadPlan, VerificationLevel, Workload, run};
 
 mod capacity_cli;
 mod cluster_cli;
@@ -204,9 +202,6 @@ struct RunArguments {
     sync_metric: String,
 }
 
-/// Metric with the number of fsyncs of rnacos' log writer.
-const FSYNC_COUNT_METRIC: &str = "rnacos_log_syncs_total";
-
 #[derive(Debug, Args)]
 struct FootprintArguments {
     /// Address of a running node, as `host:port`. Requires --pid and --dir. If omitted, --server is started.
@@ -340,14 +335,9 @@ impl TargetArguments {
         if !served.addresses.is_empty() {
             return Ok(served);
         }
-        let port = ports::free_port_pairs(1)?[0];
-        let address = format!("127.0.0.1:{port}");
-        let child = start_and_wait_until_serving(
-            &single_node_program(&self.server, port, &served._scratch)?,
-            &address,
-        )
-        .await?;
-        served.addresses.push(address);
+        let node = single_node(&self.server, &served._scratch)?;
+        let child = node.start_serving().await?;
+        served.addresses.push(node.address().to_string());
         served.pids.push(child.pid());
         served._server = Some(child);
         Ok(served)
@@ -367,11 +357,7 @@ async fn run_fanout(arguments: FanoutArguments) -> anyhow::Result<()> {
         })
         .await?;
         missing += figures.missing;
-        print_line(&if arguments.target.json {
-            serde_json::to_string(&figures)?
-        } else {
-            figures.to_string()
-        })?;
+        print_figures(arguments.target.json, &figures, &figures)?;
     }
     anyhow::ensure!(missing == 0, "clients that were not notified: {missing}");
     Ok(())
@@ -420,11 +406,7 @@ async fn run_mcp_polling(arguments: McpPollingArguments) -> anyhow::Result<()> {
         pids: served.pids.clone(),
     };
     let figures = measure_mcp_polling(&plan).await?;
-    print_line(&if arguments.target.json {
-        serde_json::to_string(&figures)?
-    } else {
-        figures.summary_line()
-    })?;
+    print_figures(arguments.target.json, &figures, figures.summary_line())?;
     anyhow::ensure!(
         figures.errors == 0,
         "queries that failed or returned an incorrect response: {}",
@@ -454,34 +436,13 @@ async fn run_load(arguments: RunArguments) -> anyhow::Result<()> {
         };
         let figures = run(plan).await?;
         wrong += figures.errors.total();
-        print_line(&if arguments.target.json {
-            serde_json::to_string(&figures)?
-        } else {
-            figures.summary_line()
-        })?;
+        print_figures(arguments.target.json, &figures, figures.summary_line())?;
     }
     anyhow::ensure!(
         wrong == 0,
         "requests that failed or returned an incorrect response: {wrong}"
     );
     Ok(())
-}
-
-/// Starts the program and waits until it responds.
-async fn start_and_wait_until_serving(program: &Program, address: &str) -> anyhow::Result<Child> {
-    let mut child = program.start()?;
-    wait_until_serving(address, VerificationLevel::Content, || {
-        match child.exit_status()? {
-            None => Ok(()),
-            Some(status) => anyhow::bail!(
-                "the server exited ({}); output:\n{}",
-                describe_exit_status(status),
-                child.output()
-            ),
-        }
-    })
-    .await?;
-    Ok(child)
 }
 
 /// Delay between server startup and the memory sample.
@@ -499,11 +460,7 @@ async fn run_footprint(arguments: FootprintArguments) -> anyhow::Result<()> {
         }
         _ => footprint_of_spawned_server(&arguments, settle).await?,
     };
-    print_line(&if arguments.json {
-        serde_json::to_string(&found)?
-    } else {
-        found.format_report()
-    })?;
+    print_figures(arguments.json, &found, found.format_report())?;
     let wrong = found.unreadable_config_count();
     anyhow::ensure!(wrong == 0, "configs that could not be read back: {wrong}");
     Ok(())
@@ -515,11 +472,10 @@ async fn footprint_of_spawned_server(
     settle: Duration,
 ) -> anyhow::Result<Footprint> {
     let scratch = ScratchDir::new(None, "loadtest-footprint")?;
-    let port = ports::free_port_pairs(1)?[0];
-    let (address, dir) = (format!("127.0.0.1:{port}"), scratch.path().join("db"));
-    let program = single_node_program(&arguments.server, port, &scratch)?;
+    let node = single_node(&arguments.server, &scratch)?;
+    let (address, dir) = (node.address().to_string(), node.data.clone());
     let started = Instant::now();
-    let mut child = start_and_wait_until_serving(&program, &address).await?;
+    let mut child = node.start_serving().await?;
     let seconds = started.elapsed().as_secs_f64();
     tokio::time::sleep(MEMORY_SAMPLE_DELAY).await;
     let plan = footprint_plan(arguments, &address, child.pid());
@@ -529,7 +485,7 @@ async fn footprint_of_spawned_server(
     let ended = child.terminate(SHUTDOWN_TIMEOUT)?;
     anyhow::ensure!(ended.is_some(), "the server did not exit after SIGTERM");
     let started = Instant::now();
-    let child = start_and_wait_until_serving(&program, &address).await?;
+    let child = node.start_serving().await?;
     let seconds = started.elapsed().as_secs_f64();
     tokio::time::sleep(MEMORY_SAMPLE_DELAY).await;
     let plan = footprint_plan(arguments, &address, child.pid());
@@ -539,32 +495,22 @@ async fn footprint_of_spawned_server(
 
 fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> LoadPlan {
     LoadPlan {
-        name: address.to_owned(),
-        addresses: vec![address.to_owned()],
-        workload: Workload::Read,
-        connections: 1,
-        duration: Duration::ZERO,
-        warm_up: Duration::ZERO,
-        size: arguments.size,
-        keys: arguments.configs,
-        rate: None,
-        check: VerificationLevel::Content,
         seed: arguments.seed,
-        pids: vec![pid],
-        sync_metric: FSYNC_COUNT_METRIC.to_owned(),
+        ..LoadPlan::for_stored_configs(address, pid, arguments.size, arguments.configs)
     }
 }
 
-fn single_node_program(server: &Path, port: u16, scratch: &ScratchDir) -> anyhow::Result<Program> {
+/// Describes a single node that logs only warnings, so that logging does not distort a measurement.
+fn single_node(server: &Path, scratch: &ScratchDir) -> anyhow::Result<NodeSpec> {
     let path = std::fs::canonicalize(server).with_context(|| {
         format!(
             "{} (build the server, or specify --server or --address)",
             server.display()
         )
     })?;
-    Ok(NodeSpec::standalone(path, 1, port, scratch.path().to_owned())?
-        .quiet()
-        .program())
+    let mut node = NodeSpec::on_free_ports(&path, 1, scratch.path().to_owned())?;
+    node.set("RUST_LOG", "warn");
+    Ok(node)
 }
 
 async fn run_compare(arguments: CompareArguments) -> anyhow::Result<()> {
@@ -589,6 +535,16 @@ async fn run_compare(arguments: CompareArguments) -> anyhow::Result<()> {
         "requests that failed or returned an incorrect response: {wrong}"
     );
     Ok(())
+}
+
+/// Prints the figures as JSON, or else their text.
+fn print_figures(json: bool, figures: &impl serde::Serialize, text: impl ToString) -> anyhow::Result<()> {
+    let line = if json {
+        serde_json::to_string(figures)?
+    } else {
+        text.to_string()
+    };
+    Ok(print_line(&line)?)
 }
 
 fn print_line(line: &str) -> std::io::Result<()> {

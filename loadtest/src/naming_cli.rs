@@ -18,7 +18,7 @@ use loadtest::peers::RunningServer;
 use loadtest::process::ScratchDir;
 use loadtest::run::VerificationLevel;
 
-use crate::print_line;
+use crate::print_figures;
 
 #[derive(Debug, Args)]
 struct ServerArguments {
@@ -92,11 +92,7 @@ impl ServerArguments {
     }
 
     fn print_results(&self, figures: &(impl serde::Serialize + std::fmt::Display)) -> anyhow::Result<()> {
-        Ok(print_line(&if self.json {
-            serde_json::to_string(figures)?
-        } else {
-            figures.to_string()
-        })?)
+        print_figures(self.json, figures, figures)
     }
 }
 

@@ -3,9 +3,11 @@
 use std::ffi::OsString;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use crate::process::Program;
+use crate::peers::start_serving;
+use crate::process::{Child, Program};
+use crate::run::VerificationLevel;
 
 /// Parameters of a node. They are the same on every start, as in a real deployment.
 #[derive(Debug, Clone)]
@@ -54,6 +56,23 @@ impl NodeSpec {
         })
     }
 
+    /// Like [`NodeSpec::standalone`], on a free pair of ports.
+    pub fn on_free_ports(server: &Path, id: u64, directory: PathBuf) -> io::Result<Self> {
+        Self::standalone(server.into(), id, crate::ports::free_port_pair()?, directory)
+    }
+
+    /// Creates specs for `count` nodes on loopback, as in r-nacos' three-node example: node 1 bootstraps the
+    /// cluster, and the others join it.
+    pub fn cluster(server: &Path, count: usize, directory: &Path) -> io::Result<Vec<Self>> {
+        let mut specs: Vec<Self> = Vec::new();
+        for id in 1..=count as u64 {
+            let mut spec = Self::on_free_ports(server, id, directory.join(format!("node{id}")))?;
+            spec.join = specs.first().map(|founder| founder.advertised.clone());
+            specs.push(spec);
+        }
+        Ok(specs)
+    }
+
     /// HTTP address.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
@@ -84,11 +103,14 @@ impl NodeSpec {
         environment
     }
 
-    /// Logs only warnings, so that logging does not distort a measurement.
-    #[must_use]
-    pub fn quiet(mut self) -> Self {
-        self.extra.push(("RUST_LOG".to_owned(), "warn".to_owned()));
-        self
+    /// Adds an environment variable.
+    pub fn set(&mut self, name: &str, value: impl ToString) {
+        self.extra.push((name.to_owned(), value.to_string()));
+    }
+
+    /// Starts the node, and waits until it returns a write that it has acknowledged.
+    pub async fn start_serving(&self) -> anyhow::Result<Child> {
+        start_serving(&self.program(), self.address(), VerificationLevel::Content).await
     }
 
     /// The command that starts the node.

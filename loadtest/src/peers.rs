@@ -1,12 +1,14 @@
 //! Starts the servers of a comparison from their JSON description, and checks that they are ready.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::Path;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::Context as _;
 use serde::Deserialize;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use crate::http::{Connection, encode_form, write_form, write_request};
 use crate::ports::{self, GRPC_OFFSET};
@@ -130,12 +132,14 @@ impl RunningServer {
                 directory: own.clone(),
                 output: own.join("output.log"),
             };
-            running.children.push(program.start()?);
+            let address = SocketAddr::from(([127, 0, 0, 1], http[number]));
+            let started = start_serving(&program, address, peer.check).await;
+            running.check_alive()?;
+            running
+                .children
+                .push(started.with_context(|| format!("node {}", number + 1))?);
             running.programs.push(program);
-            running.addresses.push(format!("127.0.0.1:{}", http[number]));
-            let address = running.addresses[number].clone();
-            let served = wait_until_serving(&address, peer.check, || running.check_alive()).await;
-            served.with_context(|| format!("node {}", number + 1))?;
+            running.addresses.push(address.to_string());
         }
         Ok(running)
     }
@@ -173,16 +177,9 @@ impl RunningServer {
 
     /// Returns an error with the node's output if a node has exited.
     pub fn check_alive(&mut self) -> anyhow::Result<()> {
-        for (number, child) in self.children.iter_mut().enumerate() {
-            if let Some(status) = child.exit_status()? {
-                let how = crate::process::describe_exit_status(status);
-                anyhow::bail!(
-                    "{}: node {} exited ({how}); output:\n{}",
-                    self.peer.name,
-                    number + 1,
-                    child.output()
-                );
-            }
+        for (number, child) in (1..).zip(&mut self.children) {
+            let is_running = child.ensure_running();
+            is_running.with_context(|| format!("{}: node {number}", self.peer.name))?;
         }
         Ok(())
     }
@@ -205,39 +202,38 @@ fn expand_placeholders(text: &str, number: usize, http: &[u16], spare: u16, dire
     out
 }
 
-/// Waits until the server at this address returns a write that it has acknowledged. Fails after two minutes, or as soon
-/// as `alive` returns an error. `alive` is called before each attempt.
-pub async fn wait_until_serving(
-    address: &str,
+/// Starts a server, and waits until it returns a write that it has acknowledged. Fails after two minutes, or as soon
+/// as the server exits.
+pub async fn start_serving(
+    program: &Program,
+    address: SocketAddr,
     check: VerificationLevel,
-    mut alive: impl FnMut() -> anyhow::Result<()>,
-) -> anyhow::Result<()> {
-    let deadline = Instant::now() + START_TIMEOUT;
-    let (mut last, mut mute_since) = (String::new(), None);
-    while Instant::now() < deadline {
-        alive()?;
-        match timeout(PROBE_TIMEOUT, probe_readiness(address, check)).await {
-            Ok(Ok(())) => return Ok(()),
-            Ok(Err(error)) => {
-                last = error.to_string();
-                if error.is::<ReadBackFailed>() {
-                    let since = *mute_since.get_or_insert_with(Instant::now);
-                    if since.elapsed() > READ_BACK_TIMEOUT {
-                        return Err(error.context(format!("{address} is not serving requests")));
-                    }
-                }
+) -> anyhow::Result<Child> {
+    let mute_since = OnceLock::new();
+    let probe = || async {
+        let Ok(probed) = timeout(PROBE_TIMEOUT, probe_readiness(address, check)).await else {
+            return Ok(Err(format!("no response within {} s", PROBE_TIMEOUT.as_secs())));
+        };
+        match probed {
+            Err(error)
+                if error.is::<ReadBackFailed>()
+                    && mute_since.get_or_init(Instant::now).elapsed() > READ_BACK_TIMEOUT =>
+            {
+                Err(error)
             }
-            Err(_) => last = format!("no response within {} s", PROBE_TIMEOUT.as_secs()),
+            probed => Ok(probed.map_err(|error| error.to_string())),
         }
-        sleep(Duration::from_millis(50)).await;
-    }
-    anyhow::bail!("{address} does not serve acknowledged writes: {last}")
+    };
+    let mut child = program.start()?;
+    let ready = child.wait_until_ready(START_TIMEOUT, probe).await;
+    ready.with_context(|| format!("{address} does not serve acknowledged writes"))?;
+    Ok(child)
 }
 
 /// Publishes one config and reads it back, since r-nacos may acknowledge writes and not return them.
-async fn probe_readiness(address: &str, check: VerificationLevel) -> anyhow::Result<()> {
-    let mut connection = Connection::open(address.parse()?).await?;
-    let mut request = Vec::new();
+async fn probe_readiness(address: SocketAddr, check: VerificationLevel) -> anyhow::Result<()> {
+    let mut connection = Connection::open(address).await?;
+    let (address, mut request) = (&address.to_string(), Vec::new());
     let form = encode_form(&[
         ("dataId", "loadtest.probe"),
         ("group", "loadtest"),

@@ -39,6 +39,11 @@ pub fn free_port_pairs(count: usize) -> io::Result<Vec<u16>> {
     Ok(found)
 }
 
+/// Returns one HTTP port; see [`free_port_pairs`].
+pub fn free_port_pair() -> io::Result<u16> {
+    Ok(free_port_pairs(1)?[0])
+}
+
 fn is_port_pair_free(http: u16) -> bool {
     [http, http + GRPC_OFFSET]
         .iter()

@@ -5,7 +5,7 @@
 //! would block the child.
 
 use std::ffi::OsString;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::{Path, PathBuf};
@@ -16,6 +16,9 @@ use rustix::process::{Pid, Signal};
 
 /// Interval at which a condition is checked while waiting for it.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// Interval between the readiness probes of a server.
+const PROBE_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A program to be started.
 #[derive(Debug, Clone)]
@@ -43,41 +46,31 @@ pub struct Child {
 }
 
 impl Program {
-    /// Starts the program.
-    ///
-    /// IMPORTANT: the calling thread must live as long as the run, as the main thread or a runtime worker does, but
-    /// not one of `spawn_blocking`. The kernel kills the child when the thread that started it ends.
+    /// Describes a program without environment variables, whose output goes to the file `log` in `directory`.
+    pub fn new(path: impl Into<PathBuf>, arguments: &[&str], directory: &Path, log: &str) -> Self {
+        Self {
+            path: path.into(),
+            arguments: arguments.iter().map(Into::into).collect(),
+            environment: Vec::new(),
+            directory: directory.to_owned(),
+            output: directory.join(log),
+        }
+    }
+
+    /// Starts the program. See [`Child::spawn`] for the threads that may call this.
     pub fn start(&self) -> io::Result<Child> {
-        let output = OpenOptions::new().create(true).append(true).open(&self.output)?;
-        let output_from = output.metadata()?.len();
         let mut command = Command::new(&self.path);
         command
             .args(&self.arguments)
             .env_clear()
-            .current_dir(&self.directory)
-            .process_group(0);
+            .current_dir(&self.directory);
         for name in ["PATH", "HOME", "TMPDIR"] {
             if let Some(value) = std::env::var_os(name) {
                 command.env(name, value);
             }
         }
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
-        command
-            .stdin(Stdio::null())
-            .stdout(output.try_clone()?)
-            .stderr(output);
-        kill_on_parent_exit(&mut command);
-        let inner = command.spawn().map_err(|error| {
-            io::Error::new(
-                error.kind(),
-                format!("failed to start {}: {error}", self.path.display()),
-            )
-        })?;
-        Ok(Child {
-            inner,
-            output: self.output.clone(),
-            output_from,
-        })
+        Child::spawn(command, &self.output)
     }
 }
 
@@ -97,6 +90,27 @@ fn kill_on_parent_exit(command: &mut Command) {
 }
 
 impl Child {
+    /// Starts a command, and appends its stdout and stderr to the file `log`.
+    ///
+    /// IMPORTANT: the calling thread must live as long as the run, as the main thread or a runtime worker does, but
+    /// not one of `spawn_blocking`. The kernel kills the child when the thread that started it ends.
+    pub fn spawn(mut command: Command, log: &Path) -> io::Result<Self> {
+        let output = OpenOptions::new().create(true).append(true).open(log)?;
+        let output_from = output.metadata()?.len();
+        command.process_group(0).stdin(Stdio::null());
+        command.stdout(output.try_clone()?).stderr(output);
+        kill_on_parent_exit(&mut command);
+        let inner = command.spawn().map_err(|error| {
+            let path = command.get_program().display();
+            io::Error::new(error.kind(), format!("failed to start {path}: {error}"))
+        })?;
+        Ok(Self {
+            inner,
+            output: log.to_owned(),
+            output_from,
+        })
+    }
+
     /// Process ID, which is also the process group ID.
     #[must_use]
     pub fn pid(&self) -> u32 {
@@ -149,6 +163,45 @@ impl Child {
         }
     }
 
+    /// Like [`Child::wait_with_timeout`], without blocking the thread.
+    pub async fn wait_for_exit(&mut self, timeout: Duration) -> io::Result<Option<ExitStatus>> {
+        let deadline = Instant::now() + timeout;
+        while self.exit_status()?.is_none() && Instant::now() < deadline {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        self.exit_status()
+    }
+
+    /// Returns an error with the end of the output if the child has exited.
+    pub fn ensure_running(&mut self) -> anyhow::Result<()> {
+        let Some(status) = self.exit_status()? else {
+            return Ok(());
+        };
+        let (status, output) = (describe_exit_status(status), last_log_lines(&self.output()));
+        anyhow::bail!("the process exited ({status}); output:\n{output}")
+    }
+
+    /// Repeats `probe` until it succeeds. Its inner error says why the server is not ready yet. Fails after `timeout`,
+    /// when the child exits, or with the outer error of a probe.
+    pub async fn wait_until_ready<F: Future<Output = anyhow::Result<Result<(), String>>>>(
+        &mut self,
+        timeout: Duration,
+        mut probe: impl FnMut() -> F,
+    ) -> anyhow::Result<()> {
+        let deadline = Instant::now() + timeout;
+        loop {
+            self.ensure_running()?;
+            let Err(reason) = probe().await? else {
+                return Ok(());
+            };
+            if Instant::now() >= deadline {
+                let (seconds, output) = (timeout.as_secs(), last_log_lines(&self.output()));
+                anyhow::bail!("not ready within {seconds} s ({reason}); output:\n{output}");
+            }
+            tokio::time::sleep(PROBE_INTERVAL).await;
+        }
+    }
+
     /// Output of the process since it was last started; empty if there is none yet. Invalid UTF-8 is replaced.
     #[must_use]
     pub fn output(&self) -> String {
@@ -164,6 +217,14 @@ impl Drop for Child {
     fn drop(&mut self) {
         let _ = self.kill();
     }
+}
+
+/// The last lines of a log.
+#[must_use]
+pub fn last_log_lines(text: &str) -> String {
+    const LOG_TAIL_LINES: usize = 40;
+    let lines: Vec<&str> = text.lines().collect();
+    lines[lines.len().saturating_sub(LOG_TAIL_LINES)..].join("\n")
 }
 
 /// Describes an exit status: `exit code 1`, `signal 9`.
@@ -227,22 +288,14 @@ impl Drop for ScratchDir {
     }
 }
 
-/// Creates a file, or empties an existing one.
-pub fn truncate_file(path: &Path) -> io::Result<()> {
-    File::create(path).map(drop)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn shell_program(scratch: &ScratchDir, script: &str) -> Program {
         Program {
-            path: "/bin/sh".into(),
-            arguments: vec!["-c".into(), script.into()],
             environment: vec![("GREETING".into(), "hello".into())],
-            directory: scratch.path().to_path_buf(),
-            output: scratch.path().join("out.log"),
+            ..Program::new("/bin/sh", &["-c", script], scratch.path(), "out.log")
         }
     }
 

@@ -32,6 +32,9 @@ pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pause after a broken connection, so that a client does not connect to a stopped server in a busy loop.
 pub(crate) const RECONNECT_DELAY: Duration = Duration::from_millis(20);
 
+/// Metric with the number of fsyncs of rnacos' log writer.
+pub const FSYNC_COUNT_METRIC: &str = "rnacos_log_syncs_total";
+
 /// Parameters of a load test.
 #[derive(Debug, Clone)]
 pub struct LoadPlan {
@@ -61,6 +64,28 @@ pub struct LoadPlan {
     pub pids: Vec<u32>,
     /// Name of the server metric that counts fsyncs.
     pub sync_metric: String,
+}
+
+impl LoadPlan {
+    /// A plan without load: it only describes `keys` configs of `size` bytes on an rnacos node.
+    #[must_use]
+    pub fn for_stored_configs(address: &str, pid: u32, size: usize, keys: u32) -> Self {
+        Self {
+            name: address.to_owned(),
+            addresses: vec![address.to_owned()],
+            workload: Workload::Read,
+            connections: 1,
+            duration: Duration::ZERO,
+            warm_up: Duration::ZERO,
+            size,
+            keys,
+            rate: None,
+            check: VerificationLevel::Content,
+            seed: 1,
+            pids: vec![pid],
+            sync_metric: FSYNC_COUNT_METRIC.to_owned(),
+        }
+    }
 }
 
 /// Data shared by all connections.

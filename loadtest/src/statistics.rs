@@ -36,6 +36,13 @@ pub(crate) fn median(values: impl IntoIterator<Item = f64>) -> Option<f64> {
     Summary::from_values(values).map(|summary| summary.median)
 }
 
+/// Returns the middle value, or the higher of the two middle values; 0 if there are no values.
+pub fn upper_median(values: impl IntoIterator<Item = f64>) -> f64 {
+    let mut values = Vec::from_iter(values);
+    values.sort_by(f64::total_cmp);
+    values.get(values.len() / 2).copied().unwrap_or_default()
+}
+
 /// Returns true if the latest rates are close to the ones before them.
 pub(crate) fn is_steady(rates: &[f64]) -> bool {
     let mut medians = rates

@@ -8,7 +8,6 @@
 //! *Proxy*: a TCP proxy per node, for machines that do not allow namespaces; see [`super::partition_proxy`].
 
 use std::collections::HashMap;
-use std::ffi::OsString;
 use std::net::IpAddr;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -220,14 +219,8 @@ fn create_namespaces(specs: &mut [NodeSpec], directory: &Path) -> anyhow::Result
     run_ip_command(&["link", "set", "jepsen", "up"])?;
     let mut holders = Vec::new();
     for (place, spec) in specs.iter_mut().enumerate() {
-        let holder = Program {
-            path: "unshare".into(),
-            arguments: ["-n", "sleep", "infinity"].map(OsString::from).into(),
-            environment: Vec::new(),
-            directory: directory.to_path_buf(),
-            output: directory.join("holders.log"),
-        };
-        let holder = holder.start()?;
+        let holder =
+            Program::new("unshare", &["-n", "sleep", "infinity"], directory, "holders.log").start()?;
         wait_for_namespace(holder.pid())?;
         let (link, pid, host) = (link_name(place), holder.pid().to_string(), node_address(place));
         run_ip_command(&[
@@ -240,8 +233,7 @@ fn create_namespaces(specs: &mut [NodeSpec], directory: &Path) -> anyhow::Result
         spec.host = host;
         spec.advertised = format!("{host}:{}", spec.grpc);
         spec.wrapper = vec!["nsenter".into(), nsenter_net_option(&holder).into(), "--".into()];
-        spec.extra
-            .push(("RNACOS_CLUSTER_TOKEN".to_owned(), CLUSTER_TOKEN.to_owned()));
+        spec.set("RNACOS_CLUSTER_TOKEN", CLUSTER_TOKEN);
         holders.push(holder);
     }
     Ok(holders)

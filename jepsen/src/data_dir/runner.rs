@@ -251,20 +251,12 @@ impl CaseRunner {
     ) -> anyhow::Result<InspectCommandResult> {
         image.write(self.data_dir())?;
         let spec = &self.node.spec;
-        let program = Program {
-            path: spec.server.clone(),
-            arguments: vec!["recover".into(), "inspect".into()],
-            environment: spec.environment(),
-            directory: spec.directory.clone(),
-            output: spec.directory.join("inspect.log"),
-        };
+        let arguments = ["recover", "inspect"];
+        let mut program = Program::new(&spec.server, &arguments, &spec.directory, "inspect.log");
+        program.environment = spec.environment();
         ignore_not_found(fs::remove_file(&program.output))?;
         let mut child = program.start()?;
-        let deadline = Instant::now() + self.timeout;
-        while child.exit_status()?.is_none() && Instant::now() < deadline {
-            sleep(POLL_INTERVAL).await;
-        }
-        let has_exited = child.exit_status()?.is_some();
+        let has_exited = child.wait_for_exit(self.timeout).await?.is_some();
         child.kill()?;
         Ok(InspectCommandResult {
             has_exited,

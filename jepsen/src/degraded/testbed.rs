@@ -40,7 +40,7 @@ pub(super) struct InitialData {
 impl InitialData {
     pub(super) async fn create(server: &Path, directory: &Path) -> anyhow::Result<InitialData> {
         let (backup, foreign_backups) = (directory.join("backup"), directory.join("backups"));
-        let mut spec = Cluster::node_specs(server, 1, directory)?.remove(0);
+        let mut spec = NodeSpec::cluster(server, 1, directory)?.remove(0);
         configure_node(&mut spec, &foreign_backups);
         let mut node = Node::new(spec);
         node.start()?;
@@ -114,7 +114,7 @@ impl Testbed {
         } else {
             (affected + 1 + rng.next_below(2)) % count
         };
-        let mut specs = Cluster::node_specs(&template.server, count, directory)?;
+        let mut specs = NodeSpec::cluster(&template.server, count, directory)?;
         let network = Network::create(PartitionMethod::Namespaces, &mut specs, directory).await?;
         copy_directory(&template.foreign_backups, &directory.join("backups"))?;
         let (mut volumes, mut disks) = (Vec::new(), Vec::new());
@@ -143,9 +143,7 @@ impl Testbed {
         if layout.has_fake_clock {
             use_fake_clock(&mut specs[affected], &plan.library, &directory.join("clock"))?;
         }
-        let cluster = Cluster {
-            nodes: specs.into_iter().map(Node::new).collect(),
-        };
+        let cluster = Cluster::new(specs);
         let directory = directory.to_owned();
         let mut bed = Testbed {
             cluster,

@@ -8,12 +8,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use loadtest::content::SeededRng;
+use loadtest::frames::{
+    STREAM_PATH, UNARY_PATH, encode_data, encode_grpc_frame, encode_headers, encode_http2_frame,
+    encode_message, encode_reset,
+};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::wire::{
-    RawConnection, STREAM_PATH, UNARY_PATH, encode_data, encode_grpc_frame, encode_headers,
-    encode_http2_frame, encode_message, encode_reset, gzip_bomb,
-};
+use super::wire::{RawConnection, gzip_bomb};
 
 /// All attacks. The second argument is true if the server must log the attacker's address.
 pub(super) const ATTACKS: &[Attack] = &[

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use loadtest::content::SeededRng;
+use loadtest::frames::encode_message;
 use loadtest::grpc::{CallError, SdkClient, grpc_address, parse_success};
 use proto::nacos::naming::{
     BatchInstanceRequest, Instance, InstanceRequest, InstanceResponse, QueryServiceResponse,
@@ -15,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::attacks::AttackContext;
 use super::well_behaved::{ClientRecorder, ROUND_INTERVAL, SDK_TIMEOUT};
-use super::wire::{RawConnection, encode_message};
+use super::wire::RawConnection;
 
 /// Number of instances in an oversized batch: ten times the server's limit, and nearly as many as fit into one message.
 const OVERSIZED_BATCH_INSTANCES: usize = 100_000;

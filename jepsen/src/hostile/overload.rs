@@ -24,6 +24,7 @@ use super::sdk_probes::{ProbeResults, SdkProbe};
 use super::well_behaved::SDK_TIMEOUT;
 use crate::api::{Client, GROUP, Outcome};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
+use crate::node::NodeSpec;
 use crate::sdk::{self, SDKS};
 use crate::verdict::Report;
 
@@ -158,18 +159,16 @@ impl<'a> OverloadContext<'a> {
             // wrk cannot choose its source address, so it sends the client address in a header, as a proxy would.
             _ => vec![("RNACOS_TRUSTED_PROXIES", "127.0.0.1")],
         };
-        let mut specs = Cluster::node_specs(server, shares.len(), dir)?;
+        let mut specs = NodeSpec::cluster(server, shares.len(), dir)?;
         for (spec, share) in specs.iter_mut().zip(shares) {
-            let within = share.wrap_program(program_from_path(dir, "env", &[]));
+            let within = share.wrap_program(Program::new("env", &[], dir, "env.log"));
             spec.wrapper = [within.path.into()].into_iter().chain(within.arguments).collect();
             spec.extra = settings
                 .iter()
                 .map(|(name, value)| ((*name).into(), (*value).into()))
                 .collect();
         }
-        let mut cluster = Cluster {
-            nodes: specs.into_iter().map(crate::node::Node::new).collect(),
-        };
+        let mut cluster = Cluster::new(specs);
         for node in &mut cluster.nodes {
             node.start()?;
             let mut client = node.client(SDK_TIMEOUT);
@@ -222,7 +221,7 @@ impl<'a> OverloadContext<'a> {
             "flood.lua",
             &url,
         ];
-        let mut wrk = program_from_path(self.dir, "wrk", &arguments).start()?;
+        let mut wrk = Program::new("wrk", &arguments, self.dir, "wrk.log").start()?;
         wait_until("wrk exits", self.plan.flood_duration + HEAL_TIMEOUT, async || {
             !matches!(wrk.exit_status(), Ok(None))
         })
@@ -357,7 +356,7 @@ impl<'a> OverloadContext<'a> {
             text.push_str(&format!(" server node{number} {}\n", grpc_address(http)));
         }
         std::fs::write(self.dir.join("haproxy.cfg"), text)?;
-        let haproxy = program_from_path(self.dir, "haproxy", &["-db", "-f", "haproxy.cfg"]);
+        let haproxy = Program::new("haproxy", &["-db", "-f", "haproxy.cfg"], self.dir, "haproxy.log");
         let (mut running, mut providers, mut subscribers) = (haproxy.start()?, JoinSet::new(), Vec::new());
         for number in 0..PROVIDER_COUNT {
             providers.spawn(light_clients::run_provider(number, front));
@@ -440,17 +439,6 @@ impl<'a> OverloadContext<'a> {
     async fn metric(&self, http: SocketAddr, name: &str) -> anyhow::Result<f64> {
         let value = Client::new(http, HEAL_TIMEOUT).fetch_metric(name).await;
         value.with_context(|| format!("{http} does not report {name}"))
-    }
-}
-
-/// Builds the launch settings for a program in `PATH`, with its output in `dir`.
-fn program_from_path(dir: &Path, name: &str, arguments: &[&str]) -> Program {
-    Program {
-        path: name.into(),
-        arguments: arguments.iter().map(Into::into).collect(),
-        environment: Vec::new(),
-        directory: dir.to_owned(),
-        output: dir.join(format!("{name}.log")),
     }
 }
 

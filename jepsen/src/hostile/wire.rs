@@ -1,4 +1,4 @@
-//! Encodes HTTP/2, gRPC and protobuf byte by byte, so that messages can be deliberately malformed.
+//! Connections that send deliberately malformed HTTP/2 and gRPC, and a gzip bomb.
 //!
 //! This module does not parse responses. They are read and discarded, or deliberately left unread.
 
@@ -6,6 +6,9 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
+use loadtest::frames::{
+    SETTINGS_ACK, STREAM_PATH, UNARY_PATH, encode_data, encode_headers, encode_message, encode_preface,
+};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpSocket;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
@@ -14,24 +17,6 @@ use tokio::time::timeout;
 
 /// Time without progress after which the server is assumed to have stopped reading the connection.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Maximum size of an HTTP/2 frame unless the server allows more.
-const FRAME_BYTES: usize = 16_384;
-
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-const DATA: u8 = 0;
-const HEADERS: u8 = 1;
-const RST_STREAM: u8 = 3;
-const SETTINGS: u8 = 4;
-const WINDOW_UPDATE: u8 = 8;
-const END_STREAM: u8 = 1;
-const END_HEADERS: u8 = 4;
-const ACK: u8 = 1;
-const CANCEL: u32 = 8;
-
-/// Path of unary requests.
-pub(super) const UNARY_PATH: &str = "/Request/request";
-/// gRPC path of the bidirectional stream, on which a client sets up its connection.
-pub(super) const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
 
 /// A connection for sending arbitrary bytes. It is closed on drop.
 #[derive(Debug)]
@@ -82,20 +67,10 @@ impl RawConnection {
     /// Connects and sends a valid HTTP/2 preface.
     pub(super) async fn open_http2(from: Ipv4Addr, to: SocketAddr, reads: bool) -> io::Result<RawConnection> {
         let mut raw = RawConnection::open(from, to, reads).await?;
-        let mut hello = PREFACE.to_vec();
-        hello.extend(encode_http2_frame(SETTINGS, 0, 0, &[]));
-        if reads {
-            hello.extend(encode_http2_frame(
-                WINDOW_UPDATE,
-                0,
-                0,
-                &0x7ffe_0000_u32.to_be_bytes(),
-            ));
-        }
-        raw.send(&hello).await?;
+        raw.send(&encode_preface(reads.then_some(0x7ffe_0000))).await?;
         // The server's SETTINGS apply from here on. Wait briefly, so that they have almost certainly arrived.
         tokio::time::sleep(Duration::from_millis(20)).await;
-        raw.send(&encode_http2_frame(SETTINGS, ACK, 0, &[])).await?;
+        raw.send(&SETTINGS_ACK).await?;
         Ok(raw)
     }
 
@@ -144,83 +119,6 @@ impl RawConnection {
     }
 }
 
-/// Encodes an HTTP/2 frame.
-pub(super) fn encode_http2_frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
-    let length = u32::try_from(payload.len()).unwrap_or(u32::MAX).to_be_bytes();
-    let mut bytes = vec![length[1], length[2], length[3], kind, flags];
-    bytes.extend(stream.to_be_bytes());
-    bytes.extend(payload);
-    bytes
-}
-
-/// Encodes the headers of a request. Names and values are shorter than 128 bytes, except for one that is deliberately
-/// too long.
-pub(super) fn encode_headers(stream: u32, path: &str, headers: &[(&str, &str)], end: bool) -> Vec<u8> {
-    // Literal fields without indexing. The names `:path`, `:authority` and `content-type` are referenced by their
-    // static table indexes.
-    let mut block = vec![0x83, 0x86];
-    encode_hpack_literal(&mut block, &[0x04], path);
-    encode_hpack_literal(&mut block, &[0x01], "server");
-    encode_hpack_literal(&mut block, &[0x0f, 0x10], "application/grpc");
-    for (name, value) in headers {
-        let mut named = vec![0x00];
-        hpack_string(&mut named, name);
-        encode_hpack_literal(&mut block, &named, value);
-    }
-    let mut bytes = Vec::new();
-    let mut pieces = block.chunks(FRAME_BYTES).peekable();
-    let (mut kind, ends) = (HEADERS, if end { END_STREAM } else { 0 });
-    while let Some(piece) = pieces.next() {
-        let last = if pieces.peek().is_none() { END_HEADERS } else { 0 };
-        let flags = last | if kind == HEADERS { ends } else { 0 };
-        bytes.extend(encode_http2_frame(kind, flags, stream, piece));
-        // The rest of the header block follows in CONTINUATION frames.
-        kind = 9;
-    }
-    bytes
-}
-
-/// Encodes an `RST_STREAM` frame.
-pub(super) fn encode_reset(stream: u32) -> Vec<u8> {
-    encode_http2_frame(RST_STREAM, 0, stream, &CANCEL.to_be_bytes())
-}
-
-/// Encodes stream data as HTTP/2 `DATA`.
-pub(super) fn encode_data(stream: u32, content: &[u8], end: bool) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(content.len() + 64);
-    let mut pieces = content.chunks(FRAME_BYTES).peekable();
-    while let Some(piece) = pieces.next() {
-        let flags = if end && pieces.peek().is_none() {
-            END_STREAM
-        } else {
-            0
-        };
-        bytes.extend(encode_http2_frame(DATA, flags, stream, piece));
-    }
-    bytes
-}
-
-/// Encodes a gRPC message: flag, length, bytes.
-pub(super) fn encode_grpc_frame(bytes: &[u8], compressed: bool) -> Vec<u8> {
-    let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
-    let mut framed = vec![u8::from(compressed)];
-    framed.extend(length.to_be_bytes());
-    framed.extend(bytes);
-    framed
-}
-
-/// Encodes a Nacos `Payload` envelope with this type name and body as a gRPC message. The body need not be valid JSON.
-pub(super) fn encode_message(type_name: &str, json: &[u8], compressed: bool) -> Vec<u8> {
-    let mut metadata = Vec::new();
-    encode_protobuf_field(&mut metadata, 3, type_name.as_bytes());
-    let mut any = Vec::new();
-    encode_protobuf_field(&mut any, 2, json);
-    let mut payload = Vec::new();
-    encode_protobuf_field(&mut payload, 2, &metadata);
-    encode_protobuf_field(&mut payload, 3, &any);
-    encode_grpc_frame(&payload, compressed)
-}
-
 /// Builds a gzip bomb of zeros with a compression ratio of about 159:1: one literal byte, then 258-byte
 /// back-references.
 pub(super) fn gzip_bomb(count: usize) -> Vec<u8> {
@@ -267,37 +165,4 @@ impl BitWriter {
     fn push_code(&mut self, code: u32, count: u32) {
         (0..count).rev().for_each(|bit| self.push((code >> bit) & 1, 1));
     }
-}
-
-fn encode_protobuf_field(out: &mut Vec<u8>, number: u8, bytes: &[u8]) {
-    out.push((number << 3) | 2);
-    let mut length = bytes.len();
-    while length >= 0x80 {
-        out.push(u8::try_from(length & 0x7f).unwrap_or_default() | 0x80);
-        length >>= 7;
-    }
-    out.push(u8::try_from(length).unwrap_or_default());
-    out.extend(bytes);
-}
-
-fn encode_hpack_literal(block: &mut Vec<u8>, name: &[u8], value: &str) {
-    block.extend(name);
-    hpack_string(block, value);
-}
-
-/// Encodes an HPACK string without Huffman coding. Its length is an integer with a 7-bit prefix.
-fn hpack_string(block: &mut Vec<u8>, text: &str) {
-    let mut length = text.len();
-    if length < 127 {
-        block.push(u8::try_from(length).unwrap_or_default());
-    } else {
-        block.push(127);
-        length -= 127;
-        while length >= 0x80 {
-            block.push(u8::try_from(length & 0x7f).unwrap_or_default() | 0x80);
-            length >>= 7;
-        }
-        block.push(u8::try_from(length).unwrap_or_default());
-    }
-    block.extend(text.as_bytes());
 }

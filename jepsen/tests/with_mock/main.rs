@@ -13,11 +13,12 @@ use std::time::Duration;
 use jepsen::chaos::ChaosTimeouts;
 use jepsen::chaos::faults::FaultGroup;
 use jepsen::chaos::network::PartitionMethod;
+use jepsen::node::{Node, NodeSpec};
 use jepsen::verdict::{Report, Verdict};
 use jepsen::{chaos, first_starts, kill_all, leader_kill, pause_leader, three_node_example, upgrade};
 use libtest_mimic::{Arguments, Trial};
 use loadtest::process::ScratchDir;
-use loadtest::run::{LoadPlan, VerificationLevel, Workload};
+use loadtest::run::{LoadPlan, Workload};
 
 mod server;
 
@@ -250,37 +251,22 @@ const MEASUREMENT_DURATION: Duration = Duration::from_millis(700);
 
 async fn run_load(bug: &str, rate: Option<f64>, duration: Duration) -> loadtest::results::RunResults {
     let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
-    let port = loadtest::ports::free_port_pairs(1).expect("ports")[0];
-    let spec = jepsen::node::NodeSpec::standalone(
-        mock_binary_path(&scratch, bug),
-        1,
-        port,
-        scratch.path().join("n"),
-    )
-    .expect("spec");
-    let mut node = jepsen::node::Node::new(spec);
+    let spec = NodeSpec::on_free_ports(&mock_binary_path(&scratch, bug), 1, scratch.path().join("n"));
+    let mut node = Node::new(spec.expect("spec"));
     node.start().expect("starts");
     node.wait_until_writable(Duration::from_secs(60))
         .await
         .expect("writes");
-    let plan = load_plan(port, rate, duration, node.pid().into_iter().collect());
-    loadtest::run::run(plan).await.expect("carried out")
-}
-
-fn load_plan(port: u16, rate: Option<f64>, duration: Duration, pids: Vec<u32>) -> LoadPlan {
-    LoadPlan {
-        name: "mock".into(),
-        addresses: vec![format!("127.0.0.1:{port}")],
+    let (address, pid) = (node.spec.address().to_string(), node.pid().expect("runs"));
+    let plan = LoadPlan {
         workload: Workload::Write,
         connections: 4,
         duration,
         warm_up: WARM_UP,
-        size: 200,
-        keys: 40,
         rate,
-        check: VerificationLevel::Content,
         seed: 3,
-        pids,
         sync_metric: String::new(),
-    }
+        ..LoadPlan::for_stored_configs(&address, pid, 200, 40)
+    };
+    loadtest::run::run(plan).await.expect("carried out")
 }
