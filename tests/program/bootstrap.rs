@@ -3,36 +3,27 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use tempfile::TempDir;
 
 use support::ports;
-use support::process::{Node, run_and_capture_output};
+use support::process::{Node, rnacos_command, run_and_capture_output, write_settings};
 use support::wait::wait_until_blocking;
 
 /// Writes the settings of three nodes, each in its own directory. Returns their HTTP ports.
 fn write_node_settings(dir: &Path, more: &str) -> [u16; 3] {
-    let http = [(); 3].map(|()| ports::next_free_port());
     let grpc = [(); 3].map(|()| ports::next_free_port());
     let members = grpc.map(|port| format!("127.0.0.1:{port}"));
-    for (place, (http, address)) in http.iter().zip(&members).enumerate() {
-        let dir = dir.join(format!("node-{place}"));
-        fs::create_dir(&dir).expect("a directory");
-        let settings = [
-            "RNACOS_SDK_HOST=127.0.0.1".to_owned(),
-            "RNACOS_HTTP_CONSOLE_PORT=0".to_owned(),
-            "RNACOS_DATA_DIR=db".to_owned(),
-            format!("RNACOS_HTTP_PORT={http}"),
-            format!("RNACOS_GRPC_PORT={}", grpc[place]),
-            format!("RNACOS_RAFT_NODE_ID=node-{place}"),
-            format!("RNACOS_RAFT_NODE_ADDR={address}"),
-            format!("RNACOS_RAFT_MEMBERS={}", members.join(",")),
-            more.to_owned(),
-        ];
-        fs::write(dir.join("env"), settings.join("\n")).expect("a file");
-    }
-    http
+    [0, 1, 2].map(|place| {
+        let settings = format!(
+            "RNACOS_GRPC_PORT={}\nRNACOS_RAFT_NODE_ID=node-{place}\nRNACOS_RAFT_NODE_ADDR={}\n\
+             RNACOS_RAFT_MEMBERS={}\n{more}",
+            grpc[place],
+            members[place],
+            members.join(",")
+        );
+        write_settings(&dir.join(format!("node-{place}")), &settings).0
+    })
 }
 
 #[test]
@@ -61,18 +52,10 @@ fn static_peer_list_bootstraps_one_cluster_and_wiped_node_rejoins() {
     let place = |number: usize| dir.path().join(format!("node-{number}"));
     let start = |number: usize| Node::start(&place(number), "env", http[number]);
     // The bootstrap node is not running yet, so the other nodes wait for it.
-    let others = [1, 2].map(|number| {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-        program.env_clear().args(["-e", "env"]).current_dir(place(number));
-        let log = place(number).join("log");
-        let node = Node::start_with_command(program, http[number], &log);
-        wait_until_blocking("the node says that it waits", || {
-            fs::read_to_string(&log)
-                .expect("a log")
-                .contains("no cluster was found")
-        });
-        node
-    });
+    let others = [1, 2].map(start);
+    for node in &others {
+        node.wait_for_log(0, "no cluster was found");
+    }
     for (path, status, part) in [
         ("/nacos/v1/console/health/liveness", 200, "OK"),
         ("/nacos/v2/console/health/liveness", 200, "ok"),
@@ -111,8 +94,7 @@ fn static_peer_list_bootstraps_one_cluster_and_wiped_node_rejoins() {
 
     first.stop();
     fs::remove_dir_all(place(0).join("db")).expect("its disk is lost");
-    let again = start(0);
-    again.wait_until_ready();
+    let again = start(0).ready();
     assert_eq!(
         again
             .send_request("GET", "/nacos/v1/cs/configs?dataId=a&group=g")
@@ -129,11 +111,11 @@ fn empty_node_does_not_join_unlisted_cluster() {
     let dir = TempDir::new().expect("a directory");
     let [http, grpc, own_http, own_grpc] = [(); 4].map(|()| ports::next_free_port());
     let start = |http: u16, grpc: u16, more: &str| {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        let mut program = rnacos_command(dir.path());
         let flags = format!(
             "--sdk-host 127.0.0.1 --http-console-port 0 --http-port {http} --grpc-port {grpc} --data-dir {http} {more}"
         );
-        program.env_clear().current_dir(dir.path()).args(flags.split(' '));
+        program.args(flags.split(' '));
         Node::start_with_command(program, http, &dir.path().join(format!("{http}.log")))
     };
     let other = start(http, grpc, &format!("--raft-node-addr 127.0.0.2:{grpc}"));
@@ -144,11 +126,7 @@ fn empty_node_does_not_join_unlisted_cluster() {
         own_grpc,
         &format!("--raft-node-id 2 --raft-node-addr {own} --raft-members localhost:{grpc},{own}"),
     );
-    wait_until_blocking("the node reports the other cluster", || {
-        fs::read_to_string(dir.path().join(format!("{own_http}.log")))
-            .expect("a log")
-            .contains("it leads to 127.0.0.2")
-    });
+    empty.wait_for_log(0, "it leads to 127.0.0.2");
     assert_eq!(empty.send_request("GET", "/health").status, 503);
 }
 
@@ -159,15 +137,12 @@ fn nodes_joining_first_node_form_cluster_on_ipv6() {
     let dir = TempDir::new().expect("a directory");
     let ports = [(); 3].map(|()| (ports::next_free_port(), ports::next_free_port()));
     let program = |id: usize, (http, grpc): (u16, u16), join: u16| {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        let mut program = rnacos_command(dir.path());
         let settings = format!(
             "--sdk-host ::1 --http-console-port 0 --http-port {http} --grpc-port {grpc} --data-dir db{id} --raft-node-id {id} \
              --raft-node-addr [::1]:{grpc} --raft-join-addr [0:0:0:0:0:0:0:1]:{join}"
         );
-        program
-            .env_clear()
-            .current_dir(dir.path())
-            .args(settings.split(' '));
+        program.args(settings.split(' '));
         program
     };
     let of = |id: usize| program(id, ports[id - 1], ports[0].1);

@@ -22,7 +22,6 @@ mod tls;
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use client::{Address, Attributes, Client, Condition, Credentials, NewConfig, TlsFiles, Transport};
@@ -31,8 +30,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use self::run::{run, run_expecting_failure, start_node_in_temp_dir, try_run};
-use support::ports;
-use support::process::{Node, run_and_capture_output, wait_for_port};
+use support::process::{Node, operator_command, run_and_capture_output, wait_for_port};
 use support::wait::wait_until_blocking;
 
 /// A backup from an earlier version. It has two configs, a namespace and a persistent instance.
@@ -40,17 +38,6 @@ const OLD_VERSION_BACKUP: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/tests/fixtures/backups/level-2.backup"
 );
-
-/// Starts a node with its own gRPC port and the additional settings `more`. Also returns its HTTP port.
-fn start_node_with_grpc(dir: &Path, more: &str) -> (Node, u16) {
-    let (http, grpc) = (ports::next_free_port(), ports::next_free_port());
-    let settings = format!(
-        "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT={grpc}\nRNACOS_HTTP_CONSOLE_PORT=0\n\
-         RNACOS_DATA_DIR=db\n{more}"
-    );
-    fs::write(dir.join("env"), settings).expect("a file");
-    (Node::start(dir, "env", http), http)
-}
 
 /// Waits until the HTTP port in the settings is free, and returns it.
 fn wait_for_free_http_port(dir: &Path) -> u16 {
@@ -109,8 +96,7 @@ fn backup_during_writes_is_consistent() {
     fs::rename(dir.join("db2"), dir.join("db1")).expect("a folder can be moved");
     fs::remove_dir_all(dir.join("db")).expect("it is there");
     fs::rename(dir.join("db1"), dir.join("db")).expect("a folder can be moved");
-    let again = Node::start(dir, "env", wait_for_free_http_port(dir));
-    again.wait_until_ready();
+    let again = Node::start(dir, "env", wait_for_free_http_port(dir)).ready();
     let there: Value = serde_json::from_str(&run(dir, &["config", "ls", "--json"])).expect("JSON");
     let listed: Value = serde_json::from_str(&listed).expect("JSON");
     let md5s = |rows: &Value| -> Vec<String> {
@@ -120,9 +106,8 @@ fn backup_during_writes_is_consistent() {
             .collect()
     };
     assert_eq!(md5s(&there), md5s(&listed));
-    let one = again
-        .send_request("GET", "/nacos/v1/cs/configs?dataId=c00000&group=g")
-        .content_md5;
+    let one = again.send_request("GET", "/nacos/v1/cs/configs?dataId=c00000&group=g");
+    let one = one.header("content-md5").map(str::to_owned);
     assert_eq!(there[0]["md5"].as_str(), one.as_deref());
     publish(&again, 9_999);
     again.stop();
@@ -168,8 +153,7 @@ fn old_backup_is_restored_without_overwriting_data() {
     assert!(reported.contains("run `rnacos restore` again"), "{reported}");
     run(dir, &["restore", OLD_VERSION_BACKUP]);
 
-    let node = Node::start(dir, "env", wait_for_free_http_port(dir));
-    node.wait_until_ready();
+    let node = Node::start(dir, "env", wait_for_free_http_port(dir)).ready();
     assert_eq!(run(dir, &["config", "get", "app.yaml"]), "a: 1\nb: 3\n");
     assert!(run(dir, &["config", "history", "app.yaml"]).contains("second"));
     assert!(run(dir, &["namespace", "ls"]).contains("dev"));
@@ -211,17 +195,10 @@ fn concurrent_edits_lose_no_changes() {
     );
     fs::write(dir.join("editor.sh"), format!("{other} \"$1\"\n")).expect("a file");
     let edit = |dir: &Path| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+        let mut command = operator_command(dir);
         let editor = format!("sh {}/editor.sh", dir.display());
-        let command = command
-            .env_clear()
-            .env("PATH", "/usr/bin:/bin")
-            .env("EDITOR", editor);
-        run_and_capture_output(
-            command
-                .args(["-e", "env", "config", "edit", "app.yaml"])
-                .current_dir(dir),
-        )
+        command.env("PATH", "/usr/bin:/bin").env("EDITOR", editor);
+        run_and_capture_output(command.args(["config", "edit", "app.yaml"]))
     };
     let merged = edit(dir);
     assert!(
@@ -392,7 +369,7 @@ fn history_lists_published_versions_with_messages() {
 fn healthy_node_accepts_first_administrator_login() {
     let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
-    let (node, _) = start_node_with_grpc(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
+    let node = Node::start_with_settings(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     run(dir, &["health", "--wait", "30"]);
     let login = "/nacos/v3/auth/user/login?username=nacos&password=long-enough-1";
     let response = node.send_request("POST", login).body;
@@ -406,11 +383,12 @@ fn watch_continues_after_restart() {
     let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     fs::write(dir.join("text"), "a: 0").expect("a file");
-    let (node, http) = start_node_with_grpc(
+    let node = Node::start_with_settings(
         dir,
         "RNACOS_ENABLE_OPEN_API_AUTH=true\nRNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n",
     );
     node.wait_until_ready();
+    let http = node.http_address().port();
     run(dir, &["config", "put", "a.yaml", "text"]);
     std::thread::scope(|scope| {
         let watching = scope.spawn(|| run(dir, &["config", "watch", "a.yaml", "--count", "2"]));
@@ -423,8 +401,7 @@ fn watch_continues_after_restart() {
 
         node.stop();
         wait_for_port(http);
-        let node = Node::start(dir, "env", http);
-        node.wait_until_ready();
+        let node = Node::start(dir, "env", http).ready();
         fs::write(dir.join("text"), "a: 2").expect("a file");
         run(dir, &["config", "put", "a.yaml", "text"]);
         let shown = watching.join().expect("it ends");
@@ -476,8 +453,7 @@ fn watch_until_change_printed(dir: &Path, arguments: &[&str], mut change: impl F
 fn watch_prints_changes() {
     let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
-    let (node, _) = start_node_with_grpc(dir, "");
-    node.wait_until_ready();
+    let node = Node::start_with_settings(dir, "").ready();
     let watch = ["config", "watch", "a.yaml", "-g", "g", "--count", "1"];
     let shown = watch_until_change_printed(dir, &watch, |number| {
         let target = format!("/nacos/v1/cs/configs?dataId=a.yaml&group=g&content=number:+{number}");

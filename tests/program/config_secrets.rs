@@ -9,7 +9,7 @@ use std::fs;
 
 use domain::model::Md5;
 use serde_json::json;
-use support::process::{binary_path, run_and_capture_output};
+use support::process::{rnacos_command, run_and_capture_output};
 use support::wait::wait_until_blocking;
 use tempfile::TempDir;
 
@@ -39,8 +39,8 @@ async fn secrets_resolve_only_on_sdk_routes_with_both_permissions() {
             }
         }
         assert_eq!(
-            site.send(&app, "GET", SDK_ROUTE).content_md5,
-            Some(md5(&resolved(VALUE)))
+            site.send(&app, "GET", SDK_ROUTE).header("content-md5"),
+            Some(&*md5(&resolved(VALUE)))
         );
         let response = site.connect(&app).await.query("app.yaml").await;
         assert_eq!(
@@ -378,10 +378,8 @@ fn server_without_usable_key_file_reports_it() {
         ("short", "line 1 is not a key"),
         ("db/key", "outside the data directory"),
     ] {
-        let mut command = std::process::Command::new(binary_path());
+        let mut command = rnacos_command(dir.path());
         command
-            .env_clear()
-            .current_dir(dir.path())
             .env("RNACOS_DATA_DIR", "db")
             .env("RNACOS_SDK_HOST", "127.0.0.1");
         let output = run_and_capture_output(command.env("RNACOS_SECRETS_KEY_FILE", file));

@@ -11,7 +11,9 @@ use std::sync::mpsc;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-use support::process::{binary_path, run_and_capture_output, wait_for_output};
+use support::process::{
+    rnacos_command, run_and_capture_output, run_successfully, wait_for_output, write_file,
+};
 use support::wait::TEST_TIMEOUT;
 
 /// A working directory with configs. The command creates its temporary directories in the `tmp` subdirectory.
@@ -26,24 +28,21 @@ impl ProjectDir {
     }
 
     fn write(&self, file: &str, text: &str) {
-        let path = self.0.path().join(file);
-        fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
-        fs::write(path, text).expect("a file");
+        write_file(self.0.path(), file, text);
     }
 
     fn rnacos_command(&self, arguments: &str) -> Command {
-        let mut command = Command::new(binary_path());
-        command.args(arguments.split(' ')).current_dir(self.0.path());
-        command.env_clear().env("TMPDIR", self.0.path().join("tmp"));
+        let mut command = rnacos_command(self.0.path());
+        command
+            .args(arguments.split(' '))
+            .env("TMPDIR", self.0.path().join("tmp"));
         command
     }
 
     /// Runs a command that must succeed, and returns its output.
     #[track_caller]
     fn run_ok(&self, arguments: &str) -> String {
-        let done = run_and_capture_output(&mut self.rnacos_command(arguments));
-        assert!(done.status.success(), "{done:?}");
-        String::from_utf8(done.stdout).expect("a text")
+        run_successfully(&mut self.rnacos_command(arguments))
     }
 
     /// Waits for the server to exit while its stdin stays open, and checks that it deleted only its own directory.

@@ -4,24 +4,21 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use form_urlencoded::Serializer;
 use serde_json::{Value, json};
+use support::http::{Request, request};
 use support::process::Node;
-use support::wait::{TEST_TIMEOUT, wait_until_blocking};
+use support::wait::{TEST_TIMEOUT, block_on, wait_until_blocking};
 
 const ROUNDS: u64 = 5;
 const TOOL_COUNT: usize = 200;
 
-/// Builds `PATH?name=value&…`.
-fn request_target(path: &str, fields: &[(&str, &str)]) -> String {
-    let query = Serializer::new(String::new()).extend_pairs(fields).finish();
-    format!("/nacos{path}?{query}")
+fn request_with_query(node: &Node, method: &str, path: &str, fields: &[(&str, &str)]) -> Request {
+    request(node.http_address(), method, &format!("/nacos{path}")).query(fields)
 }
 
 fn read(node: &Node, path: &str, fields: &[(&str, &str)]) -> Value {
-    let response = node.send_request("GET", &request_target(path, fields));
-    assert_eq!(response.status, 200, "{path}: {}", response.body);
-    serde_json::from_str(&response.body).expect("JSON")
+    let response = request_with_query(node, "GET", path, fields).send_blocking();
+    response.assert_ok().json()
 }
 
 fn release_mcp_server(node: &Node, name: &str) -> bool {
@@ -34,8 +31,8 @@ fn release_mcp_server(node: &Node, name: &str) -> bool {
         ("serverSpecification", server.as_str()),
         ("toolSpecification", tools.as_str()),
     ];
-    let response = node.try_send_request("", "POST", &request_target("/v3/admin/ai/mcp", &fields));
-    response.is_some_and(|response| response.status == 200)
+    let request = request_with_query(node, "POST", "/v3/admin/ai/mcp", &fields);
+    block_on(request.try_send()).is_ok_and(|response| response.status == 200)
 }
 
 fn count_configs(node: &Node, group: &str) -> u64 {
@@ -56,7 +53,6 @@ fn mcp_releases_are_atomic_across_kills() {
     let mut known = 0;
     for round in 0..ROUNDS {
         let node = Node::start_fresh(dir.path());
-        node.wait_until_ready();
         // Each round starts from the state that the previous kill left.
         let servers = count_configs(&node, "mcp-server-versions");
         assert!(servers >= known, "{known} were acknowledged, {servers} are there");

@@ -44,12 +44,8 @@ impl ProposalFixture {
         change["dataId"] = "a".into();
         let revision = id.map_or(0, |id| self.revision(id));
         let body = json!({"id": id, "revision": revision, "changes": [change]}).to_string();
-        let request = format!(
-            "POST {PROPOSALS_PATH} HTTP/1.1\r\nhost: x\r\naccessToken: {token}\r\ncontent-type: application/json\r\n\
-             content-length: {}\r\n\r\n{body}",
-            body.len()
-        );
-        let response: Value = serde_json::from_str(&self.server.send_raw(request).await.body).expect("JSON");
+        let request = self.server.request("POST", PROPOSALS_PATH);
+        let response = request.token(token).json(body).await.json();
         response["data"]["id"]
             .as_u64()
             .unwrap_or_else(|| panic!("{response}"))

@@ -36,12 +36,9 @@ fn assert_data_dirs_open_intact(dir: &Path, nodes: &[(&str, u16)]) {
         .iter()
         .map(|(env_file, http)| Node::start(dir, env_file, *http))
         .collect();
-    let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
-    let stored: Value = serde_json::from_str(&stored).expect("JSON");
     for node in &started {
         node.wait_until_ready();
-        let different = responses::mismatched_responses(node, stored.as_object().expect("an object"));
-        assert!(different.is_empty(), "of {}: {different:#?}", node.http_address());
+        assert_data_intact(node, dir);
     }
     for node in started {
         node.stop();
@@ -176,7 +173,6 @@ const CORRECTED_ROUTE_STATUSES: [(&str, &str, u64); 0] = [];
 fn assert_route_statuses(surface: &Value) {
     let dir = TempDir::new().expect("a directory");
     let node = Node::start_fresh(dir.path());
-    node.wait_until_ready();
     // The user routes return 503 until a new cluster has reached the feature level that supports users.
     wait_until_blocking("there can be users", || {
         node.send_request("GET", "/nacos/v1/auth/users").status != 503

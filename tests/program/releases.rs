@@ -1,10 +1,11 @@
 //! Every command that changes configs supports every publish mode: dry run, proposal, scheduled and emergency.
 
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::Output;
 
 use serde_json::Value;
 use support::accounts::{access_token_for, post_with_token, server_with_auth};
+use support::process::{client_command, run_and_capture_output};
 use support::test_server::TestServer;
 
 /// Runs CLI commands in a working directory, as an administrator who may also bypass approvals.
@@ -16,11 +17,8 @@ struct AdminCli<'a> {
 
 impl AdminCli<'_> {
     fn try_run(&self, arguments: &str) -> Output {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-        command.env_clear().current_dir(self.dir).stdin(Stdio::null());
-        command.env("RNACOS_URL", format!("http://{}", self.server.address()));
-        command.env("RNACOS_TOKEN", self.token).args(arguments.split(' '));
-        command.output().expect("it runs")
+        let mut command = client_command(self.dir, self.server.address(), self.token, arguments);
+        run_and_capture_output(&mut command)
     }
 
     #[track_caller]

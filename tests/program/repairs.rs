@@ -3,9 +3,9 @@
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
-use support::process::{Node, binary_path, run_and_capture_output};
+use support::process::{Node, operator_command, run_and_capture_output};
 use support::wait::wait_until_blocking;
 
 const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=DEFAULT_GROUP";
@@ -13,7 +13,6 @@ const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=DEFAULT_GROUP";
 /// Creates a stopped node with one config. Returns its HTTP port.
 fn create_stopped_node_with_config(directory: &Path) -> u16 {
     let node = Node::start_fresh(directory);
-    node.wait_until_ready();
     assert_eq!(
         node.send_request("POST", &format!("{CONFIG_PATH}&content=precious"))
             .body,
@@ -25,19 +24,11 @@ fn create_stopped_node_with_config(directory: &Path) -> u16 {
 }
 
 fn start(directory: &Path, port: u16) -> Node {
-    let node = Node::start(directory, "env", port);
-    node.wait_until_ready();
-    node
+    Node::start(directory, "env", port).ready()
 }
 
 fn run(directory: &Path, arguments: &[&str]) -> Output {
-    run_and_capture_output(
-        Command::new(binary_path())
-            .env_clear()
-            .current_dir(directory)
-            .args(["-e", "env"])
-            .args(arguments),
-    )
+    run_and_capture_output(operator_command(directory).args(arguments))
 }
 
 fn list_backups(directory: &Path) -> Vec<PathBuf> {

@@ -3,10 +3,9 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output};
 
 use support::ports;
-use support::process::{Node, run_and_capture_output};
+use support::process::{Node, combined_output, operator_command, run_and_capture_output, run_with_input};
 use support::wait::wait_until_blocking;
 use tempfile::TempDir;
 
@@ -17,43 +16,18 @@ const WEBHOOK_SECRET: &str = "whsec_c2VjcmV0LW9mLXRoZS13ZWJob29rLTEyMzQ1Njc4";
 
 /// Starts a node that requires authentication, with its log in the file `log`.
 fn start() -> (TempDir, Node) {
-    let (dir, http) = (TempDir::new().expect("a directory"), ports::next_free_port());
+    let dir = TempDir::new().expect("a directory");
     let settings = format!(
-        "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT=0\nRNACOS_HTTP_CONSOLE_PORT=0\n\
-         RNACOS_DATA_DIR=db\nRNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\nRNACOS_WEBHOOK_NETWORKS=127.0.0.0/8\n"
+        "RNACOS_GRPC_PORT=0\nRNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\nRNACOS_WEBHOOK_NETWORKS=127.0.0.0/8\n"
     );
-    fs::write(dir.path().join("env"), settings).expect("a file");
-    let node = Node::start_with_command(rnacos_command(dir.path()), http, &dir.path().join("log"));
-    node.wait_until_ready();
-    wait_until_blocking("the administrator exists", || {
-        let login = format!("/nacos/v1/auth/login?username=nacos&password={PASSWORD}");
-        node.send_request("POST", &login)
-            .body
-            .contains("\"globalAdmin\":true")
-    });
+    let node = Node::start_with_settings(dir.path(), &settings).ready();
+    node.admin_token(PASSWORD);
     (dir, node)
-}
-
-fn rnacos_command(dir: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-    command.env_clear().args(["-e", "env"]).current_dir(dir);
-    command
-}
-
-/// Standard output and standard error.
-fn combined_output(output: &Output) -> String {
-    String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()
 }
 
 #[track_caller]
 fn run(dir: &Path, arguments: &str) -> String {
-    let output = run_and_capture_output(rnacos_command(dir).args(arguments.split(' ')));
-    assert!(
-        output.status.success(),
-        "{arguments}: {}",
-        combined_output(&output)
-    );
-    combined_output(&output)
+    run_with_input(operator_command(dir).args(arguments.split(' ')), "").expect(arguments)
 }
 
 fn read_file_as_string(file: &Path) -> String {
@@ -140,7 +114,7 @@ fn errors_and_help_do_not_echo_credentials() {
             format!("config get a --url {url}"),
             format!("--http-proxy {url} --oidc-issuer {url} --ldap-url {url} --print-settings"),
         ] {
-            let output = run_and_capture_output(rnacos_command(dir.path()).args(arguments.split(' ')));
+            let output = run_and_capture_output(operator_command(dir.path()).args(arguments.split(' ')));
             let printed = combined_output(&output);
             assert!(
                 !output.status.success() && !printed.contains(PASSWORD_IN_URL),
@@ -148,7 +122,7 @@ fn errors_and_help_do_not_echo_credentials() {
             );
         }
         let help = run_and_capture_output(
-            rnacos_command(dir.path())
+            operator_command(dir.path())
                 .env("RNACOS_URL", &url)
                 .args(["config", "get", "--help"]),
         );

@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use support::ports;
-use support::process::{Node, run_and_capture_output, unpack_release_fixture, wait_for_port};
+use support::process::{Node, rnacos_command, run_and_capture_output, unpack_release_fixture, wait_for_port};
 
 const OLD_RELEASE_COMMIT: &str = "3f045f5";
 
@@ -19,8 +19,8 @@ const CLUSTER_TOKEN: &str = "0123456789abcdef0123";
 /// Builds the server command with the fixture node's settings, new ports and extra environment variables.
 pub(crate) fn server_command(dir: &Path, environment: &[(&str, &str)]) -> (Command, u16) {
     let [http, grpc] = [ports::next_free_port(), ports::next_free_port()];
-    let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-    program.env_clear().args(["-e", "env1"]).current_dir(dir);
+    let mut program = rnacos_command(dir);
+    program.args(["-e", "env1"]);
     program.env("RNACOS_HTTP_PORT", http.to_string());
     program.env("RNACOS_GRPC_PORT", grpc.to_string());
     program.env("RNACOS_HTTP_CONSOLE_PORT", "0");
@@ -31,9 +31,7 @@ pub(crate) fn server_command(dir: &Path, environment: &[(&str, &str)]) -> (Comma
 
 pub(crate) fn start(dir: &Path, environment: &[(&str, &str)]) -> Node {
     let (program, http) = server_command(dir, environment);
-    let node = Node::start_with_command(program, http, &dir.join("log"));
-    node.wait_until_ready();
-    node
+    Node::start_with_command(program, http, &dir.join("log")).ready()
 }
 
 /// Starts a server that must fail to start. Returns the error message.
@@ -43,11 +41,15 @@ fn start_expecting_error(dir: &Path, environment: &[(&str, &str)]) -> String {
     String::from_utf8(output.stderr).expect("text")
 }
 
-pub(crate) fn assert_data_intact(node: &Node, dir: &Path) {
+fn recorded_responses(dir: &Path) -> Value {
     let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
-    let stored: Value = serde_json::from_str(&stored).expect("JSON");
+    serde_json::from_str(&stored).expect("JSON")
+}
+
+pub(crate) fn assert_data_intact(node: &Node, dir: &Path) {
+    let stored = recorded_responses(dir);
     let different = responses::mismatched_responses(node, stored.as_object().expect("an object"));
-    assert!(different.is_empty(), "{different:#?}");
+    assert!(different.is_empty(), "of {}: {different:#?}", node.http_address());
 }
 
 fn read_log(dir: &Path) -> String {
@@ -108,8 +110,8 @@ fn nodes_with_quoted_cluster_token_interoperate() {
         fs::write(dir.join(file), quoted).expect("settings");
     }
     let started = nodes.map(|(file, http)| {
-        let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-        program.env_clear().args(["-e", file]).current_dir(&dir);
+        let mut program = rnacos_command(&dir);
+        program.args(["-e", file]);
         if file == "env1" {
             program.env("RNACOS_CLUSTER_TOKEN", format!("\"{CLUSTER_TOKEN}\""));
         }
@@ -149,14 +151,13 @@ fn password_stored_with_quotes_keeps_quotes() {
     let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("one");
     let node = start(&dir, &[]);
-    let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
-    let stored: Value = serde_json::from_str(&stored).expect("JSON");
+    let stored = recorded_responses(&dir);
     let login = |node: &Node, password: &str| {
         let target = format!("/nacos/v1/auth/users/login?username=nacos&password={password}");
         node.send_request("POST", &target)
     };
     let response = login(&node, stored["administrator"][0][1].as_str().expect("a password"));
-    let response: Value = serde_json::from_str(&response.body).expect("a token");
+    let response = response.json();
     let target = "/nacos/v1/auth/users?username=nacos&newPassword=%22Long-enough-1%22";
     let changed =
         node.send_request_with_token(response["accessToken"].as_str().expect("a token"), "PUT", target);
@@ -167,9 +168,9 @@ fn password_stored_with_quotes_keeps_quotes() {
     assert_eq!(login(&node, "%22Long-enough-1%22").status, 200);
     assert_eq!(login(&node, "Long-enough-1").status, 403);
     // Commands in the same container get the same environment.
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
+    let mut command = rnacos_command(&dir);
     let url = format!("\"http://{}\"", node.http_address());
-    let command = command.env_clear().args(["config", "ls"]).env("RNACOS_URL", url);
+    let command = command.args(["config", "ls"]).env("RNACOS_URL", url);
     let command = command
         .env("RNACOS_USER", "\"nacos\"")
         .env("RNACOS_PASSWORD", "\"Long-enough-1\"");
@@ -202,13 +203,10 @@ fn nacos_auth_variables_block_startup_only_for_new_clusters() {
             .and_then(|(_, value)| value?.to_str())
             .expect("an address")
             .to_owned();
-        let node = Node::start_with_command(program, http, &dir.join("log"));
-        node.wait_until_ready();
-        let mut status = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-        let status = status
-            .env_clear()
-            .args(["-e", "env1", "cluster", "status", "--at", &address]);
-        let status = run_and_capture_output(status.current_dir(&dir)).stdout;
+        let node = Node::start_with_command(program, http, &dir.join("log")).ready();
+        let mut status = rnacos_command(&dir);
+        let status = status.args(["-e", "env1", "cluster", "status", "--at", &address]);
+        let status = run_and_capture_output(status).stdout;
         let status = String::from_utf8(status).expect("text");
         assert!(status.contains(sentence), "{status}");
         node.stop();
@@ -221,13 +219,12 @@ fn v1_namespace_parameter_is_fallback_in_v3() {
     let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("one");
     let node = start(&dir, &[]);
-    let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
-    let stored: Value = serde_json::from_str(&stored).expect("JSON");
+    let stored = recorded_responses(&dir);
     let token = stored["administrator"][1].as_str().expect("a token");
     let config = "dataId=app-1.properties&groupName=DEFAULT_GROUP&tenant=team-a";
     for path in ["/v3/client/cs/config", "/v3/admin/cs/config"] {
         let response = node.send_request_with_token(token, "GET", &format!("/nacos{path}?{config}"));
-        let response: Value = serde_json::from_str(&response.body).expect("JSON");
+        let response = response.json();
         assert_eq!(
             response["data"]["content"], stored["config team-a/1"][1],
             "{path}"

@@ -6,7 +6,8 @@
 use std::io::ErrorKind;
 use std::process::Command;
 
-use crate::docs::pages::{checksum, read, repository_root, text_files, write};
+use crate::docs::pages::{checksum, read, repository_root, text_files};
+use support::generated::{assert_up_to_date, is_rewriting};
 
 const CHART_DIR: &str = "packaging/helm";
 const MANIFEST_PATH: &str = "packaging/kubernetes/rnacos.yaml";
@@ -23,10 +24,10 @@ fn plain_manifest_matches_chart_output() {
         "{MANIFEST_PATH} is not the output of {CHART_DIR}. Change only the chart. Then, with `helm` on the PATH, run: \
          REWRITE=1 cargo test --workspace --test project chart"
     );
-    if std::env::var_os("REWRITE").is_some()
+    if is_rewriting()
         && let Some(objects) = render_chart()
     {
-        return write(MANIFEST_PATH, &prepend_header(&objects));
+        return assert_up_to_date(MANIFEST_PATH, &prepend_header(&objects));
     }
     let objects = manifest.find("---\n").map_or("", |start| &manifest[start..]);
     assert!(manifest == prepend_header(objects), "{advice}");

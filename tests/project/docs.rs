@@ -12,6 +12,8 @@ mod versions;
 use std::fs;
 use std::path::Path;
 
+use support::generated::{assert_section_up_to_date, assert_up_to_date};
+
 const ALERTS_PAGE_PATH: &str = "docs/reference/alerts.md";
 
 /// Returns each generated table: its page, the name in its `<!-- NAME:begin -->` marker, and its expected text.
@@ -60,23 +62,8 @@ fn generated_tables_are_up_to_date() {
     let limits = limits::TABLES.iter();
     let limits = limits.map(|(page, mark, template)| (*page, *mark, constants::fill_template(template)));
     for (page, mark, table) in generated_tables().into_iter().chain(limits) {
-        let text = pages::read(page);
         let (begin, end) = (format!("<!-- {mark}:begin -->\n"), format!("<!-- {mark}:end -->"));
-        let (before, rest) = text
-            .split_once(&begin)
-            .unwrap_or_else(|| panic!("{page} has no mark {begin:?}"));
-        let (_, after) = rest
-            .split_once(&end)
-            .unwrap_or_else(|| panic!("{page} has no mark {end:?}"));
-        let wanted = format!("{before}{begin}{table}{end}{after}");
-        if std::env::var_os("REWRITE").is_some() {
-            pages::write(page, &wanted);
-            continue;
-        }
-        assert!(
-            text == wanted,
-            "{page} is not up to date: REWRITE=1 cargo test --test project docs"
-        );
+        assert_section_up_to_date(page, (&begin, &end), &table);
     }
 }
 
@@ -149,14 +136,7 @@ fn prometheus_rules() -> String {
 
 #[test]
 fn prometheus_rules_match_documented_alerts() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("packaging/prometheus/rules.yaml");
-    if std::env::var_os("REWRITE").is_some() {
-        fs::write(&path, prometheus_rules()).expect("it can be written");
-    }
-    assert!(
-        fs::read_to_string(&path).expect("the rules") == prometheus_rules(),
-        "packaging/prometheus/rules.yaml is not up to date: REWRITE=1 cargo test --test project docs"
-    );
+    assert_up_to_date("packaging/prometheus/rules.yaml", &prometheus_rules());
 }
 
 #[test]

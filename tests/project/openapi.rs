@@ -8,8 +8,6 @@ mod schemas;
 mod validating_client;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::Path;
 use std::sync::LazyLock;
 
 use rnacos::http::openapi;
@@ -18,6 +16,7 @@ use rnacos::http::table::{self, ROUTES};
 use serde_json::{Value, json};
 
 use schemas::Schemas;
+use support::generated::assert_up_to_date;
 
 /// Recorded requests and their responses.
 const RECORDED_SUITES: &[(&str, &str)] = &[
@@ -308,19 +307,11 @@ fn generate_document() -> String {
 
 #[test]
 fn openapi_document_is_up_to_date() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/openapi.json");
     let wanted = DOCUMENT.as_str();
     let read: Value = serde_json::from_str(wanted).expect("JSON");
     let paths: BTreeSet<_> = ROUTES.iter().map(|route| route.path).collect();
     assert_eq!(read["paths"].as_object().expect("paths").len(), paths.len());
-    if std::env::var_os("REWRITE").is_some() {
-        fs::write(&path, wanted).expect("docs/openapi.json can be written");
-        return;
-    }
-    assert!(
-        fs::read_to_string(&path).is_ok_and(|text| text == wanted),
-        "docs/openapi.json is not up to date: REWRITE=1 cargo test --workspace --test project openapi"
-    );
+    assert_up_to_date("docs/openapi.json", wanted);
 }
 
 /// Client generators change the case of operation IDs, so IDs must be unique case-insensitively.

@@ -2,12 +2,10 @@
 //! documented library API, and the enumerated values in the output of commands.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
 
 use crate::tidy::rust_files;
+use support::generated::{assert_up_to_date, read};
 
-const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 /// The modules that define what `src/lib.rs` exports.
 const LIBRARY_MODULES: [&str; 8] = [
     "src/server",
@@ -19,11 +17,6 @@ const LIBRARY_MODULES: [&str; 8] = [
     "crates/engine/src/settings",
     "crates/engine/src/telemetry",
 ];
-
-fn read(path: impl AsRef<Path>) -> String {
-    fs::read_to_string(Path::new(ROOT).join(&path))
-        .unwrap_or_else(|error| panic!("{:?}: {error}", path.as_ref()))
-}
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|it: char| !it.is_alphanumeric() && it != '_')
@@ -103,15 +96,7 @@ fn documented_library_api_only_grows() {
         "keep these, if necessary as deprecated aliases: {:#?}",
         &pinned - &api
     );
-    if std::env::var_os("REWRITE").is_some() {
-        return fs::write(Path::new(ROOT).join(path), Vec::from_iter(api).join("\n") + "\n")
-            .expect("the list is written");
-    }
-    assert!(
-        api == pinned,
-        "to promise these, run this test with REWRITE=1: {:#?}",
-        &api - &pinned
-    );
+    assert_up_to_date(path, &(Vec::from_iter(api).join("\n") + "\n"));
 }
 
 #[test]

@@ -9,6 +9,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use support::generated::{read, repository_root};
+
 /// Source directories of the server: the root crate and the crates below it.
 const SERVER_SOURCE_DIRS: &[&str] = &["src", "crates/engine/src", "crates/domain/src"];
 
@@ -427,15 +429,6 @@ fn host_target_triple() -> String {
 /// True for test files. Tests may import modules from higher layers.
 fn is_test_file(file: &Path) -> bool {
     file.components().any(|part| part.as_os_str() == "tests") || file.ends_with("tests.rs")
-}
-
-fn repository_root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
-
-fn read(file: &Path) -> String {
-    fs::read_to_string(repository_root().join(file))
-        .unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
 /// Rust files below a project directory, as sorted relative paths.

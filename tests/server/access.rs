@@ -6,15 +6,14 @@ mod renewal;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use engine::settings::Settings;
 use rnacos::http::table::ROUTES;
-use rnacos::server::Server;
 use serde_json::Value;
 
 use support::accounts::{
     PASSWORD, access_token_for, admin_token, assert_matches_fixture, create_user, login_form,
     post_with_token, server_with_auth, server_with_auth_in_dir,
 };
+use support::cluster::Node;
 use support::test_server::TestServer;
 use support::wait::wait_until;
 
@@ -103,10 +102,8 @@ async fn permissions_control_access() {
     }
 
     // The token of a deleted user is invalid, even after a user with the same name is created.
-    let delete = format!(
-        "DELETE /nacos/v1/auth/users?username=reader&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n"
-    );
-    assert_eq!(server.send_raw(delete).await.status, 200);
+    let delete = format!("/nacos/v1/auth/users?username=reader&accessToken={admin}");
+    assert_eq!(server.delete(&delete).await.status, 200);
     let gone = server
         .get(&format!("{configs}?{config}&accessToken={reader}"))
         .await;
@@ -143,10 +140,8 @@ async fn wrong_passwords_are_rate_limited_and_correct_ones_pass() {
     // password must not lock out clients that use the new one.
     let admin = access_token_for(&server, "nacos").await;
     create_user(&server, &admin, "shop", "public:*:*", "r").await;
-    let change = format!(
-        "PUT /nacos/v1/auth/users?username=shop&newPassword=another+horse&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n"
-    );
-    assert_eq!(server.send_raw(change).await.status, 200);
+    let change = format!("/nacos/v1/auth/users?username=shop&newPassword=another+horse&accessToken={admin}");
+    assert_eq!(server.put(&change).await.status, 200);
     let config = "/nacos/v1/cs/configs?dataId=a&group=g&username=shop&password";
     for _ in 0..9 {
         let response = server.get(&format!("{config}=correct+horse")).await;
@@ -226,7 +221,7 @@ async fn anonymous_clients_are_reported_before_auth_is_required() {
     let with_login = format!("{config}&accessToken={admin}");
     assert_eq!(server.get(&with_login).await.status, 404);
     let observed = format!("/nacos/v3/console/rnacos/access/observed?accessToken={admin}");
-    let body: Value = serde_json::from_str(&server.get(&observed).await.body).expect("a list");
+    let body = server.get(&observed).await.json();
     assert_eq!(body["data"]["observing"], true, "{body}");
     let requests = body["data"]["requests"].as_array().expect("requests");
     let reported: Vec<_> = requests
@@ -271,7 +266,7 @@ async fn rejected_applications_are_reported() {
     );
 
     let observed = format!("/nacos/v3/console/rnacos/access/observed?accessToken={admin}");
-    let body: Value = serde_json::from_str(&server.get(&observed).await.body).expect("a list");
+    let body = server.get(&observed).await.json();
     let requests = body["data"]["requests"].as_array().expect("requests");
     let mut reported: Vec<_> = requests
         .iter()
@@ -384,7 +379,7 @@ async fn scripts_authenticate_with_api_tokens() {
     create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let make = |name: &str, role: &str| format!("name={name}&role={role}&days=1");
     let created = post_with_token(&server, tokens, &make("prometheus", "of-reader"), &admin).await;
-    let created: Value = serde_json::from_str(&created.body).expect("a token");
+    let created = created.json();
     let secret = created["data"]["token"].as_str().expect("a token").to_owned();
     let config = "/nacos/v1/cs/configs?dataId=a&group=g&tenant=dev";
     assert_eq!(
@@ -425,7 +420,7 @@ async fn scripts_authenticate_with_api_tokens() {
 
     // The config history records the name of the API token that was used.
     let created = post_with_token(&server, tokens, &make("ci", "ROLE_ADMIN"), &admin).await;
-    let created: Value = serde_json::from_str(&created.body).expect("a token");
+    let created = created.json();
     let ci = created["data"]["token"].as_str().expect("a token").to_owned();
     assert_eq!(
         post_with_token(&server, "/nacos/v1/cs/configs", write, &ci)
@@ -440,8 +435,8 @@ async fn scripts_authenticate_with_api_tokens() {
         .await;
     assert!(audit.body.contains("token ci"), "{audit:?}");
 
-    let end = format!("DELETE {tokens}?name=prometheus&accessToken={admin} HTTP/1.1\r\n\r\n");
-    assert_eq!(server.send_raw(end).await.status, 200);
+    let end = format!("{tokens}?name=prometheus&accessToken={admin}");
+    assert_eq!(server.delete(&end).await.status, 200);
     assert_eq!(
         server.get(&format!("{config}&accessToken={secret}")).await.status,
         403
@@ -457,8 +452,8 @@ async fn administrator_enables_auth_on_all_nodes() {
     assert_eq!(server.get(config).await.status, 404);
     let switch = "/nacos/v3/console/rnacos/access/required";
     let turn = async |to: &str| {
-        let request = format!("PUT {switch}?{to}&accessToken={admin} HTTP/1.1\r\ncontent-length: 0\r\n\r\n");
-        server.send_raw(request).await
+        let target = format!("{switch}?{to}&accessToken={admin}");
+        server.put(&target).await
     };
     let rejected = turn("required=true").await;
     assert!(
@@ -482,7 +477,7 @@ async fn user_permissions_and_logins_are_reported() {
     let ask = async |query: &str| {
         let path = format!("/nacos/v3/console/rnacos/access/{query}accessToken={admin}");
         let response = server.get(&path).await;
-        serde_json::from_str::<Value>(&response.body).expect("a response")["data"].clone()
+        response.json()["data"].clone()
     };
     let about = "type=config&namespaceId=dev&groupName=g&name=a";
     let reader = ask(&format!("effective?username=reader&{about}&")).await;
@@ -517,17 +512,10 @@ async fn user_permissions_and_logins_are_reported() {
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_with_users_requires_token_to_join() {
     let server = server_with_auth().await;
-    let address = server.grpc_address().to_string();
-    let directory = tempfile::tempdir().expect("a directory");
-    let dir = directory.path().join("deep").join("db");
-    let settings = Settings::with(&[
-        ("RNACOS_DATA_DIR", &*dir.display().to_string()),
-        ("RNACOS_SDK_HOST", "127.0.0.1"),
-        ("RNACOS_HTTP_PORT", "0"),
-        ("RNACOS_RAFT_NODE_ID", "2"),
-        ("RNACOS_RAFT_JOIN_ADDR", &address),
-    ]);
-    let joined = Box::pin(Server::start(settings.expect("settings"))).await;
+    let node = Node::joining(2, &server);
+    let dir = node.data_dir().join("deep").join("db");
+    let settings = [("RNACOS_DATA_DIR", dir.to_str().expect("a path"))];
+    let joined = node.try_start_with(&settings).await;
     let Err(rejection) = joined.map(drop) else {
         panic!("it has joined");
     };
@@ -565,7 +553,7 @@ async fn audit_log_records_who_changed_what() {
     );
     let page = async |query: &str| {
         let response = server.get(&format!("{audit}?{query}&accessToken={admin}")).await;
-        let body: Value = serde_json::from_str(&response.body).expect("a page");
+        let body = response.json();
         let items = body["data"]["items"].as_array().expect("items").clone();
         let told = |item: &Value| format!("{} {} {}", item["user"], item["action"], item["target"]);
         let told: Vec<_> = items.iter().map(|item| told(item).replace('"', "")).collect();
@@ -700,11 +688,8 @@ async fn permission_matrix_matches_fixture() {
         let path = route.path.replace("{key}", "dev%23%23g%40%40s");
         let mut line = format!("{:<7}{:<47}", route.method.as_str(), route.path);
         for (name, token) in &who {
-            let request = format!(
-                "{} /nacos{path}?{about}&accessToken={token} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n",
-                route.method.as_str()
-            );
-            let response = server.send_raw(request).await;
+            let target = format!("/nacos{path}?{about}&accessToken={token}");
+            let response = server.request(route.method.as_str(), &target).await;
             let may = if response.status == 403 { "-" } else { "yes" };
             write!(line, " {may:<width$}", width = name.len()).expect("a text");
         }

@@ -1,7 +1,6 @@
 //! Routes that take the address of an instance or a client accept every equivalent IP notation. URLs that the
 //! server generates keep the path prefix of a reverse proxy.
 
-use serde_json::Value;
 use support::test_server::TestServer;
 
 const IPV6_LONG_FORM: &str = "%5Bfd00:0:0:0:0:0:0:A%5D";
@@ -13,14 +12,8 @@ const NON_INSTANCE_ROUTES: [&str; 4] = ["/cs/", "/distro", "/publisher/list", "/
 #[tokio::test]
 async fn routes_find_instance_by_any_address_notation() {
     let server = TestServer::start_ready(&[]).await;
-    let api: Value = serde_json::from_str(&server.get("/openapi.json").await.body).expect("JSON");
-    let ask = async |verb: &str, target: &str| {
-        let request = format!(
-            "{} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n",
-            verb.to_uppercase()
-        );
-        server.send_raw(request).await
-    };
+    let api = server.get("/openapi.json").await.json();
+    let ask = async |verb: &str, target: &str| server.request(&verb.to_uppercase(), target).await;
     let mut count = 0;
     for (path, verbs) in api["paths"].as_object().expect("paths") {
         for (verb, route) in verbs.as_object().expect("methods") {
@@ -53,13 +46,11 @@ async fn beta_version_matches_client_in_any_address_notation() {
     let config = "/v1/cs/configs?dataId=a&group=g";
     server.post(config, "content=formal").await;
     for ips in ["fd00:0:0:0:0:0:0:a", "[FD00::A]"] {
-        let publish = format!(
-            "POST {config}&content=beta HTTP/1.1\r\nhost: x\r\nbetaIps: {ips}\r\ncontent-length: 0\r\n\r\n"
-        );
-        assert_eq!(server.send_raw(publish).await.body, "true");
+        let publish = server.request("POST", &format!("{config}&content=beta"));
+        assert_eq!(publish.header("betaIps", ips).await.body, "true");
         for (ip, content) in [("fd00::a", "beta"), ("fd00::b", "formal")] {
-            let read = format!("GET {config} HTTP/1.1\r\nhost: x\r\nx-real-ip: {ip}\r\n\r\n");
-            assert_eq!(server.send_raw(read).await.body, content, "{ips} {ip}");
+            let read = server.get(config).header("x-real-ip", ip);
+            assert_eq!(read.await.body, content, "{ips} {ip}");
         }
     }
     server.close().await;

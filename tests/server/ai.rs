@@ -1,13 +1,12 @@
 //! The AI registry: MCP servers, agents, prompts and skills over gRPC and HTTP.
 
-use std::io::Write as _;
 use std::sync::Arc;
 
-use form_urlencoded::Serializer;
 use serde_json::{Value, json};
 use support::accounts::{access_token_for, create_user, server_with_auth};
 use support::grpc_node::Client;
-use support::test_server::{HttpResponse, TestServer};
+use support::http::{HttpResponse, build_zip, encode_form};
+use support::test_server::TestServer;
 use support::wait::wait_until;
 
 const MCP_PATH: &str = "/nacos/v3/admin/ai/mcp";
@@ -15,28 +14,14 @@ const AGENTS_PATH: &str = "/nacos/v3/admin/ai/a2a";
 const PROMPTS_PATH: &str = "/nacos/v3/admin/ai/prompt";
 const SKILLS_PATH: &str = "/nacos/v3/admin/ai/skills";
 
-/// Encodes these fields as a form.
-fn encode_form(fields: &[(&str, &str)]) -> String {
-    Serializer::new(String::new()).extend_pairs(fields).finish()
-}
-
 /// Returns the `data` field of a successful response.
 fn response_data(response: &HttpResponse) -> Value {
-    assert_eq!(response.status, 200, "{response:?}");
-    let mut body: Value = serde_json::from_str(&response.body).expect("JSON");
-    assert_eq!(body["code"], 0, "{body}");
-    body["data"].take()
+    assert_eq!(response.json()["code"], 0, "{response:?}");
+    response.data()
 }
 
 async fn get(server: &TestServer, path: &str, fields: &[(&str, &str)]) -> Value {
-    response_data(&server.get(&format!("{path}?{}", encode_form(fields))).await)
-}
-
-/// Sends a request with a query.
-async fn send(server: &TestServer, verb: &str, path: &str, fields: &[(&str, &str)]) -> HttpResponse {
-    let query = encode_form(fields);
-    let request = format!("{verb} {path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-    server.send_raw(request).await
+    response_data(&server.get(path).query(fields).await)
 }
 
 fn mcp_server_spec(version: &str) -> Value {
@@ -83,7 +68,7 @@ async fn query_mcp(client: &mut Client) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn large_mcp_release_is_one_log_entry_and_endpoints_are_ephemeral() {
     let server = TestServer::start_ready(&[]).await;
-    let mut client = Client::connect_to_address(server.grpc_address()).await;
+    let mut client = server.client().await;
     let before = server.applied_index();
     let released = release_mcp_server(&mut client, "1.0.0", &tool_spec(200)).await;
     assert_eq!(released["resultCode"], 200, "{released}");
@@ -99,7 +84,7 @@ async fn large_mcp_release_is_one_log_entry_and_endpoints_are_ephemeral() {
     assert_eq!(found["toolSpec"]["tools"].as_array().map(Vec::len), Some(200));
     assert_eq!(found["backendEndpoints"], json!([]));
 
-    let mut program = Client::connect_to_address(server.grpc_address()).await;
+    let mut program = server.client().await;
     let address = json!({
         "namespaceId": "public", "mcpName": "weather", "address": "10.0.0.7", "port": 8080,
         "type": "registerEndpoint",
@@ -152,8 +137,7 @@ async fn operators_manage_mcp_servers_over_http() {
         ("pageNo", "1"),
         ("pageSize", "10"),
     ]);
-    let page: Value =
-        serde_json::from_str(&server.get(&format!("{configs}?{search}")).await.body).expect("a page");
+    let page = server.get(&format!("{configs}?{search}")).await.json();
     assert_eq!(page["totalCount"], 1, "{page}");
     let summary: Value =
         serde_json::from_str(page["pageItems"][0]["content"].as_str().expect("a content")).expect("JSON");
@@ -162,7 +146,7 @@ async fn operators_manage_mcp_servers_over_http() {
     let version = format!("{configs}?dataId={id}-1.0.0-mcp-server.json&group=mcp-server");
     assert_eq!(server.get(&version).await.status, 200);
 
-    let registry: Value = serde_json::from_str(&server.get("/v0.1/servers").await.body).expect("JSON");
+    let registry = server.get("/v0.1/servers").await.json();
     assert_eq!(registry["metadata"]["count"], 1, "{registry}");
     let shown = &registry["servers"][0]["server"];
     assert_eq!(
@@ -174,7 +158,7 @@ async fn operators_manage_mcp_servers_over_http() {
         get(&server, &format!("{MCP_PATH}/list"), &[]).await["totalCount"],
         1
     );
-    let gone = send(&server, "DELETE", MCP_PATH, &[("mcpName", "weather")]).await;
+    let gone = server.delete(MCP_PATH).query(&[("mcpName", "weather")]).await;
     assert_eq!(response_data(&gone), "ok");
     assert_eq!(
         get(&server, &format!("{MCP_PATH}/list"), &[]).await["totalCount"],
@@ -191,7 +175,7 @@ async fn operators_manage_mcp_servers_over_http() {
 #[tokio::test(flavor = "multi_thread")]
 async fn agents_are_found_with_both_card_formats() {
     let server = TestServer::start_ready(&[]).await;
-    let mut client = Client::connect_to_address(server.grpc_address()).await;
+    let mut client = server.client().await;
     let old = json!({
         "name": "Travel agent", "version": "1.0.0", "description": "Books trips", "protocolVersion": "0.3.0",
         "url": "http://10.0.0.9:8000/", "preferredTransport": "JSONRPC", "capabilities": {"streaming": true},
@@ -221,7 +205,7 @@ async fn agents_are_found_with_both_card_formats() {
     assert_eq!(all["totalCount"], 2);
     let name = [("agentName", "Travel agent")];
     assert_eq!(
-        response_data(&send(&server, "DELETE", AGENTS_PATH, &name).await),
+        response_data(&server.delete(AGENTS_PATH).query(&name).await),
         "ok"
     );
     assert_eq!(
@@ -260,41 +244,18 @@ async fn published_prompt_is_resent_only_after_change() {
     assert_eq!(found["template"], "Hello {{name}}");
     let md5 = found["md5"].as_str().expect("an MD5");
     assert_eq!(server.get(&format!("{client}&md5={md5}")).await.status, 304);
-    let mut grpc = Client::connect_to_address(server.grpc_address()).await;
+    let mut grpc = server.client().await;
     let query = json!({"namespaceId": "public", "promptKey": "greeting", "md5": md5});
     let same = send_grpc_request(&mut grpc, "QueryPromptRequest", &query).await;
     assert_eq!(same["errorCode"], 304, "{same}");
     server.close().await;
 }
 
-/// A zip file with these files.
-fn build_zip(files: &[(&str, &[u8])]) -> Vec<u8> {
-    let mut writer = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
-    for (name, content) in files {
-        let options = zip::write::SimpleFileOptions::default();
-        writer.start_file(*name, options).expect("a file");
-        writer.write_all(content).expect("its content");
-    }
-    writer.finish().expect("a zip file").into_inner()
-}
-
 async fn upload_skill(server: &TestServer, file: &[u8]) -> HttpResponse {
-    send_file(server, &format!("{SKILLS_PATH}/upload"), file).await
-}
-
-async fn send_file(server: &TestServer, path: &str, file: &[u8]) -> HttpResponse {
-    let mut body =
-        b"--b\r\ncontent-disposition: form-data; name=\"file\"; filename=\"s.zip\"\r\n\r\n".to_vec();
-    body.extend_from_slice(file);
-    body.extend_from_slice(b"\r\n--b--\r\n");
-    let mut request = format!(
-        "POST {path} HTTP/1.1\r\nhost: x\r\ncontent-type: multipart/form-data; boundary=b\r\n\
-         content-length: {}\r\n\r\n",
-        body.len()
-    )
-    .into_bytes();
-    request.extend_from_slice(&body);
-    server.send_raw(request).await
+    server
+        .request("POST", &format!("{SKILLS_PATH}/upload"))
+        .file(file)
+        .await
 }
 
 const SAMPLE_SKILL: &[u8] = b"---\nname: tidy-up\ndescription: Tidies a folder\n---\nMove files.\n";
@@ -330,8 +291,7 @@ async fn skills_are_uploaded_published_and_installed() {
     assert_eq!(found.header("x-nacos-skill-resolved-version"), Some(version));
 
     let place = "/registry/public/.well-known/agent-skills";
-    let index: Value =
-        serde_json::from_str(&server.get(&format!("{place}/index.json")).await.body).expect("JSON");
+    let index = server.get(&format!("{place}/index.json")).await.json();
     assert_eq!(index["skills"][0]["name"], "tidy-up", "{index}");
     let text = server.get(&format!("{place}/tidy-up/SKILL.md")).await;
     assert!(text.body.ends_with("\n---\nMove files.\n"), "{text:?}");
@@ -345,22 +305,22 @@ async fn skill_description_comes_from_served_version() {
     let add = async |description: &str, query: &str| {
         let main = format!("---\nname: a\ndescription: {description}\n---\n");
         let file = build_zip(&[("a/SKILL.md", main.as_bytes()), ("README.md", b"x")]);
-        send_file(&server, &format!("{SKILLS_PATH}/upload?{query}"), &file).await
+        server
+            .request("POST", &format!("{SKILLS_PATH}/upload?{query}"))
+            .file(&file)
+            .await
     };
     let change = async |verb: &str, end: &str, version: &str| {
         response_data(
-            &send(
-                &server,
-                verb,
-                &format!("{SKILLS_PATH}/{end}"),
-                &[("skillName", "a"), ("version", version)],
-            )
-            .await,
+            &server
+                .request(verb, &format!("{SKILLS_PATH}/{end}"))
+                .query(&[("skillName", "a"), ("version", version)])
+                .await,
         );
     };
     let found = async || {
         let response = server.get("/nacos/registry/public/api/search?q=a").await;
-        serde_json::from_str::<Value>(&response.body).expect("JSON")["skills"][0].take()
+        response.json()["skills"][0].take()
     };
     let first = add("first", "publish=true").await;
     assert!(
@@ -428,9 +388,7 @@ async fn ai_registry_enforces_permissions() {
     assert_eq!(get(&server, MCP_PATH, &mine).await["name"], "weather");
     let stranger = server.get(&format!("{MCP_PATH}?mcpName=weather")).await;
     assert_eq!(stranger.status, 403, "{stranger:?}");
-    let shown = |response: &HttpResponse| {
-        serde_json::from_str::<Value>(&response.body).expect("JSON")["metadata"]["count"].clone()
-    };
+    let shown = |response: &HttpResponse| response.json()["metadata"]["count"].clone();
     assert_eq!(server.get("/v0.1/servers").await.status, 403);
     assert_eq!(
         shown(&server.get(&format!("/v0.1/servers?accessToken={reader}")).await),
@@ -511,11 +469,11 @@ fn nacos_export_files() -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn mcp_servers_from_nacos_export_are_found_by_name() {
-    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let server = TestServer::start_open().await;
     let import = "/nacos/v3/console/cs/config/import?namespaceId=public&policy=ABORT";
-    let imported = send_file(&server, import, &nacos_export_files()).await;
+    let imported = server.request("POST", import).file(&nacos_export_files()).await;
     assert_eq!(response_data(&imported)["succCount"], 3, "{imported:?}");
-    let mut client = Client::connect_to_address(server.grpc_address()).await;
+    let mut client = server.client().await;
     let query = json!({"namespaceId": "public", "mcpName": "orders"});
     let found = send_grpc_request(&mut client, "QueryMcpServerRequest", &query).await;
     let found = &found["mcpServerDetailInfo"];
@@ -531,7 +489,7 @@ async fn mcp_servers_from_nacos_export_are_found_by_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn draft_is_visible_only_to_operators_until_submitted() {
-    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let server = TestServer::start_open().await;
     let name = ("mcpName", "weather");
     let client = "/nacos/v3/client/ai/mcp?mcpName=weather";
     let specification = json!({"protocol": "stdio", "description": "Weather"}).to_string();
@@ -579,18 +537,15 @@ async fn send_as_http_client(
     path: &str,
     fields: &[(&str, &str)],
 ) -> HttpResponse {
-    let query = encode_form(fields);
-    let request = format!(
-        "{verb} /nacos/v3/client/ai/mcp/endpoints{path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\
-         x-nacos-client-id: program-1\r\nrequest-module: ai\r\n\r\n"
-    );
-    server.send_raw(request).await
+    let request = server.request(verb, &format!("/nacos/v3/client/ai/mcp/endpoints{path}"));
+    let request = request.header("x-nacos-client-id", "program-1");
+    request.header("request-module", "ai").query(fields).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn http_client_keeps_endpoints_alive_with_heartbeats() {
     let server = TestServer::start_ready(&[]).await;
-    let mut client = Client::connect_to_address(server.grpc_address()).await;
+    let mut client = server.client().await;
     release_mcp_server(&mut client, "1.0.0", &tool_spec(1)).await;
     let unknown = send_as_http_client(&server, "PUT", "/heartbeat", &[]).await;
     assert_eq!(unknown.status, 404);
@@ -620,7 +575,7 @@ async fn http_client_keeps_endpoints_alive_with_heartbeats() {
 #[tokio::test(flavor = "multi_thread")]
 async fn endpoint_can_deregister_after_latest_version_changes() {
     let test_server = TestServer::start_ready(&[]).await;
-    let mut client = Client::connect_to_address(test_server.grpc_address()).await;
+    let mut client = test_server.client().await;
     let released = async |client: &mut Client, version: &str| {
         let mut server = mcp_server_spec(version);
         server["versionDetail"]["is_latest"] = true.into();
@@ -653,7 +608,7 @@ async fn endpoint_can_deregister_after_latest_version_changes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn mcp_server_round_trips_unchanged() {
     let test_server = TestServer::start_ready(&[]).await;
-    let mut client = Client::connect_to_address(test_server.grpc_address()).await;
+    let mut client = test_server.client().await;
     release_mcp_server(&mut client, "1.0.0", &tool_spec(2)).await;
     let read = get(&test_server, MCP_PATH, &[("mcpName", "weather")]).await;
     let endpoint = json!({"type": "REF", "data": read["remoteServerConfig"]["serviceRef"]}).to_string();
@@ -666,7 +621,7 @@ async fn mcp_server_round_trips_unchanged() {
         ("latest", "True"),
     ];
     assert_eq!(
-        response_data(&send(&test_server, "PUT", MCP_PATH, &fields).await),
+        response_data(&test_server.put(MCP_PATH).query(&fields).await),
         "ok"
     );
     let response = test_server.get(&format!("{MCP_PATH}?mcpName=weather")).await.body;
@@ -678,8 +633,8 @@ async fn mcp_server_round_trips_unchanged() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn search_does_not_match_tool_credentials() {
-    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
-    let mut client = Client::connect_to_address(server.grpc_address()).await;
+    let server = TestServer::start_open().await;
+    let mut client = server.client().await;
     let mut tools = tool_spec(1);
     tools["securitySchemes"] = json!([{"id": "key", "type": "apiKey", "defaultCredential": "sesame-7"}]);
     release_mcp_server(&mut client, "1.0.0", &tools).await;
@@ -689,8 +644,7 @@ async fn search_does_not_match_tool_credentials() {
         "/nacos/v3/admin/cs/config/list?pageNo=1&pageSize=10&configDetail=*sesame*&search=blur",
         "/nacos/v3/console/rnacos/configs?content=sesame",
     ] {
-        let found = server.get(search).await;
-        assert_eq!(found.status, 200, "{found:?}");
+        let found = server.get(search).await.assert_ok();
         assert!(!found.body.contains("mcp-tools"), "{search}: {found:?}");
     }
     server.close().await;
@@ -711,7 +665,7 @@ async fn skills_are_found_by_keywords() {
     let search = async |words: &str| -> Value {
         let query = encode_form(&[("q", words)]);
         let found = server.get(&format!("/registry/public/api/search?{query}")).await;
-        serde_json::from_str(&found.body).expect("JSON")
+        found.json()
     };
     let found = search("Folder tidies").await;
     assert_eq!(found["skills"][0]["name"], "tidy-up", "{found}");
@@ -743,7 +697,7 @@ async fn mcp_registry_client_paginates() {
         let response = test_server
             .get(&format!("/v0.1/servers?limit=1&version=latest&{rest}"))
             .await;
-        let page: Value = serde_json::from_str(&response.body).expect("JSON");
+        let page = response.json();
         let server = &page["servers"][0]["server"];
         assert_eq!(server["description"], server["name"], "{page}");
         names.push(server["name"].as_str().expect("a name").to_owned());

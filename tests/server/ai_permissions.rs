@@ -1,13 +1,12 @@
 //! The permission for an MCP server or an agent covers only the services that are created for it.
 
-use form_urlencoded::Serializer;
 use proto::nacos::ai::{
     AgentEndpointRequest, McpServerEndpointRequest, QueryMcpServerRequest, ReleaseMcpServerRequest,
 };
 use serde_json::{Value, json};
 use support::accounts::{access_token_for, create_user, post_with_token, server_with_auth};
-use support::grpc_node::Client;
-use support::test_server::{HttpResponse, TestServer};
+use support::http::HttpResponse;
+use support::test_server::TestServer;
 
 const ADMIN_MCP_PATH: &str = "/nacos/v3/admin/ai/mcp";
 const CLIENT_MCP_PATH: &str = "/nacos/v3/client/ai/mcp";
@@ -37,12 +36,8 @@ impl PermissionFixture {
     }
 
     async fn send(&self, token: &str, verb: &str, path: &str, fields: &[(&str, &str)]) -> HttpResponse {
-        let query = Serializer::new(String::new()).extend_pairs(fields).finish();
-        let request = format!(
-            "{verb} {path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\naccessToken: {token}\r\n\
-             x-nacos-client-id: program-1\r\n\r\n"
-        );
-        self.server.send_raw(request).await
+        let request = self.server.request(verb, path).query(fields).token(token);
+        request.header("x-nacos-client-id", "program-1").await
     }
 
     async fn release_mcp_server(
@@ -111,7 +106,7 @@ async fn release_requires_permission_for_each_referenced_service() {
     local["protocol"] = "stdio".into();
     let other_group = mcp_server_spec("DEFAULT_GROUP@@payment", "1");
     let address = direct_endpoint("10.6.6.6");
-    let mut sdk = Client::connect_to_address(site.server.grpc_address()).await;
+    let mut sdk = site.server.client().await;
     for (server, endpoint) in [
         (&plain, Some(&reference)),
         (&back, None),
@@ -200,7 +195,7 @@ async fn stored_service_reference_is_not_resolved_without_permission() {
             assert_eq!(read.contains(PAYMENT_INSTANCE_IP), is_shown, "{path}: {read}");
         }
     }
-    let mut sdk = Client::connect_to_address(site.server.grpc_address()).await;
+    let mut sdk = site.server.client().await;
     let query: QueryMcpServerRequest<'_> = serde_json::from_str(r#"{"mcpName":"mine"}"#).expect("a request");
     for (token, is_shown) in [(&site.admin, true), (&site.dana, false)] {
         let read = sdk
@@ -296,7 +291,7 @@ async fn version_cannot_collide_with_card_or_service_of_another_agent() {
             .await,
     );
 
-    let mut sdk = Client::connect_to_address(site.server.grpc_address()).await;
+    let mut sdk = site.server.client().await;
     for (version, code) in [("1", 0), ("pay::1", 403)] {
         let endpoint = json!({"address": "10.6.6.6", "port": 80, "version": version});
         let body = json!({"agentName": "trip", "type": "registerEndpoint", "endpoint": endpoint}).to_string();

@@ -1,10 +1,10 @@
 //! AI registry changes in each publish mode (dry run, proposal, scheduled, emergency), and what unauthorized users can
 //! learn about the registry.
 
-use form_urlencoded::Serializer;
 use serde_json::{Value, json};
 use support::accounts::{PASSWORD, access_token_for, admin_token, create_user, server_with_auth};
-use support::test_server::{HttpResponse, TestServer};
+use support::http::HttpResponse;
+use support::test_server::TestServer;
 use support::wait::wait_until;
 
 const PROPOSALS_PATH: &str = "/nacos/v3/console/rnacos/proposals";
@@ -24,20 +24,12 @@ impl AiClient<'_> {
         } else {
             "/nacos/v3/admin/ai/"
         };
-        let (query, token) = (
-            Serializer::new(String::new()).extend_pairs(fields).finish(),
-            self.token,
-        );
-        let request = format!(
-            "{verb} {base}{path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\naccessToken: {token}\r\n\r\n"
-        );
-        self.server.send_raw(request).await
+        let request = self.server.request(verb, &format!("{base}{path}"));
+        request.query(fields).token(self.token).await
     }
 
     async fn request_data(self, verb: &str, path: &str, fields: &[(&str, &str)]) -> Value {
-        let response = self.send(verb, path, fields).await;
-        assert_eq!(response.status, 200, "{verb} {path}: {response:?}");
-        serde_json::from_str::<Value>(&response.body).expect("JSON")["data"].take()
+        self.send(verb, path, fields).await.data()
     }
 
     async fn release_mcp_server(
@@ -64,7 +56,7 @@ impl AiClient<'_> {
         let response = self
             .send("GET", "/nacos/v1/ns/instance/list", &[("serviceName", &service)])
             .await;
-        let list: Value = serde_json::from_str(&response.body).expect("JSON");
+        let list = response.json();
         let hosts = list["hosts"].as_array().expect("hosts").iter();
         hosts
             .map(|host| host["ip"].as_str().expect("an address").to_owned())
@@ -73,7 +65,7 @@ impl AiClient<'_> {
 
     /// Publishes the proposal that a request has opened.
     async fn publish_proposal(self, proposed: &HttpResponse) {
-        let response: Value = serde_json::from_str(&proposed.body).expect("JSON");
+        let response = proposed.json();
         let id = response["data"]["proposal"]
             .as_u64()
             .unwrap_or_else(|| panic!("{response}"));
@@ -389,12 +381,8 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
         200
     );
     let undo = json!({"undo": {"releases": [audit["items"][0]["release"]]}}).to_string();
-    let request = format!(
-        "POST /nacos/v3/console/rnacos/releases HTTP/1.1\r\nhost: x\r\naccessToken: {token}\r\n\
-         content-type: application/json\r\ncontent-length: {}\r\n\r\n{undo}",
-        undo.len()
-    );
-    let undone = test_server.send_raw(request).await.body;
+    let request = test_server.request("POST", "/nacos/v3/console/rnacos/releases");
+    let undone = request.token(&token).json(undo).await.body;
     assert!(undone.contains("keep") && !undone.contains("remove"), "{undone}");
     let server = admin
         .request_data("GET", "mcp", &[("mcpName", "pay"), ("version", "2")])

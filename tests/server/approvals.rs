@@ -5,17 +5,17 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
-use std::io::{Cursor, Write as _};
-use std::process::Stdio;
+use std::path::Path;
 
 use proto::nacos::config::{ConfigPublishRequest, ConfigRemoveRequest};
 use serde_json::Value;
 
 use crate::ldap::{ldap_account, login_token, server_with_settings};
 use support::accounts::{access_token_for, assert_matches_fixture, create_user};
-use support::grpc_node::Client;
+use support::http::{FORM_CONTENT_TYPE, HttpResponse, MULTIPART_CONTENT_TYPE, build_zip, encode_multipart};
 use support::mock_ldap::MockLdapServer;
-use support::test_server::{HttpResponse, TestServer};
+use support::process::{combined_output, rnacos_command, run_and_capture_output};
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 
 const APPROVAL_REQUIRED_MESSAGE: &str = "others must approve this change first";
 const SERVER_IDENTITY_HEADER: (&str, &str) = ("X-Automation", "a secret of some length");
@@ -65,19 +65,13 @@ fn write_path(
         method,
         route,
         query: query.into(),
-        kind: "application/x-www-form-urlencoded",
+        kind: FORM_CONTENT_TYPE,
         body: Vec::new(),
     }
 }
 
-fn build_zip() -> Vec<u8> {
-    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
-    let options = zip::write::SimpleFileOptions::default();
-    zip.start_file("g/a", options).expect("an entry");
-    zip.write_all(b"imported").expect("its text");
-    let zip = zip.finish().expect("a file").into_inner();
-    let head = b"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
-    [&head[..], &zip, b"\r\n--b--\r\n"].concat()
+fn zip_upload() -> Vec<u8> {
+    encode_multipart(&[], Some(&build_zip(&[("g/a", b"imported")])))
 }
 
 /// Returns all write paths, given the IDs of the config `a` and of a config with the same Data ID in another namespace.
@@ -90,7 +84,7 @@ fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
     let gray = format!("{new}&grayName=n&grayType=beta&grayRuleExp=10.0.0.1");
     let into = "namespaceId=prod&policy=OVERWRITE";
     let sent = |way: WritePath, kind, body| WritePath { kind, body, ..way };
-    let form = "multipart/form-data; boundary=b";
+    let form = MULTIPART_CONTENT_TYPE;
     let clone = || format!(r#"[{{"cfgId":"{other}"}}]"#).into_bytes();
     let item = br#"[{"item":"config","namespace":"prod","group":"g","name":"a","content":"restored"}]"#;
     let release = br#"{"changes":[{"namespaceId":"prod","groupName":"g","dataId":"a","content":"x"}]}"#;
@@ -189,7 +183,7 @@ fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
         sent(
             write_path("zip import", "POST", "/v3/admin/cs/config/import", into),
             form,
-            build_zip(),
+            zip_upload(),
         ),
         sent(
             write_path(
@@ -199,7 +193,7 @@ fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
                 into,
             ),
             form,
-            build_zip(),
+            zip_upload(),
         ),
         sent(
             write_path("clone", "POST", "/v3/admin/cs/config/clone", into),
@@ -250,21 +244,13 @@ fn write_paths(id: &str, other: &str) -> Vec<WritePath> {
 }
 
 async fn send(server: &TestServer, header: &str, way: &WritePath) -> HttpResponse {
-    let head = format!(
-        "{} /nacos{}?{} HTTP/1.1\r\nhost: x\r\n{header}\r\ncontent-type: {}\r\ncontent-length: {}\r\n\r\n",
-        way.method,
-        way.route,
-        way.query,
-        way.kind,
-        way.body.len()
-    );
-    server.send_raw([head.as_bytes(), &way.body].concat()).await
+    let (name, value) = header.split_once(": ").expect("a header");
+    let request = server.request(way.method, &format!("/nacos{}?{}", way.route, way.query));
+    request.header(name, value).body(way.kind, &*way.body).await
 }
 
 async fn send_ok(server: &TestServer, header: &str, way: WritePath) -> Value {
-    let response = send(server, header, &way).await;
-    assert_eq!(response.status, 200, "{} {}: {response:?}", way.method, way.route);
-    let mut body: Value = serde_json::from_str(&response.body).expect("JSON");
+    let mut body = send(server, header, &way).await.assert_ok().json();
     // API v1 returns `true`.
     body.get_mut("data").map(Value::take).unwrap_or_default()
 }
@@ -276,33 +262,13 @@ fn bearer_header(token: &str) -> String {
 /// Returns the namespace's data as clients see it, and its approval rule.
 async fn visible_state(server: &TestServer, admin: &str) -> Vec<Value> {
     let name = "dataId=a&groupName=g&namespaceId=prod";
+    let get = |route, query| send_ok(server, admin, write_path("", "GET", route, query));
     let mut found = vec![
-        send_ok(
-            server,
-            admin,
-            write_path("", "GET", "/v3/console/cs/config", name),
-        )
-        .await,
-        send_ok(
-            server,
-            admin,
-            write_path("", "GET", "/v3/console/cs/config/gray", name),
-        )
-        .await,
-        send_ok(
-            server,
-            admin,
-            write_path("", "GET", "/v3/console/rnacos/approvals", "namespaceId=prod"),
-        )
-        .await["rules"]
-            .take(),
+        get("/v3/console/cs/config", name).await,
+        get("/v3/console/cs/config/gray", name).await,
+        get("/v3/console/rnacos/approvals", "namespaceId=prod").await["rules"].take(),
     ];
-    let mut namespaces = send_ok(
-        server,
-        admin,
-        write_path("", "GET", "/v3/admin/core/namespace/list", ""),
-    )
-    .await;
+    let mut namespaces = get("/v3/admin/core/namespace/list", "").await;
     for one in namespaces.as_array_mut().expect("namespaces") {
         found.push(one["namespace"].take());
     }
@@ -320,37 +286,17 @@ async fn reset_config_and_rule(server: &TestServer, emergency: &str) -> Vec<Valu
     );
     let _known = send(server, emergency, &namespace).await;
     let text = format!("dataId=a&groupName=g&namespaceId=prod&content=one&{reason}");
-    send_ok(
-        server,
-        emergency,
-        write_path("", "POST", "/v3/admin/cs/config", &*text),
-    )
-    .await;
     let gray = format!("{text}&grayName=old&grayType=tag&grayRuleExp=t");
-    send_ok(
-        server,
-        emergency,
-        write_path("", "POST", "/v3/admin/cs/config/gray", gray),
-    )
-    .await;
-    send_ok(
-        server,
-        emergency,
-        write_path(
-            "",
-            "POST",
-            "/v1/cs/configs",
-            format!("dataId=a&group=g&tenant=prod&content=one&betaIps=10.0.0.9&{reason}"),
-        ),
-    )
-    .await;
+    let beta = format!("dataId=a&group=g&tenant=prod&content=one&betaIps=10.0.0.9&{reason}");
     let rule = format!("namespaceId=prod&rules={ENCODED_APPROVAL_RULE}&{reason}");
-    send_ok(
-        server,
-        emergency,
-        write_path("", "PUT", "/v3/console/rnacos/approvals", rule),
-    )
-    .await;
+    for (method, route, query) in [
+        ("POST", "/v3/admin/cs/config", text),
+        ("POST", "/v3/admin/cs/config/gray", gray),
+        ("POST", "/v1/cs/configs", beta),
+        ("PUT", "/v3/console/rnacos/approvals", rule),
+    ] {
+        send_ok(server, emergency, write_path("", method, route, query)).await;
+    }
     visible_state(server, emergency).await
 }
 
@@ -371,22 +317,20 @@ async fn run_config_command(
     arguments: &[&str],
 ) -> String {
     let address = server.address();
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_rnacos"));
+    let mut command = rnacos_command(Path::new("."));
     command
-        .env_clear()
         .env("RNACOS_DATA_DIR", dir)
         .env("RNACOS_SDK_HOST", "127.0.0.1")
         .env("RNACOS_HTTP_PORT", address.port().to_string())
         .env("RNACOS_GRPC_PORT", server.grpc_address().port().to_string())
-        .args(arguments)
-        .stdin(Stdio::null());
+        .args(arguments);
     if let Some(token) = token {
         command
             .env("RNACOS_TOKEN", token)
             .env("RNACOS_URL", format!("http://{address}"));
     }
-    let output = tokio::task::block_in_place(|| support::process::run_and_capture_output(&mut command));
-    String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+    let output = tokio::task::block_in_place(|| run_and_capture_output(&mut command));
+    combined_output(&output)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -527,8 +471,7 @@ async fn only_emergency_override_bypasses_approval_rule() {
 }
 
 async fn record_grpc_results(server: &TestServer, token: &str, table: &mut String) {
-    let mut sdk = Client::connect_to_address(server.grpc_address()).await;
-    let login = [("accessToken", token)];
+    let mut sdk = server.client().await.with_token(token);
     let publish = ConfigPublishRequest {
         data_id: "a".into(),
         group: "g".into(),
@@ -543,14 +486,8 @@ async fn record_grpc_results(server: &TestServer, token: &str, table: &mut Strin
         ..ConfigRemoveRequest::default()
     };
     for (name, response) in [
-        (
-            "gRPC, publish",
-            sdk.send_request_with_headers(&publish, &login).await,
-        ),
-        (
-            "gRPC, remove",
-            sdk.send_request_with_headers(&remove, &login).await,
-        ),
+        ("gRPC, publish", sdk.send_request(&publish).await),
+        ("gRPC, remove", sdk.send_request(&remove).await),
     ] {
         let became = classify_outcome(&response.body.to_string(), false);
         writeln!(table, "{name:<28}{became}").expect("a text");
@@ -764,11 +701,7 @@ async fn proposal_is_approved_published_and_audited() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_with_older_nodes_reports_approvals_unsupported() {
-    let server = TestServer::start_ready(&[
-        ("RNACOS_FEATURE_LEVEL_MAX", "2"),
-        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
-    ])
-    .await;
+    let server = TestServer::start_ready(&[("RNACOS_FEATURE_LEVEL_MAX", "2"), CONSOLE_AUTH_DISABLED]).await;
     let open = WritePath {
         kind: "application/json",
         body: br#"{"changes":[{"groupName":"g","dataId":"a","content":"two"}]}"#.to_vec(),

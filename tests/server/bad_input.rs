@@ -18,14 +18,13 @@ mod v3;
 use std::collections::BTreeSet;
 
 use rnacos::http::table::{ANY_METHOD_PATHS, ROUTES};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
 use self::cases::{RouteCases, TEST_CONTENT_BYTES_MAX, all_route_cases};
-use support::test_server::{HttpResponse, TestServer, read_response};
+use support::http::{FORM_CONTENT_TYPE, HttpResponse, exchange};
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use support::wait::with_timeout;
-
-const FORM_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
 
 /// Error formats, by API version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,11 +73,7 @@ async fn visible_state(server: &TestServer) -> Vec<String> {
 
 async fn populated_server() -> (TestServer, Vec<String>) {
     let max = TEST_CONTENT_BYTES_MAX.to_string();
-    let server = TestServer::start_ready(&[
-        ("RNACOS_CONFIG_MAX_CONTENT", &max),
-        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
-    ])
-    .await;
+    let server = TestServer::start_ready(&[("RNACOS_CONFIG_MAX_CONTENT", &max), CONSOLE_AUTH_DISABLED]).await;
     let configs = "/nacos/v1/cs/configs";
     for form in [
         "dataId=kept&group=g&content=1&desc=d&config_tags=a,b",
@@ -104,9 +99,7 @@ async fn populated_server() -> (TestServer, Vec<String>) {
 /// Sends one request on a new connection. Afterwards the connection must be usable, or be closed properly.
 async fn send(server: &TestServer, request: &[u8]) -> HttpResponse {
     let mut socket = TcpStream::connect(server.address()).await.expect("a connection");
-    // The server may respond and close the connection before it has received the entire request.
-    drop(socket.write_all(request).await);
-    let response = read_response(&mut socket).await;
+    let response = exchange(&mut socket, request).await;
     if response.header("connection") == Some("close") {
         let mut rest = Vec::new();
         // A reset is acceptable: it happens if the client was still sending data that the server no longer reads.
@@ -114,11 +107,7 @@ async fn send(server: &TestServer, request: &[u8]) -> HttpResponse {
         assert!(rest.is_empty(), "something follows {response:?}");
     } else {
         let next = "GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
-        socket
-            .write_all(next.as_bytes())
-            .await
-            .expect("an open connection");
-        let next = read_response(&mut socket).await;
+        let next = exchange(&mut socket, next.as_bytes()).await;
         assert_eq!(
             (next.status, next.body.as_str()),
             (200, "OK"),
@@ -210,7 +199,7 @@ async fn invalid_parameters_are_reported_and_change_nothing() {
                     && !case.text.starts_with("caused: ")
                     && case.status >= 400
                 {
-                    let body: serde_json::Value = serde_json::from_str(&response.body).expect("JSON");
+                    let body = response.json();
                     assert!(
                         body["code"].is_number() && body["message"].is_string(),
                         "{response:?}"

@@ -2,15 +2,13 @@
 
 use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use serde_json::Value;
-use support::grpc_node::Client;
-use support::test_server::TestServer;
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use support::wait::wait_until;
 
 /// Returns the status of the single cluster member from the console API.
 async fn single_member_status(server: &TestServer) -> Value {
     let response = server.get("/nacos/v3/console/rnacos/members").await;
-    let mut response: Value = serde_json::from_str(&response.body).expect("JSON");
-    response["data"][0].take()
+    response.json()["data"][0].take()
 }
 
 /// Returns the usage and the limit of a quota.
@@ -23,7 +21,7 @@ async fn quota_usage(server: &TestServer, of: &str) -> (u64, u64) {
 }
 
 async fn start_server(setting: (&str, &str)) -> TestServer {
-    TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false"), setting]).await
+    TestServer::start_ready(&[CONSOLE_AUTH_DISABLED, setting]).await
 }
 
 #[tokio::test]
@@ -60,7 +58,7 @@ async fn client_resources_are_counted_until_disconnect() {
     };
     let (mut clients, mut charged) = (Vec::new(), Vec::new());
     for _ in 0..2 {
-        let mut client = Client::connect_to_address(server.grpc_address()).await;
+        let mut client = server.client().await;
         assert_eq!(client.send_request(&listen).await.body["resultCode"], 200);
         clients.push(client);
         charged.push(quota_usage(&server, "listeners").await.0);
@@ -84,7 +82,7 @@ async fn operators_are_warned_before_connections_are_rejected() {
     let server = start_server(("RNACOS_GRPC_CONNECTIONS_MAX", "10")).await;
     let mut clients = Vec::new();
     for _ in 0..8 {
-        clients.push(Client::connect_to_address(server.grpc_address()).await);
+        clients.push(server.client().await);
     }
     assert_eq!(quota_usage(&server, "connections").await, (8, 10));
     let is_told = async || {
@@ -93,7 +91,7 @@ async fn operators_are_warned_before_connections_are_rejected() {
             .contains("capacity for connections")
     };
     assert!(!is_told().await);
-    clients.push(Client::connect_to_address(server.grpc_address()).await);
+    clients.push(server.client().await);
     assert!(is_told().await);
     let metrics = server.get("/metrics").await.body;
     assert!(

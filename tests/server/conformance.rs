@@ -13,6 +13,8 @@ mod latest_nacos;
 mod replay;
 
 use serde_json::Value;
+use support::generated::assert_section_up_to_date;
+use support::test_server::TestServer;
 
 use self::diff::{RecordedResponse, Strictness, diff};
 use self::known_differences::{
@@ -46,8 +48,6 @@ const STRICT_MATCH_PERCENT_MIN: usize = 90;
 
 /// The same settings as for the recorded Nacos, except for health checks, since the recorded instances do not exist.
 const SETTINGS: &[(&str, &str)] = &[
-    ("RNACOS_SDK_HOST", "127.0.0.1"),
-    ("RNACOS_HTTP_PORT", "0"),
     ("RNACOS_NAMING_HEALTH_CHECKS", "tcp"),
     ("RNACOS_NAMING_HEALTH_CHECK_PORTS", "1"),
     ("RNACOS_PASSWORD_POLICY", "none"),
@@ -93,42 +93,17 @@ async fn responses_match_nacos_with_auth_enabled() {
 #[tokio::test(flavor = "multi_thread")]
 async fn v3_responses_match_newer_nacos_versions() {
     for (list, is_guarded) in [("open", "false"), ("logins", "true")] {
-        let node = Node::start(&auth_settings(is_guarded)).await;
-        let mut pass = ReplayPass::new(node.server.http_address(), "/nacos", "newest");
+        let node = start_server(&auth_settings(is_guarded)).await;
+        let mut pass = ReplayPass::new(node.address(), "/nacos", "newest");
         pass.wait_for_login("nacos", "nacos").await;
         let found = latest_nacos::collect_differences(list, &mut pass).await;
         assert!(found.is_empty(), "{}", found.join("\n"));
-        node.stop().await;
+        node.close().await;
     }
 }
 
-/// A server with its data directory.
-struct Node {
-    server: rnacos::server::Server,
-    _dir: tempfile::TempDir,
-}
-
-impl Node {
-    async fn start(settings: &[(&str, &str)]) -> Node {
-        let directory = tempfile::tempdir().expect("a directory");
-        let dir = directory.path().display().to_string();
-        let all: Vec<_> = SETTINGS
-            .iter()
-            .chain(settings)
-            .copied()
-            .chain([("RNACOS_DATA_DIR", dir.as_str())])
-            .collect();
-        let settings = engine::settings::Settings::with(&all).expect("settings");
-        let server = rnacos::server::Server::start(settings).await.expect("a server");
-        Node {
-            server,
-            _dir: directory,
-        }
-    }
-
-    async fn stop(self) {
-        assert!(self.server.stop().await, "the server stops in order");
-    }
+async fn start_server(settings: &[(&str, &str)]) -> TestServer {
+    TestServer::start(&[SETTINGS, settings].concat()).await
 }
 
 /// Number of cases whose responses match the Nacos recordings.
@@ -175,10 +150,10 @@ async fn replay_suite(
     score: &mut MatchCounts,
     failures: &mut Vec<String>,
 ) {
-    let node = Node::start(settings).await;
+    let node = start_server(settings).await;
     let run = format!("q{:07x}", rand::random::<u32>() & 0x0fff_ffff);
     eprintln!("names of this pass contain {run}");
-    let mut pass = ReplayPass::new(node.server.http_address(), suite.context, &run);
+    let mut pass = ReplayPass::new(node.address(), suite.context, &run);
     pass.wait_for_login("nacos", "nacos").await;
 
     let cases: Vec<Value> = serde_json::from_str(suite.cases).expect("cases");
@@ -237,7 +212,7 @@ async fn replay_suite(
             (true, false) | (false, true) => {}
         }
     }
-    node.stop().await;
+    node.close().await;
 }
 
 /// True if the difference is a field that newer versions of Nacos have.
@@ -265,8 +240,7 @@ fn is_allowed_extra_field(case: &Case, field: &str) -> bool {
 /// docs/internals/nacos-protocol.md must list the accepted differences with their reasons.
 #[test]
 fn accepted_differences_are_documented() {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/internals/nacos-protocol.md");
-    let page = std::fs::read_to_string(file).unwrap_or_default();
+    let file = "docs/internals/nacos-protocol.md";
     let (begin, end) = ("<!-- differences -->\n", "<!-- end of differences -->");
     let mut table = String::from("| Recorded case | Here |\n|---|---|\n");
     for (name, reason) in KNOWN_DIFFERENCES {
@@ -286,14 +260,5 @@ fn accepted_differences_are_documented() {
         let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
         table.push_str(&format!("| {} | as Nacos 3.2: {reason} |\n", names.join(", ")));
     }
-    let (before, rest) = page
-        .split_once(begin)
-        .expect("the page has a place for the table");
-    let (_, after) = rest.split_once(end).expect("the page has a place for the table");
-    let expected = format!("{before}{begin}{table}{end}{after}");
-    if std::env::var_os("REWRITE").is_some() {
-        std::fs::write(file, &expected).expect("write the page");
-    }
-    let page = std::fs::read_to_string(file).unwrap_or_default();
-    assert_eq!(page, expected, "run with REWRITE=1 and read the difference");
+    assert_section_up_to_date(file, (begin, end), &table);
 }

@@ -4,21 +4,10 @@
 //! attribute goes through each way of copying, and the entire copy is compared. [`all_attribute_fields`] lists each
 //! field of `Attributes`, so a new field causes a compile error here until it has a value.
 
-use std::net::SocketAddr;
-
-use bytes::Bytes;
 use domain::model::{Attributes, ConfigType};
-use domain::state::FEATURE_LEVEL_MAX;
-use engine::settings::Settings;
-use form_urlencoded::Serializer;
-use http_body_util::{BodyExt as _, Full};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
-use rnacos::server::Server;
 use serde_json::{Value, json};
-use support::wait::wait_until;
-use tempfile::TempDir;
-use tokio::net::TcpStream;
+use support::http::{HttpResponse, encode_form};
+use support::test_server::TestServer;
 
 const CONTENT: &str = "AAAA";
 const DATA_ID: &str = "cipher-aes-db.yaml";
@@ -61,30 +50,14 @@ fn all_attribute_fields() -> Vec<(&'static str, String)> {
 }
 
 struct CopyFixture {
-    server: Server,
-    _dir: TempDir,
+    server: TestServer,
 }
 
 impl CopyFixture {
     /// A server at the newest feature level, with the namespaces `from` and `to`.
     async fn open() -> CopyFixture {
-        let dir = tempfile::tempdir().expect("a directory");
-        let settings = [
-            ("RNACOS_DATA_DIR", dir.path().to_str().expect("a path")),
-            ("RNACOS_SDK_HOST", "127.0.0.1"),
-            ("RNACOS_HTTP_PORT", "0"),
-            ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
-        ];
-        let server = Server::start(Settings::with(&settings).expect("settings"));
-        let shop = CopyFixture {
-            server: server.await.expect("a server"),
-            _dir: dir,
-        };
-        let level = format!("rnacos_feature_level {FEATURE_LEVEL_MAX}");
-        wait_until(&level, async || {
-            body_to_string(&shop.send("GET", "/metrics", &[]).await).contains(&level)
-        })
-        .await;
+        let server = TestServer::start_open().await;
+        let shop = CopyFixture { server };
         for id in ["from", "to"] {
             let fields = [("namespaceId", id), ("namespaceName", id)];
             shop.request_data("POST", "/v3/admin/core/namespace", &fields)
@@ -93,38 +66,12 @@ impl CopyFixture {
         shop
     }
 
-    /// Sends a request and returns the response body.
-    async fn send_http_request(&self, request: http::Request<Full<Bytes>>) -> Bytes {
-        let address: SocketAddr = self.server.http_address();
-        let socket = TcpStream::connect(address).await.expect("the server accepts");
-        let (mut sender, connection) = http1::handshake(TokioIo::new(socket))
-            .await
-            .expect("a connection");
-        tokio::spawn(connection);
-        let what = request.uri().to_string();
-        let response = sender.send_request(request).await.expect("a response");
-        let status = response.status();
-        let body = response.into_body().collect().await.expect("a body").to_bytes();
-        assert_eq!(status, 200, "{what}: {}", body_to_string(&body));
-        body
-    }
-
-    async fn send(&self, method: &str, path: &str, fields: &[(&str, &str)]) -> Bytes {
-        let form = Serializer::new(String::new()).extend_pairs(fields).finish();
-        let is_form = method == "POST";
-        let target = if is_form {
-            format!("/nacos{path}")
-        } else {
-            format!("/nacos{path}?{form}")
-        };
-        let request = http::Request::builder()
-            .method(method)
-            .uri(target)
-            .header("host", "x")
-            .header("content-type", "application/x-www-form-urlencoded");
-        let body = if is_form { Bytes::from(form) } else { Bytes::new() };
-        self.send_http_request(request.body(Full::new(body)).expect("a request"))
-            .await
+    async fn send(&self, method: &str, path: &str, fields: &[(&str, &str)]) -> HttpResponse {
+        let request = self.server.request(method, &format!("/nacos{path}"));
+        match method {
+            "POST" => request.form(&encode_form(fields)).await.assert_ok(),
+            _ => request.query(fields).await.assert_ok(),
+        }
     }
 
     /// Returns the `data` field of the response. The API also reports rejections with status 200.
@@ -147,37 +94,18 @@ impl CopyFixture {
     }
 
     /// Uploads a file into the namespace `to`.
-    async fn import(&self, path: &str, file: &[u8]) {
-        let head = "--b\r\ncontent-disposition: form-data; name=\"file\"; filename=\"x.zip\"\r\n\r\n";
-        let body = [head.as_bytes(), file, b"\r\n--b--\r\n"].concat();
-        let request = http::Request::post(format!("/nacos{path}"))
-            .header("host", "x")
-            .header("content-type", "multipart/form-data; boundary=b");
-        let done = self
-            .send_http_request(request.body(Full::new(body.into())).expect("a request"))
-            .await;
-        assert_eq!(
-            response_data(path, &done)["succCount"],
-            1,
-            "{path}: {}",
-            body_to_string(&done)
-        );
+    async fn import(&self, path: &str, file: &HttpResponse) {
+        let request = self.server.request("POST", &format!("/nacos{path}"));
+        let done = request.file(file.bytes()).await;
+        assert_eq!(response_data(path, &done)["succCount"], 1, "{path}: {done:?}");
     }
 
     async fn clone_config(&self, path: &str) {
-        let chosen = json!([{"cfgId": self.config_id("from").await}]).to_string();
-        let request = http::Request::post(format!("/nacos{path}"))
-            .header("host", "x")
-            .header("content-type", "application/json");
-        let done = self
-            .send_http_request(request.body(Full::new(chosen.into())).expect("a request"))
+        let request = self.server.request("POST", &format!("/nacos{path}"));
+        let done = request
+            .json(json!([{"cfgId": self.config_id("from").await}]))
             .await;
-        assert_eq!(
-            response_data(path, &done)["succCount"],
-            1,
-            "{path}: {}",
-            body_to_string(&done)
-        );
+        assert_eq!(response_data(path, &done)["succCount"], 1, "{path}: {done:?}");
     }
 
     /// Republishes the newest history entry of the config in the namespace `to`.
@@ -203,7 +131,7 @@ impl CopyFixture {
         let mut listed = config_key_params(namespace);
         listed.push(("attributes", "true"));
         let line = self.send("GET", "/v3/admin/cs/config/names", &listed).await;
-        let line: Value = serde_json::from_slice(&line).expect("one line");
+        let line = line.json();
         (
             config["content"].as_str().expect("a text").to_owned(),
             line[4].clone(),
@@ -211,17 +139,10 @@ impl CopyFixture {
     }
 }
 
-fn body_to_string(body: &[u8]) -> String {
-    String::from_utf8_lossy(body).into_owned()
-}
-
-fn response_data(path: &str, body: &[u8]) -> Value {
-    let response: Value = serde_json::from_slice(body).expect("JSON");
-    assert!(
-        [0, 200].map(Value::from).contains(&response["code"]),
-        "{path}: {response}"
-    );
-    response["data"].clone()
+fn response_data(path: &str, response: &HttpResponse) -> Value {
+    let code = response.json()["code"].take();
+    assert!(code == 0 || code == 200, "{path}: {response:?}");
+    response.data()
 }
 
 fn config_key_params(namespace: &str) -> Vec<(&str, &str)> {
@@ -266,7 +187,7 @@ async fn copies_preserve_empty_attribute_values() {
         original,
         "export and import"
     );
-    assert!(shop.server.stop().await, "the server stops in order");
+    shop.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -386,5 +307,5 @@ async fn every_copy_method_preserves_all_attributes() {
         }
         assert_eq!(shop.content_and_attributes("to").await, original, "{way}");
     }
-    assert!(shop.server.stop().await, "the server stops in order");
+    shop.server.close().await;
 }

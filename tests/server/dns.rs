@@ -7,15 +7,13 @@ use std::time::Duration;
 
 use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
-use rnacos::server::Server;
-use rnacos::settings::Settings;
 use serde_json::{Value, json};
-use support::test_server::TestServer;
+use support::cluster::Node;
+use support::ports::next_free_port;
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use support::wait::{wait_until, with_timeout};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket};
-
-const CONSOLE_AUTH_DISABLED: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
 
 /// A DNS port on loopback.
 struct DnsPort {
@@ -25,7 +23,7 @@ struct DnsPort {
 
 impl DnsPort {
     fn find_free() -> DnsPort {
-        let port = support::ports::next_free_port();
+        let port = next_free_port();
         DnsPort {
             address: (Ipv4Addr::LOCALHOST, port).into(),
             number: port.to_string(),
@@ -111,18 +109,9 @@ async fn register(server: &TestServer, form: &str) {
     assert_eq!(answer.body, "ok");
 }
 
-async fn metric(server: &TestServer, series: &str) -> u64 {
-    let page = server.get("/metrics").await.body;
-    let value = page
-        .lines()
-        .find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
-    value.expect("the metric").parse().expect("a number")
-}
-
 async fn get_data(server: &TestServer, target: &str) -> Value {
-    let answer = server.get(&format!("/nacos/v3/console/rnacos/{target}")).await;
-    let mut json: Value = serde_json::from_str(&answer.body).expect("JSON");
-    json["data"].take()
+    let target = format!("/nacos/v3/console/rnacos/{target}");
+    server.get(&target).await.data()
 }
 
 #[tokio::test]
@@ -221,28 +210,19 @@ async fn only_listed_namespaces_are_served_with_auth() {
 
 #[tokio::test]
 async fn dns_port_stays_closed_while_waiting_for_cluster() {
-    let (dir, port) = (tempfile::tempdir().expect("a directory"), DnsPort::find_free());
-    let settings = Settings::with(&[
-        ("RNACOS_DATA_DIR", &dir.path().to_string_lossy()),
-        ("RNACOS_SDK_HOST", "127.0.0.1"),
-        ("RNACOS_HTTP_PORT", "0"),
-        ("RNACOS_RAFT_NODE_ID", "2"),
-        (
-            "RNACOS_RAFT_JOIN_ADDR",
-            &format!("127.0.0.1:{}", support::ports::next_free_port()),
-        ),
-        port.setting(),
-    ]);
+    let (nobody, port) = (format!("127.0.0.1:{}", next_free_port()), DnsPort::find_free());
+    let node = Node::with_empty_data_dir(2).with_join_address(nobody);
+    let settings = [port.setting()];
     let is_closed = async {
         wait_until("the node has begun to join", async || {
-            dir.path().join("LOCK").exists()
+            node.data_dir().join("LOCK").exists()
         })
         .await;
         assert!(TcpStream::connect(port.address).await.is_err());
         UdpSocket::bind(port.address).await.expect("the port is free");
     };
     tokio::select! {
-        started = Server::start(settings.expect("settings")) => panic!("there is no cluster to join: {started:?}"),
+        started = node.try_start_with(&settings) => panic!("there is no cluster to join: {:?}", started.err()),
         () = is_closed => {}
     }
 }
@@ -264,7 +244,7 @@ async fn idle_connections_are_evicted_for_new_ones() {
         );
         open.push(stream);
     }
-    assert!(metric(&server, "rnacos_dns_connections").await <= 256);
+    assert!(server.metric("rnacos_dns_connections").await <= 256);
     assert_eq!(next_response(&mut open[0]).await, None);
     server.close().await;
 }
@@ -284,7 +264,7 @@ async fn resolver_gets_all_responses_under_overload() {
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a socket");
     port.query_udp(QUERY_NAME).await;
     wait_until("there is pressure", async || {
-        metric(&server, "rnacos_pressure").await > 0
+        server.metric("rnacos_pressure").await > 0
     })
     .await;
     for _ in 0..100 {
@@ -338,7 +318,7 @@ async fn console_gets_dns_name_or_reason_it_is_unavailable() {
     assert_eq!(marked.flatten().collect::<Vec<_>>(), ["Pay", "providers:a"]);
     server.close().await;
 
-    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
+    let server = TestServer::start_open().await;
     assert_eq!(
         get_data(&server, "services/dns?serviceName=pay").await["reason"],
         "off"

@@ -7,11 +7,10 @@ use std::net::SocketAddr;
 
 use domain::state::FEATURE_LEVEL_MAX;
 use rnacos::server::Tuning;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 use support::cluster::{Cluster, Node};
-use support::wait::{wait_until, with_timeout};
+use support::http::request;
+use support::wait::wait_until;
 
 const OLD_FEATURE_LEVEL: u32 = FEATURE_LEVEL_MAX - 1;
 const NEW_FEATURE_LEVEL: u32 = FEATURE_LEVEL_MAX;
@@ -25,17 +24,8 @@ fn tuning_for_feature_level(feature_level: u32) -> Tuning {
 
 /// Reads the feature level from the metrics of a node.
 async fn read_feature_level(http: SocketAddr) -> u32 {
-    let mut socket = TcpStream::connect(http).await.expect("a connection");
-    let request = "GET /metrics HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
-    socket.write_all(request.as_bytes()).await.expect("it takes it");
-    let mut page = String::new();
-    with_timeout("an answer", socket.read_to_string(&mut page))
-        .await
-        .expect("a response");
-    let line = page
-        .lines()
-        .find_map(|line| line.strip_prefix("rnacos_feature_level "));
-    line.expect("the level").parse().expect("a number")
+    let page = request(http, "GET", "/metrics").await;
+    page.metric("rnacos_feature_level")
 }
 
 async fn wait_for_feature_level(cluster: &Cluster, wanted: u32) {

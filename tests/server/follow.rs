@@ -11,24 +11,17 @@ use domain::state::{Command, Outcome};
 use engine::clock;
 use rnacos::server::Tuning;
 use serde_json::{Value, json};
-use tokio::io::AsyncWriteExt as _;
-use tokio::net::TcpStream;
 
 use self::nacos::MockNacos;
 use support::cluster::Cluster;
-use support::test_server::{TestServer, read_response};
+use support::http::request;
+use support::test_server::TestServer;
 use support::wait::{TEST_TIMEOUT, wait_until};
 
 const SYNC_PATH: &str = "/nacos/v3/console/rnacos/follow";
 
 async fn sync_status(server: &TestServer) -> Value {
-    let response = server.get(SYNC_PATH).await;
-    let body: Value = serde_json::from_str(&response.body).expect("JSON");
-    body["data"].clone()
-}
-
-async fn start_server() -> TestServer {
-    TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
+    server.get(SYNC_PATH).await.json()["data"].take()
 }
 
 async fn start_sync(server: &TestServer, nacos: &MockNacos) {
@@ -42,8 +35,7 @@ async fn start_sync(server: &TestServer, nacos: &MockNacos) {
 
 async fn publish(server: &TestServer, group: &str, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&group={group}&content={content}");
-    let response = server.post("/nacos/v1/cs/configs", &form).await;
-    assert_eq!(response.status, 200, "{}", response.body);
+    server.post("/nacos/v1/cs/configs", &form).await.assert_ok();
 }
 
 async fn read_config(server: &TestServer, group: &str, data_id: &str) -> Option<String> {
@@ -66,13 +58,8 @@ async fn visible_instances(server: &TestServer, service: &str) -> Vec<(u64, f64)
     hosts.collect()
 }
 
-async fn request(server: &TestServer, verb: &str, target: &str) {
-    let response = server
-        .send_raw(format!(
-            "{verb} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
-        ))
-        .await;
-    assert_eq!(response.status, 200, "{verb} {target}: {}", response.body);
+async fn send_ok(server: &TestServer, verb: &str, target: &str) {
+    server.request(verb, target).await.assert_ok();
 }
 
 /// Waits for one more config sync pass, by publishing a marker config and waiting until it is copied.
@@ -100,7 +87,7 @@ async fn configs_sync_in_both_directions() {
     nacos.publish("g", "theirs", "1");
     nacos.publish("g", "both", "there");
     nacos.publish("mapping", "com.shop.Order", "order,pay");
-    let server = start_server().await;
+    let server = TestServer::start_open().await;
     publish(&server, "g", "ours", "2").await;
     publish(&server, "g", "both", "here").await;
     publish(&server, "mapping", "com.shop.Order", "shop,order").await;
@@ -129,7 +116,7 @@ async fn configs_sync_in_both_directions() {
             && read_config(&server, "g", "ours").await.as_deref() == Some("4")
     })
     .await;
-    request(&server, "DELETE", "/nacos/v1/cs/configs?dataId=theirs&group=g").await;
+    send_ok(&server, "DELETE", "/nacos/v1/cs/configs?dataId=theirs&group=g").await;
     wait_until("a removal, too", async || nacos.config("g", "theirs").is_none()).await;
     publish(&server, "g", "both", "later").await;
     wait_until("and a change of what was lost", async || {
@@ -142,11 +129,11 @@ async fn configs_sync_in_both_directions() {
         lost,
         "nobody has looked at it yet"
     );
-    request(&server, "PUT", &format!("{SYNC_PATH}?action=dismiss")).await;
+    send_ok(&server, "PUT", &format!("{SYNC_PATH}?action=dismiss")).await;
     assert_eq!(sync_status(&server).await["lost"], json!([]));
 
     // A second cluster must not sync with the same registry.
-    let other = start_server().await;
+    let other = TestServer::start_open().await;
     let form = format!("url={}", nacos.url);
     wait_until("the other cluster is refused", async || {
         let rejected = other.post(SYNC_PATH, &form).await;
@@ -155,15 +142,14 @@ async fn configs_sync_in_both_directions() {
     .await;
     other.close().await;
 
-    request(&server, "PUT", &format!("{SYNC_PATH}?action=pause")).await;
-    let finish = format!("DELETE {SYNC_PATH} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-    let rejected = server.send_raw(&finish).await.body;
+    send_ok(&server, "PUT", &format!("{SYNC_PATH}?action=pause")).await;
+    let rejected = server.delete(SYNC_PATH).await.body;
     assert!(
         rejected.contains(r#""service":"copying""#) && rejected.contains("paused"),
         "{rejected}"
     );
-    request(&server, "PUT", &format!("{SYNC_PATH}?action=resume")).await;
-    request(&server, "DELETE", SYNC_PATH).await;
+    send_ok(&server, "PUT", &format!("{SYNC_PATH}?action=resume")).await;
+    send_ok(&server, "DELETE", SYNC_PATH).await;
     wait_until("nothing is followed", async || {
         sync_status(&server).await.is_null()
     })
@@ -179,7 +165,7 @@ async fn migrating_applications_stay_visible_on_both_sides() {
     for port in 1..=3 {
         nacos.connect("shop", "10.0.0.1", port);
     }
-    let server = start_server().await;
+    let server = TestServer::start_open().await;
     start_sync(&server, &nacos).await;
     let all = vec![(1, 1.0), (2, 1.0), (3, 1.0)];
     wait_until("the instances there are seen here", async || {
@@ -191,10 +177,10 @@ async fn migrating_applications_stay_visible_on_both_sides() {
     // no difference.
     let register = "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=1&metadata=by%3Dapplication";
     let beat = "/nacos/v1/ns/instance/beat?serviceName=shop&ip=10.0.0.1&port=1";
-    request(&server, "POST", register).await;
+    send_ok(&server, "POST", register).await;
     nacos.disconnect("10.0.0.1", 1);
     wait_until("its copy is there", async || {
-        request(&server, "PUT", beat).await;
+        send_ok(&server, "PUT", beat).await;
         nacos
             .listed_instances("shop")
             .contains(&("10.0.0.1:1".to_owned(), 1.0))
@@ -203,7 +189,7 @@ async fn migrating_applications_stay_visible_on_both_sides() {
     assert_eq!(nacos.listed_instances("shop").len(), 3);
     assert_eq!(visible_instances(&server, "shop").await, all);
     wait_until("beats keep the copy alive", async || {
-        request(&server, "PUT", beat).await;
+        send_ok(&server, "PUT", beat).await;
         assert_eq!(nacos.listed_instances("shop").len(), 3);
         nacos.heartbeat_count("10.0.0.1:1") >= 2
     })
@@ -213,14 +199,14 @@ async fn migrating_applications_stay_visible_on_both_sides() {
     nacos.state().is_closed = true;
     nacos.disconnect("10.0.0.1", 2);
     wait_until("the follower has asked several times", async || {
-        request(&server, "PUT", beat).await;
+        send_ok(&server, "PUT", beat).await;
         nacos.state().refused >= 4
     })
     .await;
     assert_eq!(visible_instances(&server, "shop").await.len(), 3);
     nacos.state().is_closed = false;
     wait_until("what is gone there is gone here", async || {
-        request(&server, "PUT", beat).await;
+        send_ok(&server, "PUT", beat).await;
         visible_instances(&server, "shop").await == [(1, 1.0), (3, 1.0)]
     })
     .await;
@@ -228,11 +214,11 @@ async fn migrating_applications_stay_visible_on_both_sides() {
     // The application migrates back. Nacos lists it twice until the synced instance is deleted.
     nacos.connect("shop", "10.0.0.1", 1);
     wait_until("the copy is deleted", async || {
-        request(&server, "PUT", beat).await;
+        send_ok(&server, "PUT", beat).await;
         nacos.listed_instances("shop").len() == 2
     })
     .await;
-    request(
+    send_ok(
         &server,
         "DELETE",
         "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=1",
@@ -242,11 +228,7 @@ async fn migrating_applications_stay_visible_on_both_sides() {
         visible_instances(&server, "shop").await == [(1, 1.0), (3, 1.0)]
     })
     .await;
-    let response = server
-        .send_raw(format!(
-            "DELETE {SYNC_PATH} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
-        ))
-        .await;
+    let response = server.delete(SYNC_PATH).await;
     assert!(
         response.body.contains("10.0.0.1:3"),
         "somebody is still there: {}",
@@ -278,12 +260,12 @@ async fn longest_duplicate_listing() -> Duration {
     for port in 1..=SERVICE_COUNT {
         nacos.connect(&name(port), "10.0.0.1", port);
     }
-    let server = start_server().await;
+    let server = TestServer::start_open().await;
     start_sync(&server, &nacos).await;
     let beat = async || {
         for port in 1..=SERVICE_COUNT {
             let beat = instance(port).replace("instance?", "instance/beat?");
-            request(&server, "PUT", &beat).await;
+            send_ok(&server, "PUT", &beat).await;
         }
     };
     wait_until("all have a copy here", async || {
@@ -292,7 +274,7 @@ async fn longest_duplicate_listing() -> Duration {
     .await;
     for port in 1..=SERVICE_COUNT {
         nacos.disconnect("10.0.0.1", port);
-        request(&server, "POST", &instance(port)).await;
+        send_ok(&server, "POST", &instance(port)).await;
     }
     wait_until("all have a copy there", async || {
         beat().await;
@@ -318,12 +300,12 @@ async fn longest_duplicate_listing() -> Duration {
 #[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_can_be_changed_on_both_sides() {
     let nacos = MockNacos::start();
-    let server = start_server().await;
+    let server = TestServer::start_open().await;
     let instance = "/nacos/v1/ns/instance?serviceName=db&ip=10.0.0.1&port=1&ephemeral=false";
-    request(&server, "POST", instance).await;
+    send_ok(&server, "POST", instance).await;
     start_sync(&server, &nacos).await;
     for (here, there) in [(2.0, 3.0), (4.0, 5.0)] {
-        request(&server, "PUT", &format!("{instance}&weight={here}")).await;
+        send_ok(&server, "PUT", &format!("{instance}&weight={here}")).await;
         wait_until("the change here is seen there", async || {
             nacos.listed_instances("db") == [("10.0.0.1:1".to_owned(), here)]
         })
@@ -348,7 +330,7 @@ async fn mass_removal_needs_confirmation_and_sync_scope_can_shrink() {
     for port in 1..=4 {
         nacos.connect("shop", "10.0.0.1", port);
     }
-    let server = start_server().await;
+    let server = TestServer::start_open().await;
     start_sync(&server, &nacos).await;
     wait_until("all are seen here", async || {
         visible_instances(&server, "shop").await.len() == 4
@@ -364,7 +346,7 @@ async fn mass_removal_needs_confirmation_and_sync_scope_can_shrink() {
     assert_eq!(visible_instances(&server, "shop").await.len(), 4);
     for action in ["pause", "confirm", "resume"] {
         let before = sync_status(&server).await["sinceMs"].clone();
-        request(&server, "PUT", &format!("{SYNC_PATH}?action={action}")).await;
+        send_ok(&server, "PUT", &format!("{SYNC_PATH}?action={action}")).await;
         wait_until("the follower has begun anew", async || {
             sync_status(&server).await["sinceMs"] != before
         })
@@ -387,7 +369,7 @@ async fn mass_removal_needs_confirmation_and_sync_scope_can_shrink() {
 #[tokio::test(flavor = "multi_thread")]
 async fn another_cluster_can_take_over_sync() {
     let (nacos, unused) = (MockNacos::start(), MockNacos::start());
-    let (first, second) = (start_server().await, start_server().await);
+    let (first, second) = (TestServer::start_open().await, TestServer::start_open().await);
     start_sync(&first, &nacos).await;
     let rejected = first.post(SYNC_PATH, &format!("url={}", unused.url)).await;
     assert_eq!(rejected.status, 400, "{}", rejected.body);
@@ -395,7 +377,7 @@ async fn another_cluster_can_take_over_sync() {
 
     let instance = "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=1";
     let beat = "/nacos/v1/ns/instance/beat?serviceName=shop&ip=10.0.0.1&port=1";
-    request(&first, "POST", instance).await;
+    send_ok(&first, "POST", instance).await;
     wait_until("its copy is there", async || {
         !nacos.listed_instances("shop").is_empty()
     })
@@ -411,7 +393,7 @@ async fn another_cluster_can_take_over_sync() {
     })
     .await;
     wait_until("its copy ends", async || {
-        request(&first, "PUT", beat).await;
+        send_ok(&first, "PUT", beat).await;
         nacos.listed_instances("shop").is_empty()
     })
     .await;
@@ -435,20 +417,14 @@ async fn sync_fails_over_before_synced_instances_expire() {
         core.propose(command, clock::now() + TEST_TIMEOUT).await == Ok(Outcome::FollowDone)
     })
     .await;
-    let ask = async |at: SocketAddr, verb: &str, target: &str| {
-        let mut socket = TcpStream::connect(at).await.expect("a connection");
-        let request = format!("{verb} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-        socket.write_all(request.as_bytes()).await.expect("it takes it");
-        read_response(&mut socket).await
-    };
     let list = "/nacos/v1/ns/instance/list?serviceName=shop";
     let register = "/nacos/v1/ns/instance?serviceName=shop&ip=10.0.0.1&port=2";
     let beat = "/nacos/v1/ns/instance/beat?serviceName=shop&ip=10.0.0.1&port=2";
     let all_see = async |nodes: &[SocketAddr], ports: &[u16]| {
-        ask(nodes[0], "PUT", beat).await;
+        request(nodes[0], "PUT", beat).await;
         let mut seen = nacos.listed_instances("shop").len() == ports.len();
         for node in nodes {
-            let body = ask(*node, "GET", list).await.body;
+            let body = request(*node, "GET", list).await.body;
             seen &= ports
                 .iter()
                 .all(|port| body.contains(&format!("\"port\":{port},")));
@@ -456,7 +432,10 @@ async fn sync_fails_over_before_synced_instances_expire() {
         seen
     };
     wait_until("the application is registered", async || {
-        ask(cluster.http_addresses()[0], "POST", register).await.status == 200
+        request(cluster.http_addresses()[0], "POST", register)
+            .await
+            .status
+            == 200
     })
     .await;
     wait_until("everybody sees both", async || {

@@ -17,7 +17,6 @@ use proto::nacos::remote::HealthCheckRequest;
 use support::accounts::{
     access_token_for, assert_matches_fixture, create_user, post_with_token, server_with_auth,
 };
-use support::grpc_node::Client;
 use support::wait::wait_until;
 
 fn publish_request(content: &str) -> ConfigPublishRequest<'_> {
@@ -108,11 +107,7 @@ async fn permission_matrix_matches_fixture() {
             "admin" => admin.clone(),
             name => create_user(&server, &admin, name, resource, action).await,
         };
-        clients.push((
-            name,
-            Client::connect_to_address(server.grpc_address()).await,
-            token,
-        ));
+        clients.push((name, server.client().await, token));
     }
     let mut table = String::from(
         "Who may ask what of namespace dev, group g over gRPC, when applications need a login.\n\n",
@@ -170,11 +165,8 @@ async fn revoking_permission_ends_only_affected_watches() {
     let admin = access_token_for(&server, "nacos").await;
     let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let keeper = create_user(&server, &admin, "keeper", "dev:*:*", "rw").await;
-    let mut writer = Client::connect_to_address(server.grpc_address()).await;
-    let (mut loses, mut keeps) = (
-        Client::connect_to_address(server.grpc_address()).await,
-        Client::connect_to_address(server.grpc_address()).await,
-    );
+    let mut writer = server.client().await;
+    let (mut loses, mut keeps) = (server.client().await, server.client().await);
     for (client, token) in [(&mut loses, &reader), (&mut keeps, &keeper)] {
         let header = [("accessToken", token.as_str())];
         assert_eq!(
@@ -193,11 +185,8 @@ async fn revoking_permission_ends_only_affected_watches() {
         );
     }
 
-    let revoke = format!(
-        "DELETE /nacos/v1/auth/permissions?role=of-reader&resource=dev:*:*&action=r&accessToken={admin} HTTP/1.1\r\n\
-         host: x\r\n\r\n"
-    );
-    assert_eq!(server.send_raw(revoke).await.status, 200);
+    let revoke = server.delete("/nacos/v1/auth/permissions?role=of-reader&resource=dev:*:*&action=r");
+    revoke.query(&[("accessToken", &admin)]).await.assert_ok();
     wait_for_permission_check(&server, &admin).await;
 
     let header = [("accessToken", admin.as_str())];
@@ -226,12 +215,11 @@ async fn revoking_permission_ends_only_affected_watches() {
 
     // A pending long poll is rejected at the moment when it would report a change.
     let token = create_user(&server, &admin, "poller", "dev:*:*", "r").await;
-    let poll = format!(
-        "POST /nacos/v1/cs/configs/listener?accessToken={token} HTTP/1.1\r\nhost: x\r\nLong-Pulling-Timeout: 30000\r\n\
-         content-type: application/x-www-form-urlencoded\r\ncontent-length: 81\r\n\r\n\
-         Listening-Configs=a%02g%02c4ca4238a0b923820dcc509a6f75849b%02dev%01&ignored=aaaaa"
+    let poll = server.post(
+        &format!("/nacos/v1/cs/configs/listener?accessToken={token}"),
+        "Listening-Configs=a%02g%02c4ca4238a0b923820dcc509a6f75849b%02dev%01",
     );
-    let (held, ()) = tokio::join!(server.send_raw(poll), async {
+    let (held, ()) = tokio::join!(poll.header("Long-Pulling-Timeout", 30_000), async {
         let metrics = format!("/metrics?accessToken={admin}");
         wait_until("the poll waits", async || {
             server
@@ -242,9 +230,8 @@ async fn revoking_permission_ends_only_affected_watches() {
         })
         .await;
         let delete = "role=of-poller&username=poller";
-        let delete =
-            format!("DELETE /nacos/v1/auth/roles?{delete}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
-        assert_eq!(server.send_raw(delete).await.status, 200);
+        let delete = format!("/nacos/v1/auth/roles?{delete}&accessToken={admin}");
+        assert_eq!(server.delete(&delete).await.status, 200);
         let written = post_with_token(
             &server,
             "/nacos/v1/cs/configs",
@@ -266,7 +253,7 @@ async fn node_without_user_support_responds_as_not_ready() {
         ("RNACOS_FEATURE_LEVEL_MAX", "1"),
     ];
     let server = support::test_server::TestServer::start_ready(&settings).await;
-    let mut client = Client::connect_to_address(server.grpc_address()).await;
+    let mut client = server.client().await;
     let query = ConfigQueryRequest {
         data_id: "a".into(),
         group: "g".into(),

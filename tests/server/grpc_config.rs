@@ -9,17 +9,18 @@ use proto::nacos::config::{
     ConfigRemoveRequest,
 };
 use requests::{
-    ConfigClient as _, Node, batch_listen_request, listening_client, publish_request, pushed_config_key,
+    ConfigClient as _, batch_listen_request, listening_client, publish_request, pushed_config_key,
 };
 use serde_json::{Value, json};
 use support::grpc_client as client;
+use support::test_server::TestServer;
 use support::wait::with_timeout;
 
 const MD5_OF_CONTENT_1: &str = "c4ca4238a0b923820dcc509a6f75849b";
 
 #[tokio::test]
 async fn published_config_is_immediately_readable_in_sdk_format() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut client = node.client().await;
     let published = client
         .send_request(&ConfigPublishRequest {
@@ -54,13 +55,13 @@ async fn published_config_is_immediately_readable_in_sdk_format() {
         json!({"resultCode": 200, "errorCode": 0, "success": true, "content": "1", "md5": MD5_OF_CONTENT_1,
             "contentType": "properties", "encryptedDataKey": "k", "lastModified": null, "beta": false})
     );
-    node.stop().await;
+    node.close().await;
 }
 
 /// Clients since 3.3 send the MD5 of their content. Older clients would treat a "not modified" response as a failure.
 #[tokio::test]
 async fn unmodified_content_is_not_resent() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut client = node.client().await;
     client.publish("app", "1").await;
     let mut asked = requests::query_request("app");
@@ -74,12 +75,12 @@ async fn unmodified_content_is_not_resent() {
     );
     client.publish("app", "2").await;
     assert_eq!(client.send_request(&asked).await.body["content"], "2");
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn missing_config_uses_typed_response_with_all_numeric_fields() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut client = node.client().await;
     let not_found = json!({"resultCode": 500, "errorCode": 300, "success": false,
         "message": "config data not exist", "lastModified": 0, "beta": false});
@@ -109,12 +110,12 @@ async fn missing_config_uses_typed_response_with_all_numeric_fields() {
         removed.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true})
     );
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn invalid_parameters_get_typed_response() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut client = node.client().await;
     let check = |response: requests::GrpcResponse, type_name: &str| {
         assert_eq!(response.type_name, type_name);
@@ -154,12 +155,12 @@ async fn invalid_parameters_get_typed_response() {
     check(client.send_request(&long_tag).await, "ConfigPublishResponse");
     let read = client.query("app").await;
     assert_eq!(read.body["errorCode"], 300, "nothing was changed");
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn gray_versions_match_by_address_and_tag() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut client, mut other) = (node.client().await, node.client_with_ip("10.9.9.9").await);
     client.publish("app", "formal").await;
     for (key, value, content) in [
@@ -209,12 +210,12 @@ async fn gray_versions_match_by_address_and_tag() {
     assert_eq!(client.send_request(&removal).await.body["resultCode"], 200);
     assert_eq!(client.send_request(&asked).await.body["errorCode"], 300);
     assert_eq!(client.query("app").await.body["content"], "formal");
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn concurrent_cas_with_same_md5_has_one_winner() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut client = node.client().await;
     let compare = |content: String, md5: &'static str| ConfigPublishRequest {
         cas_md5: Some(md5.into()),
@@ -255,13 +256,13 @@ async fn concurrent_cas_with_same_md5_has_one_winner() {
         assert_eq!(winners.len(), 1, "round {round}: {winners:?}");
         assert_eq!(client.query("app").await.body["content"], json!(winners[0]));
     }
-    node.stop().await;
+    node.close().await;
 }
 
 /// Dubbo uses create-if-absent to publish its interface-to-application mapping.
 #[tokio::test]
 async fn concurrent_create_if_absent_has_one_winner() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     for round in 0..3 {
         let name = format!("mapping-{round}");
         let mut racers = Vec::new();
@@ -291,12 +292,12 @@ async fn concurrent_create_if_absent_has_one_winner() {
         let stored = node.client().await.query(&name).await;
         assert_eq!(stored.body["content"], json!(winners[0]));
     }
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn listen_echoes_changed_keys_verbatim() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut client = node.client().await;
     client.publish("same", "1").await;
     client.publish("old", "1").await;
@@ -333,12 +334,12 @@ async fn listen_echoes_changed_keys_verbatim() {
         response.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "changedConfigs": []})
     );
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn changes_are_pushed_in_sdk_format_and_then_readable() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut client, mut writer) = (node.client().await, node.client().await);
     writer.publish("app", "0").await;
     let request = batch_listen_request(&[
@@ -390,13 +391,13 @@ async fn changes_are_pushed_in_sdk_format_and_then_readable() {
         "new",
         "nothing of what nobody listens to"
     );
-    node.stop().await;
+    node.close().await;
 }
 
 /// Several connections publish in quick succession. The listener must end up with the last content.
 #[tokio::test]
 async fn last_publish_of_burst_reaches_every_listener() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut writer = node.client().await;
     writer.publish("app", "first").await;
     let mut listeners = Vec::new();
@@ -431,12 +432,12 @@ async fn last_publish_of_burst_reaches_every_listener() {
             .await
             .expect("every listener sees the last one");
     }
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn ten_thousand_keys_and_large_contents_are_accepted() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut client = node.client().await;
     let names: Vec<String> = (0..10_000)
         .map(|n| format!("com.example.service-{n}.yaml"))
@@ -456,14 +457,14 @@ async fn ten_thousand_keys_and_large_contents_are_accepted() {
     assert_eq!(response["resultCode"], 200, "{response}");
     let read = client.query("large").await;
     assert!(read.body["content"] == content, "the content comes back");
-    node.stop().await;
+    node.close().await;
 }
 
 /// A client watches a pattern. It first gets the existing configs in batches, which it acknowledges, then a message
 /// that the list is complete, and then created and deleted configs. Changes of contents are not reported.
 #[tokio::test]
 async fn fuzzy_watch_syncs_in_batches_then_pushes_changes() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut client, mut writer) = (node.client().await, node.client().await);
     for n in 0..25 {
         writer.publish(&format!("app-{n:02}"), "1").await;
@@ -537,12 +538,12 @@ async fn fuzzy_watch_syncs_in_batches_then_pushes_changes() {
             .await;
         writer.send_request(&removal).await;
     }
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn fuzzy_watch_limits_are_reported() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut client = node.client().await;
     let watch = |pattern: String, watch_type: &'static str| ConfigFuzzyWatchRequest {
         group_key_pattern: pattern.into(),
@@ -577,13 +578,13 @@ async fn fuzzy_watch_limits_are_reported() {
             (&json!(500), &json!(400))
         );
     }
-    node.stop().await;
+    node.close().await;
 }
 
 /// When a connection ends, its watches are removed. Other clients keep theirs.
 #[tokio::test]
 async fn watches_are_removed_with_connection() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (client, mut other) = (
         listening_client(&node, "a").await,
         listening_client(&node, "a").await,
@@ -591,14 +592,14 @@ async fn watches_are_removed_with_connection() {
     drop(client);
     other.publish("a", "1").await;
     assert_eq!(pushed_config_key(&other.expect_push().await).0, "a");
-    node.stop().await;
+    node.close().await;
 }
 
 /// The Rust SDK detects a closed connection only when it sends a request. So just before closing the connection, the
 /// server notifies it about a config that it watches. Other clients get no such notification.
 #[tokio::test]
 async fn rust_sdk_is_notified_before_connection_closes() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut rust = node
         .client_with_version("Nacos-Rust-Client:0.8.3", "10.1.2.4")
         .await;
@@ -616,5 +617,5 @@ async fn rust_sdk_is_notified_before_connection_closes() {
         assert!(silent.next_push().await.is_none(), "it listens to nothing");
         assert!(other.next_push().await.is_none());
     };
-    tokio::join!(node.stop(), pushes);
+    tokio::join!(node.close(), pushes);
 }

@@ -33,7 +33,7 @@ struct SdkClient {
 impl SdkClient {
     async fn new(server: &TestServer, token: &str) -> SdkClient {
         SdkClient {
-            client: Client::connect_to_address(server.grpc_address()).await,
+            client: server.client().await,
             token: token.to_owned(),
         }
     }
@@ -144,8 +144,8 @@ async fn grant_permission(server: &TestServer, admin: &str, role: &str, resource
 }
 
 async fn delete_via_auth_api(server: &TestServer, admin: &str, target: &str) {
-    let request = format!("DELETE /nacos/v1/auth/{target}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
-    assert_eq!(server.send_raw(request).await.status, 200);
+    let target = format!("/nacos/v1/auth/{target}&accessToken={admin}");
+    server.delete(&target).await.assert_ok();
 }
 
 /// Waits until the server has checked the permissions of all connected clients at least once after this call.
@@ -229,14 +229,13 @@ async fn enabling_auth_ends_only_anonymous_watches() {
         assert_eq!(app.subscribe().await.body["resultCode"], 200);
     }
     let observed = format!("/nacos/v3/console/rnacos/access/observed?accessToken={admin}");
-    let observed: Value = serde_json::from_str(&server.get(&observed).await.body).expect("a list");
+    let observed = server.get(&observed).await.json();
     let rejected = observed["data"]["requests"].as_array().expect("requests");
     assert!(!rejected.is_empty(), "{observed}");
     assert!(rejected.iter().all(|row| row["user"] == ""), "{observed}");
-    let put = format!(
-        "PUT /nacos/v3/console/rnacos/access/required?required=true&force=true&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n"
-    );
-    assert_eq!(server.send_raw(put).await.status, 200);
+    let put =
+        format!("/nacos/v3/console/rnacos/access/required?required=true&force=true&accessToken={admin}");
+    assert_eq!(server.put(&put).await.status, 200);
     wait_for_permission_check(&server, &admin).await;
     let _provider = register(&server, &admin).await;
     publish(&server, &admin, "a", "1").await;
@@ -261,8 +260,8 @@ async fn password_change_revokes_older_sessions_by_default() {
     let change = async |more: &str| {
         let password = PASSWORD.replace(' ', "+");
         let form = format!("username=reader&newPassword={password}{more}&accessToken={admin}");
-        let put = format!("PUT /nacos/v1/auth/users?{form} HTTP/1.1\r\nhost: x\r\n\r\n");
-        assert_eq!(server.send_raw(put).await.status, 200);
+        let put = format!("/nacos/v1/auth/users?{form}");
+        assert_eq!(server.put(&put).await.status, 200);
         wait_for_permission_check(&server, &admin).await;
     };
     change("2&keepTokens=true").await;
@@ -413,8 +412,8 @@ async fn expired_token_stays_valid_on_connection_that_used_it() {
 
     // A login that an administrator has revoked is no longer accepted.
     let form = "username=changes&newPassword=another+long+one";
-    let put = format!("PUT /nacos/v1/auth/users?{form}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
-    assert_eq!(server.send_raw(put).await.status, 200);
+    let put = format!("/nacos/v1/auth/users?{form}&accessToken={admin}");
+    assert_eq!(server.put(&put).await.status, 200);
     assert_eq!(changed.read("a").await.body["errorCode"], 403);
     delete_via_auth_api(&server, &admin, "users?username=stays").await;
     assert_eq!(app.read("a").await.body["errorCode"], 403);

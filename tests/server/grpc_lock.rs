@@ -3,7 +3,8 @@
 use proto::nacos::lock::{LockInstance, LockOperationRequest};
 use serde_json::{Value, json};
 use support::grpc_client as client;
-use support::grpc_node::{Client, Node};
+use support::grpc_node::Client;
+use support::test_server::TestServer;
 use support::wait::wait_until;
 
 fn lock_request<'a>(
@@ -50,7 +51,7 @@ fn lock_acquired_result(count: i32) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lock_holder_has_priority_and_waiter_is_notified() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut one, mut other) = (node.client().await, node.client().await);
     let (a, b) = (Some("uuid:1"), Some("uuid:2"));
     let reentrant = |what, owner, wait| lock_request(what, "REENTRANT", owner, (-1, wait));
@@ -112,12 +113,12 @@ async fn lock_holder_has_priority_and_waiter_is_notified() {
         (&wrong["resultCode"], &wrong["errorCode"], &wrong["result"]),
         (&json!(500), &json!(0), &json!(false))
     );
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn locks_are_released_on_lease_expiry_or_disconnect() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut stays = node.client().await;
     let plain = |what, lease| lock_request(what, "NACOS_LOCK", None, (lease, -1));
     wait_until("there can be locks", async || {
@@ -153,5 +154,5 @@ async fn locks_are_released_on_lease_expiry_or_disconnect() {
         false,
         "the short lease ends before the default lease that began earlier"
     );
-    node.stop().await;
+    node.close().await;
 }

@@ -9,12 +9,12 @@ use requests::{
 };
 use serde_json::json;
 use support::grpc_client as client;
-use support::grpc_node::Node;
+use support::test_server::TestServer;
 use support::wait::wait_until;
 
 #[tokio::test]
 async fn registered_instance_is_immediately_listed_in_sdk_format() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut client = node.client().await;
     let registered = client
         .send_request(&InstanceRequest {
@@ -51,12 +51,12 @@ async fn registered_instance_is_immediately_listed_in_sdk_format() {
         instance_ports(&client.send_request(&query_request("shop")).await.body),
         [0; 0]
     );
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn unknown_service_is_returned_empty() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut client = node.client().await;
     let found = client.send_request(&query_request("none")).await;
     assert_eq!(found.body["errorCode"], json!(0));
@@ -64,12 +64,12 @@ async fn unknown_service_is_returned_empty() {
     assert!(found.body["serviceInfo"]["lastRefTime"].as_i64() > Some(1_600_000_000_000));
     let gone = client.send_request(&deregister_request("none", 80)).await;
     assert_eq!(gone.body["resultCode"], json!(200));
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn registration_replaces_instances_of_connection_in_service() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut client, mut reader) = (node.client().await, node.client().await);
     client.send_request(&register_request("shop", 80)).await;
     client.send_request(&register_request("shop", 81)).await;
@@ -103,12 +103,12 @@ async fn registration_replaces_instances_of_connection_in_service() {
         instance_ports(&reader.send_request(&query_request("shop")).await.body).is_empty()
     })
     .await;
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn two_connections_may_register_same_instance() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut old, mut new) = (node.client().await, node.client().await);
     let mut reader = node.client().await;
     old.send_request(&register_request("shop", 80)).await;
@@ -123,12 +123,12 @@ async fn two_connections_may_register_same_instance() {
         instance_ports(&reader.send_request(&query_request("shop")).await.body),
         [0; 0]
     );
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn service_names_are_paginated_and_filtered_by_group() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut client = node.client().await;
     for name in ["c", "a", "d", "b"] {
         client.send_request(&register_request(name, 80)).await;
@@ -160,12 +160,12 @@ async fn service_names_are_paginated_and_filtered_by_group() {
         (&wrong.body["errorCode"], &wrong.body["count"]),
         (&json!(400), &json!(0))
     );
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn invalid_parameters_are_rejected() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut client = node.client().await;
     let mut wrong = vec![
         register_request("", 80),
@@ -190,14 +190,14 @@ async fn invalid_parameters_are_rejected() {
         );
         assert_eq!(response.body["type"], json!(""));
     }
-    node.stop().await;
+    node.close().await;
 }
 
 /// The server must not send an `ErrorResponse`: the client would treat it as a broken connection, reconnect, and
 /// register all its instances again.
 #[tokio::test]
 async fn rejections_use_typed_response() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut client = node.client().await;
     let responses = [
         (
@@ -226,12 +226,12 @@ async fn rejections_use_typed_response() {
         );
         assert_eq!(service["lastRefTime"], json!(1), "older than all that is known");
     }
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn pushes_use_sdk_format_and_increasing_timestamps() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
     let response = subscriber.send_request(&subscribe_request("shop", "")).await;
     assert_eq!(response.type_name, "SubscribeServiceResponse");
@@ -267,12 +267,12 @@ async fn pushes_use_sdk_format_and_increasing_timestamps() {
     drop(publisher);
     let push = subscriber.wait_for_ports(&[]).await;
     assert!(service_timestamp(&push) > last);
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn response_fields_match_client_version() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     for (sdk, field, other) in [
         ("Nacos-Java-Client:v3.0.3", "allIps", "allIPs"),
         ("Nacos-Java-Client:v2.5.1", "allIPs", "allIps"),
@@ -295,14 +295,14 @@ async fn response_fields_match_client_version() {
             );
         }
     }
-    node.stop().await;
+    node.close().await;
 }
 
 /// The Java and Rust SDKs ignore the response when they resubscribe on a new connection, and the nginx module always
 /// ignores it.
 #[tokio::test]
 async fn sdks_that_ignore_subscribe_response_get_push() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut publisher = node.client().await;
     publisher.send_request(&register_request("shop", 80)).await;
     for sdk in ["Nacos-Java-Client:v3.2.1", "Nacos-Rust-Client:0.8.3", "v2.10.0"] {
@@ -313,12 +313,12 @@ async fn sdks_that_ignore_subscribe_response_get_push() {
             assert_eq!(instance_ports(&push), instance_ports(&response.body));
         }
     }
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn last_change_of_burst_reaches_every_subscriber() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut publisher = node.client().await;
     let mut subscribers = Vec::new();
     for _ in 0..10 {
@@ -341,12 +341,12 @@ async fn last_change_of_burst_reaches_every_subscriber() {
         .iter_mut()
         .map(|subscriber| subscriber.wait_for_ports(&all));
     tokio::join!(burst, futures_util::future::join_all(reported));
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn subscriber_sees_clusters_of_latest_subscription() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
     let mut set = batch_register_request("shop", &[80, 81]);
     set.instances[1].cluster_name = "other".into();
@@ -382,23 +382,23 @@ async fn subscriber_sees_clusters_of_latest_subscription() {
         subscriber.next_service_push().await["serviceInfo"]["name"],
         json!("other")
     );
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn stopping_node_pushes_no_empty_service() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
     publisher.send_request(&register_request("shop", 80)).await;
     subscriber.send_request(&subscribe_request("shop", "")).await;
-    let (stopped, pushed) = tokio::join!(node.stop(), subscriber.next_push());
+    let (stopped, pushed) = tokio::join!(node.close(), subscriber.next_push());
     assert_eq!(stopped, ());
     assert!(pushed.is_none(), "the stream ends, and nothing comes before that");
 }
 
 #[tokio::test]
 async fn large_service_is_pushed_completely() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
     subscriber.send_request(&subscribe_request("shop", "")).await;
     let ports: Vec<i32> = (1..=3_000).collect();
@@ -407,12 +407,12 @@ async fn large_service_is_pushed_completely() {
         .await;
     let all: Vec<i64> = (1..=3_000).collect();
     subscriber.wait_for_ports(&all).await;
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn persistent_instance_survives_client_disconnect() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut client, mut reader) = (node.client().await, node.client().await);
     let persistent = |kind: &'static str| PersistentInstanceRequest {
         group_name: "g".into(),
@@ -444,12 +444,12 @@ async fn persistent_instance_survives_client_disconnect() {
     );
     reader.send_request(&persistent("deregisterInstance")).await;
     reader.wait_for_ports(&[]).await;
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn service_fuzzy_watch_syncs_then_pushes_changes() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut watcher, mut publisher) = (node.client().await, node.client().await);
     for name in ["shop-a", "shop-b", "bank"] {
         publisher.send_request(&register_request(name, 80)).await;
@@ -511,7 +511,7 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
     watcher.send_request(&subscribe_request("shop-d", "")).await;
     publisher.send_request(&register_request("shop-d", 81)).await;
     assert_eq!(watcher.expect_push().await.type_name(), "NotifySubscriberRequest");
-    node.stop().await;
+    node.close().await;
 }
 
 /// This test uses real sockets, whose buffers hold a part of the pushed instance list.
@@ -519,7 +519,7 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
 #[tokio::test]
 async fn slow_reader_gets_large_list_only_once() {
     const READ_STALL_DURATION: std::time::Duration = std::time::Duration::from_secs(8);
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut publisher, mut slow) = (node.client().await, node.client().await);
     let all: Vec<i32> = (1..=10_000).collect();
     publisher
@@ -534,12 +534,12 @@ async fn slow_reader_gets_large_list_only_once() {
     assert_eq!(instance_ports(&slow.next_service_push().await).len(), all.len());
     let again = tokio::time::timeout(READ_STALL_DURATION / 4, slow.next_service_push()).await;
     assert!(again.is_err(), "the same list came again");
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn instance_id_of_application_reaches_consumers() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let (mut client, mut request) = (node.client().await, register_request("ephemeral", 80));
     request.instance.instance_id = "worker-7".into();
     let persistent = PersistentInstanceRequest {
@@ -559,12 +559,12 @@ async fn instance_id_of_application_reaches_consumers() {
         })
         .await;
     }
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test]
 async fn untested_sdk_versions_get_the_first_push() {
-    let node = Node::start().await;
+    let node = TestServer::start(&[]).await;
     let mut provider = node.client().await;
     provider.send_request(&register_request("shop", 80)).await;
     for version in ["Nacos-Python-Client:v2.0.0", "Nacos-Go-Client:v3.0.0"] {
@@ -572,5 +572,5 @@ async fn untested_sdk_versions_get_the_first_push() {
         client.send_request(&subscribe_request("shop", "")).await;
         client.wait_for_ports(&[80]).await;
     }
-    node.stop().await;
+    node.close().await;
 }

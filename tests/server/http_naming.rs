@@ -13,27 +13,10 @@ use support::wait::wait_until;
 
 const INSTANCE_PATH: &str = "/nacos/v1/ns/instance";
 
-async fn start_server() -> TestServer {
-    TestServer::start_ready(&[]).await
-}
-
-async fn send(
-    server: &TestServer,
-    verb: &str,
-    target: &str,
-    headers: &str,
-) -> support::test_server::HttpResponse {
-    server
-        .send_raw(format!(
-            "{verb} {target} HTTP/1.1\r\nhost: x\r\n{headers}content-length: 0\r\n\r\n"
-        ))
-        .await
-}
-
 async fn listed_hosts(server: &TestServer, query: &str) -> Vec<Value> {
     let response = server.get(&format!("{INSTANCE_PATH}/list?{query}")).await;
     assert_eq!(response.status, 200, "{response:?}");
-    let list: Value = serde_json::from_str(&response.body).expect("JSON");
+    let list = response.json();
     list["hosts"].as_array().expect("hosts").clone()
 }
 
@@ -43,12 +26,12 @@ fn instance_ports(hosts: &[Value]) -> Vec<u64> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn instance_registers_heartbeats_and_deregisters() {
-    let server = start_server().await;
+    let server = TestServer::start_ready(&[]).await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
     let light = format!("{INSTANCE_PATH}/beat?{place}");
     let unknown = json!({"clientBeatInterval": 5000, "code": 20404, "lightBeatEnabled": true});
-    let beat = send(&server, "PUT", &light, "").await;
-    assert_eq!(serde_json::from_str::<Value>(&beat.body).expect("JSON"), unknown);
+    let beat = server.put(&light).await;
+    assert_eq!(beat.json(), unknown);
     let metadata = "metadata=%7B%22v%22%3A%221%22%7D&weight=2.5&clusterName=c1";
     let registered = server.post(INSTANCE_PATH, &format!("{place}&{metadata}")).await;
     assert_eq!((registered.status, registered.body.as_str()), (200, "ok"));
@@ -59,7 +42,7 @@ async fn instance_registers_heartbeats_and_deregisters() {
         (&all[0]["weight"], &all[0]["metadata"]["v"]),
         (&json!(2.5), &json!("1"))
     );
-    let beat = send(&server, "PUT", &format!("{light}&clusterName=c1"), "").await;
+    let beat = server.put(&format!("{light}&clusterName=c1")).await;
     assert!(beat.body.contains("10200"), "{beat:?}");
     assert!(
         listed_hosts(&server, "serviceName=s&clusters=c2")
@@ -81,13 +64,9 @@ async fn instance_registers_heartbeats_and_deregisters() {
         detail.body.contains(r#""service":"DEFAULT_GROUP@@s""#),
         "{detail:?}"
     );
-    let gone = send(
-        &server,
-        "DELETE",
-        &format!("{INSTANCE_PATH}?{place}&clusterName=c1"),
-        "",
-    )
-    .await;
+    let gone = server
+        .delete(&format!("{INSTANCE_PATH}?{place}&clusterName=c1"))
+        .await;
     assert_eq!(gone.body, "ok");
     assert!(listed_hosts(&server, "serviceName=s").await.is_empty());
     let detail = server.get(&format!("{INSTANCE_PATH}?{place}")).await;
@@ -98,11 +77,11 @@ async fn instance_registers_heartbeats_and_deregisters() {
 /// A heartbeat finds its instance by address, even if it specifies a different cluster than the registration.
 #[tokio::test(flavor = "multi_thread")]
 async fn heartbeats_may_omit_cluster() {
-    let server = start_server().await;
+    let server = TestServer::start_ready(&[]).await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
     let beat = async |query: &str| {
-        let response = send(&server, "PUT", &format!("{INSTANCE_PATH}/beat?{query}"), "").await;
-        let response: Value = serde_json::from_str(&response.body).expect("JSON");
+        let response = server.put(&format!("{INSTANCE_PATH}/beat?{query}")).await;
+        let response = response.json();
         response["code"].as_u64().expect("a code")
     };
     let full = "serviceName=s&beat=%7B%22ip%22%3A%2210.0.0.1%22%2C%22port%22%3A80%7D";
@@ -115,7 +94,7 @@ async fn heartbeats_may_omit_cluster() {
     assert_eq!(beat(full).await, 10_200);
     let all = listed_hosts(&server, "serviceName=s").await;
     assert_eq!((all.len(), &all[0]["clusterName"]), (1, &json!("c1")));
-    let gone = send(&server, "DELETE", &format!("{INSTANCE_PATH}?{place}"), "").await;
+    let gone = server.delete(&format!("{INSTANCE_PATH}?{place}")).await;
     assert_eq!(gone.body, "ok");
     // Simulate a heartbeat that was already in flight.
     assert_eq!(beat(full).await, 10_200);
@@ -127,13 +106,13 @@ async fn heartbeats_may_omit_cluster() {
 /// By default the server does not check the health of instances. So it accepts what an external monitor reports.
 #[tokio::test(flavor = "multi_thread")]
 async fn operators_set_health_of_unchecked_instances() {
-    let server = start_server().await;
+    let server = TestServer::start_ready(&[]).await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
     let form = format!("{place}&ephemeral=false&clusterName=c1");
     assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
     for healthy in [false, true] {
         let reported = format!("/nacos/v1/ns/health/instance?{place}&healthy={healthy}");
-        assert_eq!(send(&server, "PUT", &reported, "").await.body, "ok");
+        assert_eq!(server.put(&reported).await.body, "ok");
         assert_eq!(
             listed_hosts(&server, "serviceName=s").await[0]["healthy"],
             json!(healthy)
@@ -147,10 +126,10 @@ async fn operators_set_health_of_unchecked_instances() {
 #[tokio::test(flavor = "multi_thread")]
 async fn service_outlives_last_instance_and_can_be_deleted() {
     const SERVICE_PATH: &str = "/nacos/v1/ns/service";
-    let server = start_server().await;
+    let server = TestServer::start_ready(&[]).await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
     assert_eq!(server.post(INSTANCE_PATH, place).await.body, "ok");
-    send(&server, "DELETE", &format!("{INSTANCE_PATH}?{place}"), "").await;
+    server.delete(&format!("{INSTANCE_PATH}?{place}")).await;
     let list = format!("{SERVICE_PATH}/list?pageNo=1&pageSize=10");
     assert_eq!(server.get(&list).await.body, r#"{"count":1,"doms":["s"]}"#);
     assert_eq!(
@@ -158,9 +137,9 @@ async fn service_outlives_last_instance_and_can_be_deleted() {
         200
     );
     let delete = format!("{SERVICE_PATH}?serviceName=s");
-    assert_eq!(send(&server, "DELETE", &delete, "").await.body, "ok");
+    assert_eq!(server.delete(&delete).await.body, "ok");
     assert_eq!(server.get(&list).await.body, r#"{"count":0,"doms":[]}"#);
-    assert_eq!(send(&server, "DELETE", &delete, "").await.status, 400);
+    assert_eq!(server.delete(&delete).await.status, 400);
     let other_kind = format!("{place}&ephemeral=false");
     assert_eq!(server.post(INSTANCE_PATH, &other_kind).await.body, "ok");
     server.close().await;
@@ -187,11 +166,11 @@ async fn metadata_length_limit_is_configurable() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn heartbeat_registers_unknown_instance() {
-    let server = start_server().await;
+    let server = TestServer::start_ready(&[]).await;
     for port in [80, 81] {
         let beat = format!("%7B%22ip%22%3A%22a%22%2C%22port%22%3A{port}%2C%22cluster%22%3A%22c%22%7D");
         let target = format!("{INSTANCE_PATH}/beat?serviceName=g@@s&beat={beat}");
-        let response = send(&server, "PUT", &target, "").await;
+        let response = server.put(&target).await;
         assert!(response.body.contains("10200"), "{response:?}");
     }
     assert_eq!(
@@ -207,7 +186,7 @@ async fn heartbeat_registers_unknown_instance() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn disabled_instances_are_hidden_from_clients() {
-    let server = start_server().await;
+    let server = TestServer::start_ready(&[]).await;
     for form in [
         "port=1&enabled=false",
         "port=2&enable=false",
@@ -231,7 +210,7 @@ async fn disabled_instances_are_hidden_from_clients() {
 /// An address has only one instance in a service. The service determines whether it is ephemeral or persistent.
 #[tokio::test(flavor = "multi_thread")]
 async fn deregistration_may_omit_cluster_and_ephemeral_flag() {
-    let server = start_server().await;
+    let server = TestServer::start_ready(&[]).await;
     let clusters = async |service: &str| {
         let hosts = listed_hosts(&server, &format!("serviceName={service}")).await;
         let names = hosts.iter().map(|host| host["clusterName"].as_str());
@@ -248,7 +227,7 @@ async fn deregistration_may_omit_cluster_and_ephemeral_flag() {
         }
         let delete = async |query: &str| {
             let target = format!("{INSTANCE_PATH}?{place}{query}");
-            let gone = send(&server, "DELETE", &target, "").await;
+            let gone = server.delete(&target).await;
             assert_eq!((gone.status, gone.body.as_str()), (200, "ok"));
             clusters(service).await
         };
@@ -267,13 +246,13 @@ async fn deregistration_may_omit_cluster_and_ephemeral_flag() {
             "ok"
         );
         let v2 = format!("/nacos/v2/ns/instance?{place}&ephemeral=");
-        assert!(send(&server, "DELETE", &v2, "").await.body.contains("\"code\":0"));
+        assert!(server.delete(&v2).await.body.contains("\"code\":0"));
         assert!(clusters(service).await.is_empty());
     }
     server.close().await;
 }
 
-const JAVA_SDK_USER_AGENT: &str = "user-agent: Nacos-Java-Client:v1.4.2\r\n";
+const JAVA_SDK_USER_AGENT: &str = "Nacos-Java-Client:v1.4.2";
 
 /// The next datagram, decoded like in the SDK, and its sender.
 async fn receive_datagram(socket: &UdpSocket) -> (Value, Value, std::net::SocketAddr) {
@@ -298,27 +277,30 @@ async fn receive_datagram(socket: &UdpSocket) -> (Value, Value, std::net::Socket
 /// eligible for UDP push, for example because they report another IP address, get none.
 #[tokio::test(flavor = "multi_thread")]
 async fn v1_sdks_are_notified_over_udp() {
-    let server = start_server().await;
+    let server = TestServer::start_ready(&[]).await;
     let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a socket");
     let port = socket.local_addr().expect("an address").port();
     let list = |rest: &str| format!("{INSTANCE_PATH}/list?serviceName=s&udpPort={port}&app=shop{rest}");
     let subscribers = "/nacos/v1/ns/service/subscribers?serviceName=s";
     for (target, agent) in [
         (list("&clientIP=10.1.1.1"), JAVA_SDK_USER_AGENT),
-        (list(""), "user-agent: curl/8\r\n"),
+        (list(""), "curl/8"),
         (
             list("&clientIP=127.0.0.1").replace("udpPort", "x"),
             JAVA_SDK_USER_AGENT,
         ),
     ] {
-        assert_eq!(send(&server, "GET", &target, agent).await.status, 200);
+        assert_eq!(server.get(&target).header("user-agent", agent).await.status, 200);
         let reported = server.get(subscribers).await.body;
         assert_eq!(reported, r#"{"count":0,"subscribers":[]}"#, "{target}");
     }
-    let listed = send(&server, "GET", &list("&clientIP=127.0.0.1"), JAVA_SDK_USER_AGENT).await;
-    let first: Value = serde_json::from_str(&listed.body).expect("JSON");
+    let listed = server
+        .get(&list("&clientIP=127.0.0.1"))
+        .header("user-agent", JAVA_SDK_USER_AGENT)
+        .await;
+    let first = listed.json();
     assert_eq!(first["hosts"], json!([]));
-    let reported: Value = serde_json::from_str(&server.get(subscribers).await.body).expect("JSON");
+    let reported = server.get(subscribers).await.json();
     assert_eq!(reported["count"], 1);
     assert_eq!(reported["subscribers"][0]["addrStr"], format!("127.0.0.1:{port}"));
     assert_eq!(reported["subscribers"][0]["agent"], "Nacos-Java-Client:v1.4.2");
@@ -349,7 +331,10 @@ async fn v1_sdks_are_notified_over_udp() {
     let mut last = inner["lastRefTime"].as_u64();
     loop {
         // The subscription is renewed like in the SDK, so the test also works on slow machines.
-        send(&server, "GET", &list("&clientIP=127.0.0.1"), JAVA_SDK_USER_AGENT).await;
+        server
+            .get(&list("&clientIP=127.0.0.1"))
+            .header("user-agent", JAVA_SDK_USER_AGENT)
+            .await;
         let (_, inner, _) = receive_datagram(&socket).await;
         assert!(
             inner["lastRefTime"].as_u64() >= last,
@@ -366,11 +351,11 @@ async fn v1_sdks_are_notified_over_udp() {
 /// Naming switches (`/operator/switches`) take effect and can be reset.
 #[tokio::test(flavor = "multi_thread")]
 async fn switches_take_effect() {
-    let server = start_server().await;
+    let server = TestServer::start_ready(&[]).await;
     let switches = "/nacos/v1/ns/operator/switches";
     let set = |entry: &str, value: &str| format!("{switches}?entry={entry}&value={value}");
     let turn = async |entry: &str, value: &str| {
-        let response = send(&server, "PUT", &set(entry, value), "").await;
+        let response = server.put(&set(entry, value)).await;
         assert_eq!(response.body, "ok", "{entry} {value}");
     };
     let read = async || {
@@ -399,13 +384,9 @@ async fn switches_take_effect() {
     turn("limitedUrlMap", "").await;
     turn("clientBeatInterval", "7000").await;
     turn("lightBeatEnabled", "false").await;
-    let beat = send(
-        &server,
-        "PUT",
-        &format!("{INSTANCE_PATH}/beat?serviceName=s&ip=a&port=1"),
-        "",
-    )
-    .await;
+    let beat = server
+        .put(&format!("{INSTANCE_PATH}/beat?serviceName=s&ip=a&port=1"))
+        .await;
     assert_eq!(
         beat.body,
         r#"{"clientBeatInterval":7000,"code":10200,"lightBeatEnabled":false}"#
@@ -455,7 +436,7 @@ async fn single_node_lists_same_instances_after_restart() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn publishers_and_subscribers_are_listed_by_client() {
-    let server = start_server().await;
+    let server = TestServer::start_ready(&[]).await;
     let clients = "/nacos/v2/ns/client";
     for form in [
         "serviceName=s&ip=10.0.0.1&port=80",
@@ -466,9 +447,7 @@ async fn publishers_and_subscribers_are_listed_by_client() {
     }
     let data = async |target: String| {
         let response = server.get(&format!("{clients}{target}")).await;
-        assert_eq!(response.status, 200, "{response:?}");
-        let mut body: Value = serde_json::from_str(&response.body).expect("JSON");
-        body["data"].take()
+        response.data()
     };
     let ids = data("/list".to_owned()).await;
     assert_eq!(ids, json!(["10.0.0.1:80#true", "10.0.0.2:81#false"]));
@@ -495,14 +474,13 @@ async fn publishers_and_subscribers_are_listed_by_client() {
 /// Otherwise the ID contains its address.
 #[tokio::test(flavor = "multi_thread")]
 async fn instance_ids_use_requested_generator() {
-    let server = start_server().await;
+    let server = TestServer::start_ready(&[]).await;
     let snowflake = "&metadata=preserved.instance.id.generator=snowflake";
     let id = async |form: String| {
         assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
         let listed = listed_hosts(&server, "serviceName=s").await[0]["instanceId"].clone();
         let place = "serviceName=s&ip=10.0.0.1&port=80";
-        let detail: Value =
-            serde_json::from_str(&server.get(&format!("{INSTANCE_PATH}?{place}")).await.body).expect("JSON");
+        let detail = server.get(&format!("{INSTANCE_PATH}?{place}")).await.json();
         assert_eq!(detail["instanceId"], listed);
         listed.as_str().expect("a text").to_owned()
     };
@@ -520,7 +498,7 @@ async fn instance_ids_use_requested_generator() {
 /// A request that specifies the wrong kind of instance (ephemeral or persistent) changes nothing.
 #[tokio::test(flavor = "multi_thread")]
 async fn ephemeral_and_persistent_instances_are_not_confused() {
-    let server = start_server().await;
+    let server = TestServer::start_ready(&[]).await;
     for form in [
         "serviceName=e&ip=a&port=1",
         "serviceName=p&ip=a&port=1&ephemeral=false",
@@ -535,7 +513,7 @@ async fn ephemeral_and_persistent_instances_are_not_confused() {
         ("/beat?serviceName=p&ip=a&port=1&ephemeral=false", 200),
         ("?serviceName=e&ip=a&port=1&weight=6&ephemeral=true", 200),
     ] {
-        let response = send(&server, "PUT", &format!("{INSTANCE_PATH}{target}"), "").await;
+        let response = server.put(&format!("{INSTANCE_PATH}{target}")).await;
         assert_eq!(response.status, status, "{target}: {response:?}");
         assert!(
             !response.body.contains("20404"),
@@ -549,7 +527,7 @@ async fn ephemeral_and_persistent_instances_are_not_confused() {
     // Numbers may be given as strings.
     let chosen = r#"[{"ip":"a","port":"1"}]"#;
     let batch = format!("{INSTANCE_PATH}/metadata/batch?serviceName=e&metadata=k=v&instances={chosen}");
-    let response = send(&server, "PUT", &batch.replace('"', "%22"), "").await;
+    let response = server.put(&batch.replace('"', "%22")).await;
     assert_eq!(response.body, r#"{"updated":["a:1:unknown:DEFAULT:ephemeral"]}"#);
     server.close().await;
 }

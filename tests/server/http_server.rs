@@ -6,7 +6,8 @@ use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use support::test_server::{TestServer, read_response};
+use support::http::{MULTIPART_CONTENT_TYPE, encode_multipart, exchange, read_response};
+use support::test_server::TestServer;
 use support::wait::{wait_until, with_timeout};
 
 const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
@@ -62,8 +63,7 @@ async fn any_login_succeeds_while_no_users_exist() {
     for path in ["/v1/auth/login", "/v1/auth/users/login", "/v3/auth/user/login"] {
         // The Java SDK sends the user name in the query and the password in the body.
         let path = format!("/nacos{path}?username=dev");
-        let welcome = server.post(&path, "password=secret").await;
-        assert_eq!(welcome.status, 200, "{}", welcome.body);
+        let welcome = server.post(&path, "password=secret").await.assert_ok();
         assert_eq!(welcome.header("authorization"), Some("Bearer AUTH_DISABLED"));
         assert_eq!(
             welcome.body,
@@ -86,12 +86,10 @@ async fn old_python_clients_publish_up_to_1_mb_in_request_line() {
     // A long request line is sent twice on one connection, with an ordinary request in between. The server
     // must recognise the beginning of each request.
     for length in [900_000, 100_000] {
-        socket.write_all(line("POST", length).as_bytes()).await.unwrap();
-        let response = read_response(&mut socket).await;
+        let response = exchange(&mut socket, line("POST", length).as_bytes()).await;
         assert_eq!((response.status, response.body.as_str()), (200, "true"));
         let get = format!("GET {CONFIGS_PATH}?dataId=long&group=g HTTP/1.1\r\nhost: x\r\n\r\n");
-        socket.write_all(get.as_bytes()).await.unwrap();
-        assert_eq!(read_response(&mut socket).await.body.len(), length);
+        assert_eq!(exchange(&mut socket, get.as_bytes()).await.body.len(), length);
     }
     assert_eq!(server.send_raw(line("POST", 1_100_000)).await.status, 414);
     assert_eq!(server.send_raw(line("GET", 70_000)).await.status, 414);
@@ -165,15 +163,11 @@ async fn cas_create_if_absent_succeeds_only_once() {
     let server = TestServer::start_ready(&[]).await;
     let publish = |content: &str, md5: &str| {
         let form = format!("dataId=org.example.Api&group=mapping&content={content}");
-        format!(
-            "POST {CONFIGS_PATH} HTTP/1.1\r\nhost: x\r\ncontent-type: application/x-www-form-urlencoded\r\n\
-             casMd5: {md5}\r\ncontent-length: {}\r\n\r\n{form}",
-            form.len()
-        )
+        server.post(CONFIGS_PATH, &form).header("casMd5", md5)
     };
-    let first = server.send_raw(publish("app-1", "0")).await;
+    let first = publish("app-1", "0").await;
     assert_eq!((first.status, first.body.as_str()), (200, "true"));
-    let second = server.send_raw(publish("app-2", "0")).await;
+    let second = publish("app-2", "0").await;
     assert_eq!(second.status, 500, "{}", second.body);
     assert!(second.body.contains("Cas publish fail"), "{}", second.body);
     let read = server
@@ -188,16 +182,10 @@ async fn cas_create_if_absent_succeeds_only_once() {
 async fn every_route_accepts_multipart_forms() {
     let server = TestServer::start_ready(&[]).await;
     let send = async |method: &str, path: &str, fields: &[(&str, &str)]| {
-        let part = |(name, value): &(&str, &str)| {
-            format!("--b\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n")
-        };
-        let body = fields.iter().map(part).collect::<String>() + "--b--\r\n";
+        let body = encode_multipart(fields, None);
         server
-            .send_raw(format!(
-                "{method} {path} HTTP/1.1\r\nhost: x\r\ncontent-type: multipart/form-data; boundary=b\r\n\
-             content-length: {}\r\n\r\n{body}",
-                body.len()
-            ))
+            .request(method, path)
+            .body(MULTIPART_CONTENT_TYPE, body)
             .await
     };
     let content = "url: a=1&b=%20+\r\n名: 值\r\n";
@@ -302,16 +290,12 @@ async fn unknown_paths_and_methods_are_reported() {
         (naming.status, naming.body.as_str()),
         (501, "no such api:GET:/nacos/v1/ns/nosuch")
     );
-    let method = server
-        .send_raw("PATCH /nacos/v1/cs/configs HTTP/1.1\r\nhost: x\r\n\r\n")
-        .await;
+    let method = server.request("PATCH", "/nacos/v1/cs/configs").await;
     assert_eq!(
         (method.status, method.header("allow")),
         (500, Some("GET, POST, DELETE"))
     );
-    let method = server
-        .send_raw("DELETE /health HTTP/1.1\r\nhost: x\r\n\r\n")
-        .await;
+    let method = server.delete("/health").await;
     assert_eq!((method.status, method.header("allow")), (405, Some("GET")));
     assert_eq!(server.send_raw("nonsense\r\n\r\n").await.status, 400);
     server.close().await;
@@ -324,8 +308,10 @@ async fn split_chunked_and_pipelined_requests_are_accepted() {
     let head = format!("POST {CONFIGS_PATH} HTTP/1.1\r\nhost: x\r\n");
     let chunked = format!("{head}transfer-encoding: chunked\r\n\r\n10\r\ndataId=c&group=g\r\n");
     socket.write_all(chunked.as_bytes()).await.unwrap();
-    socket.write_all(b"a\r\n&content=1\r\n0\r\n\r\n").await.unwrap();
-    assert_eq!(read_response(&mut socket).await.body, "true");
+    assert_eq!(
+        exchange(&mut socket, b"a\r\n&content=1\r\n0\r\n\r\n").await.body,
+        "true"
+    );
     let get = format!("GET {CONFIGS_PATH}?dataId=c&group=g HTTP/1.1\r\nhost: x\r\n\r\n");
     let publish = format!("{head}content-length: 26\r\n\r\ndataId=c&group=g&content=2");
     socket
@@ -392,8 +378,7 @@ async fn health_state_and_metrics_report_healthy_node() {
         assert_eq!(server.get(path).await.body, "success", "{path}");
     }
     assert_eq!(server.get("/nacos/v1/console/health/readiness").await.body, "OK");
-    let raft: serde_json::Value =
-        serde_json::from_str(&server.get("/nacos/v1/raft/metrics").await.body).unwrap();
+    let raft = server.get("/nacos/v1/raft/metrics").await.json();
     assert_eq!(raft["state"], "Leader");
     assert_eq!((&raft["id"], &raft["current_leader"]), (&1.into(), &1.into()));
     assert_eq!(raft["membership_config"]["members"], serde_json::json!([1]));
@@ -460,10 +445,8 @@ async fn every_route_survives_garbage_input() {
 async fn shutdown_closes_idle_connections_and_drains_requests() {
     let server = TestServer::start_ready(&[]).await;
     let mut idle = TcpStream::connect(server.address()).await.unwrap();
-    idle.write_all(b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n")
-        .await
-        .unwrap();
-    assert_eq!(read_response(&mut idle).await.status, 200);
+    let liveness = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
+    assert_eq!(exchange(&mut idle, liveness).await.status, 200);
     let address = server.address();
     server.close().await;
     let read = with_timeout("the connection ends", idle.read(&mut [0; 1])).await;
@@ -514,9 +497,8 @@ async fn exports_miss_no_config_while_others_are_deleted() {
         let server = Arc::clone(&server);
         tokio::spawn(async move {
             for id in (0..1_500).step_by(2) {
-                let request =
-                    format!("DELETE {target}?dataId=gone-{id}-&group=g HTTP/1.1\r\nhost: x\r\n\r\n");
-                assert_eq!(server.send_raw(request).await.body, "true");
+                let target = format!("{target}?dataId=gone-{id}-&group=g");
+                assert_eq!(server.delete(&target).await.body, "true");
             }
         })
     };
@@ -525,8 +507,7 @@ async fn exports_miss_no_config_while_others_are_deleted() {
             "/nacos/v1/cs/configs?export=true&tenant=&group=&appName=&ids=",
             "/nacos/v3/admin/cs/config/names",
         ] {
-            let all = server.get(target).await;
-            assert_eq!(all.status, 200, "{}", all.body);
+            let all = server.get(target).await.assert_ok();
             let missed: Vec<_> = (1..1_500)
                 .step_by(2)
                 .filter(|id| !all.body.contains(&format!("kept-{id}-")))
@@ -551,19 +532,16 @@ async fn lists_may_be_sent_as_repeated_parameters() {
         .body;
     assert!(shown.contains(r#""configTags":"x,y""#), "{shown}");
     let list = "/nacos/v1/cs/configs?search=accurate&dataId=&group=&pageNo=1&pageSize=9";
-    let listed: serde_json::Value = serde_json::from_str(&server.get(list).await.body).expect("JSON");
+    let listed = server.get(list).await.json();
     let ids: Vec<_> = listed["pageItems"].as_array().expect("a list").iter().collect();
     let ids: Vec<_> = ids
         .iter()
         .take(2)
         .map(|item| format!("ids={}", item["id"].as_str().expect("an id")))
         .collect();
-    let request = format!(
-        "DELETE {CONFIGS_PATH}?delType=ids&{} HTTP/1.1\r\nhost: x\r\n\r\n",
-        ids.join("&")
-    );
-    assert_eq!(server.send_raw(request).await.status, 200);
-    let left: serde_json::Value = serde_json::from_str(&server.get(list).await.body).expect("JSON");
+    let target = format!("{CONFIGS_PATH}?delType=ids&{}", ids.join("&"));
+    assert_eq!(server.delete(&target).await.status, 200);
+    let left = server.get(list).await.json();
     assert_eq!(left["totalCount"], 1);
     server.close().await;
 }
@@ -572,7 +550,7 @@ async fn lists_may_be_sent_as_repeated_parameters() {
 #[tokio::test(flavor = "multi_thread")]
 async fn requested_page_size_is_honored() {
     const CONFIG_COUNT: usize = 1_001;
-    let server = Arc::new(TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await);
+    let server = Arc::new(TestServer::start_open().await);
     let make = |id: usize| {
         let server = Arc::clone(&server);
         async move {
@@ -620,7 +598,7 @@ async fn requested_page_size_is_honored() {
         ("v3/console/rnacos/services?pageSize=10000", "/data/pageItems"),
     ] {
         let response = server.get(&format!("/nacos/{target}")).await;
-        let reported: serde_json::Value = serde_json::from_str(&response.body).expect(target);
+        let reported = response.json();
         let items = reported.pointer(list).and_then(|items| items.as_array());
         assert_eq!(items.map(Vec::len), Some(CONFIG_COUNT), "{target}");
         let has_length = response.header("content-length").is_some();

@@ -17,7 +17,9 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName}
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use support::certificates::{CertificateAuthority, CertificateFiles, CertificateSpec};
-use support::test_server::TestServer;
+use support::grpc_client::{CallOutcome, Client, encode_grpc_frame};
+use support::http::exchange;
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use support::wait::{wait_until, with_timeout};
 
 fn fixture_path(name: &str) -> PathBuf {
@@ -112,27 +114,15 @@ async fn client_certificate_is_required_if_configured() {
 
 /// Sends a request that needs no registration to the gRPC port, and returns the status of the response.
 async fn send_grpc_request(stream: TlsStream<TcpStream>) -> Result<String, h2::Error> {
-    let (client, connection) = h2::client::handshake(stream).await?;
-    let connection = tokio::task::spawn(connection);
-    let mut client = client.ready().await?;
-    let request = http::Request::post("http://x/Request/request")
-        .body(())
-        .expect("a request");
-    let (response, mut body) = client.send_request(request, false)?;
+    let (send, connection) = h2::client::handshake(stream).await?;
+    let driver = tokio::spawn(connection);
+    let mut client = Client { send, driver };
     // Send an empty gRPC message.
-    body.send_data(vec![0; 5].into(), true)?;
-    let response = response.await?;
-    let header = |name| {
-        response
-            .headers()
-            .get(name)
-            .and_then(|value| value.to_str().ok())
-            .unwrap_or("none")
-    };
-    let status = format!("{} {}", header("grpc-status"), header("grpc-message"));
-    drop(client);
-    connection.abort();
-    Ok(status)
+    match client.send_raw(encode_grpc_frame(b"", false)).await {
+        CallOutcome::Response(_) => Ok("0".to_owned()),
+        CallOutcome::Status(status, message) => Ok(format!("{status} {message}")),
+        CallOutcome::Broken(error) => Err(error),
+    }
 }
 
 /// Peers need no client certificate on the gRPC port, but a client cannot bypass the check by sending the
@@ -190,7 +180,7 @@ async fn expiry_of_each_certificate_is_reported() {
             (certificate.0, &certificate.1),
             (key.0, &key.1),
             ("RNACOS_TLS_CLIENT_CA_FILE", &clients),
-            ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+            CONSOLE_AUTH_DISABLED,
         ])
         .await;
         let metrics = test_server.get("/metrics").await.body;
@@ -233,18 +223,7 @@ async fn expiry_of_each_certificate_is_reported() {
 /// Sends a request on an open connection, and reads the complete response.
 async fn request_on_open_connection(open: &mut TlsStream<TcpStream>) {
     let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\n\r\n";
-    open.write_all(request)
-        .await
-        .expect("the connection is still open");
-    let mut response = Vec::new();
-    while !response.ends_with(b"\r\n\r\nOK") {
-        response.push(
-            with_timeout("an answer", open.read_u8())
-                .await
-                .expect("a response"),
-        );
-    }
-    assert!(response.starts_with(b"HTTP/1.1 200 OK"));
+    assert_eq!(exchange(open, request).await.assert_ok().body, "OK");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,26 +1,21 @@
 //! Imports that the server runs for the web console. The source is a second test server.
 
 use std::fs;
-use std::process::Command;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
 use tokio::net::{TcpListener, TcpSocket};
 
 use support::accounts::{self, PASSWORD};
-use support::test_server::TestServer;
+use support::process::unpack_archive;
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use support::wait::wait_until;
 
 const IMPORT_JOB_PATH: &str = "/nacos/v3/console/rnacos/import/job";
 
-async fn start_target_server() -> TestServer {
-    TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await
-}
-
 async fn publish(server: &TestServer, place: &str, content: &str) {
     let form = format!("{place}&content={content}");
-    let response = server.post("/nacos/v1/cs/configs", &form).await;
-    assert_eq!(response.status, 200, "{}", response.body);
+    server.post("/nacos/v1/cs/configs", &form).await.assert_ok();
 }
 
 async fn read_content(server: &TestServer, place: &str) -> Option<String> {
@@ -29,10 +24,7 @@ async fn read_content(server: &TestServer, place: &str) -> Option<String> {
 }
 
 async fn job_status(server: &TestServer) -> Value {
-    let response = server.get(IMPORT_JOB_PATH).await;
-    assert_eq!(response.status, 200, "{}", response.body);
-    let body: Value = serde_json::from_str(&response.body).expect("JSON");
-    body["data"].clone()
+    server.get(IMPORT_JOB_PATH).await.data()
 }
 
 async fn wait_for_job(server: &TestServer) -> Value {
@@ -44,8 +36,7 @@ async fn wait_for_job(server: &TestServer) -> Value {
 
 /// Runs an import to completion.
 async fn import(server: &TestServer, form: &str) -> Value {
-    let started = server.post(IMPORT_JOB_PATH, form).await;
-    assert_eq!(started.status, 200, "{}", started.body);
+    server.post(IMPORT_JOB_PATH, form).await.assert_ok();
     wait_for_job(server).await
 }
 
@@ -58,7 +49,7 @@ fn items_with_outcome<'a>(job: &'a Value, outcome: &str) -> Vec<&'a str> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn console_imports_from_another_registry() {
-    let (source, server) = (accounts::server_with_auth().await, start_target_server().await);
+    let (source, server) = (accounts::server_with_auth().await, TestServer::start_open().await);
     let admin = accounts::access_token_for(&source, "nacos").await;
     let namespace = "customNamespaceId=dev&namespaceName=Development";
     let created = accounts::post_with_token(&source, "/nacos/v1/console/namespaces", namespace, &admin).await;
@@ -133,7 +124,7 @@ async fn console_imports_from_another_registry() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unreachable_registry_is_reported() {
-    let server = start_target_server().await;
+    let server = TestServer::start_open().await;
     // The port is bound, but not listening.
     let taken = TcpSocket::new_v4().expect("a socket");
     taken.bind(([127, 0, 0, 1], 0).into()).expect("a port");
@@ -150,7 +141,7 @@ async fn unreachable_registry_is_reported() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn import_is_exclusive_and_cancellable() {
-    let server = start_target_server().await;
+    let server = TestServer::start_open().await;
     // This source accepts connections and never responds.
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let from = format!(
@@ -166,12 +157,7 @@ async fn import_is_exclusive_and_cancellable() {
         "{}",
         second.body
     );
-    let cancelled = server
-        .send_raw(format!(
-            "DELETE {IMPORT_JOB_PATH} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
-        ))
-        .await;
-    assert_eq!(cancelled.status, 200, "{}", cancelled.body);
+    server.delete(IMPORT_JOB_PATH).await.assert_ok();
     assert_eq!(wait_for_job(&server).await["state"], "cancelled");
     // The next import can start, and the server stops while it is running.
     assert_eq!(server.post(IMPORT_JOB_PATH, &from).await.status, 200);
@@ -181,7 +167,7 @@ async fn import_is_exclusive_and_cancellable() {
 #[tokio::test(flavor = "multi_thread")]
 async fn import_report_survives_restart() {
     let dir = Arc::new(tempfile::tempdir().expect("a directory"));
-    let settings = [("RNACOS_ENABLE_CONSOLE_AUTH", "false")];
+    let settings = [CONSOLE_AUTH_DISABLED];
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let from = format!(
         "from=nacos&url=http://{}",
@@ -205,32 +191,17 @@ async fn import_report_survives_restart() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn uploaded_r_nacos_export_file_is_imported() {
-    let server = start_target_server().await;
+    let server = TestServer::start_open().await;
     let dir = tempfile::tempdir().expect("a directory");
     let samples = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/tests/fixtures/migration/samples.tar.gz"
     );
-    let unpacked = Command::new("tar")
-        .args(["-xzf", samples, "-C"])
-        .arg(dir.path())
-        .status();
-    assert!(unpacked.expect("tar runs").success());
+    unpack_archive(samples.as_ref(), dir.path());
     let file = fs::read(dir.path().join("rnacos-transfer.data")).expect("an r-nacos export file");
     let upload = async |file: &[u8]| {
-        let mut body =
-            b"--x\r\ncontent-disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\n".to_vec();
-        body.extend_from_slice(file);
-        body.extend_from_slice(b"\r\n--x--\r\n");
-        let mut request = format!(
-            "POST {IMPORT_JOB_PATH}?from=r-nacos HTTP/1.1\r\nhost: x\r\ncontent-type: multipart/form-data; boundary=x\r\n\
-             content-length: {}\r\n\r\n",
-            body.len()
-        )
-        .into_bytes();
-        request.extend(body);
-        let started = server.send_raw(request).await;
-        assert_eq!(started.status, 200, "{}", started.body);
+        let request = server.request("POST", &format!("{IMPORT_JOB_PATH}?from=r-nacos"));
+        request.file(file).await.assert_ok();
         wait_for_job(&server).await
     };
     let done = upload(&file).await;
@@ -251,7 +222,7 @@ async fn uploaded_r_nacos_export_file_is_imported() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_settings_are_imported_into_service_with_local_instances() {
-    let (source, server) = (start_target_server().await, start_target_server().await);
+    let (source, server) = (TestServer::start_open().await, TestServer::start_open().await);
     for side in [&source, &server] {
         let instance = "serviceName=db&ip=10.0.0.1&port=80&ephemeral=false";
         assert_eq!(side.post("/nacos/v1/ns/instance", instance).await.body, "ok");
@@ -262,9 +233,8 @@ async fn cluster_settings_are_imported_into_service_with_local_instances() {
     let cluster = format!(
         "serviceName=db&clusterName=DEFAULT&checkPort=81&useInstancePort4Check=false&healthChecker={checker}"
     );
-    let request =
-        format!("PUT /nacos/v1/ns/cluster?{cluster} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-    assert_eq!(source.send_raw(request).await.body, "ok");
+    let target = format!("/nacos/v1/ns/cluster?{cluster}");
+    assert_eq!(source.put(&target).await.body, "ok");
 
     let from = format!("from=nacos&url=http://{}&users=false", source.address());
     let done = import(&server, &from).await;

@@ -1,17 +1,12 @@
 //! Large lists and configs: clients that accept gzip get the same data as other clients, in fewer bytes.
 
-use std::io::Read as _;
-
-use bytes::Bytes;
-use flate2::read::GzDecoder;
-use h2::{RecvStream, SendStream};
-use proto::grpc::FrameDecoder;
+use loadtest::frames::UNARY_PATH;
 use proto::nacos::config::{ConfigPublishRequest, ConfigQueryRequest};
 use proto::nacos::naming::{BatchInstanceRequest, Instance, ServiceQueryRequest, SubscribeServiceRequest};
 use proto::nacos::remote::ConnectionSetupRequest;
-use proto::nacos::{self, Message, Payload};
+use proto::nacos::{self, Message};
 use serde_json::Value;
-use support::grpc_client::{self, Client};
+use support::grpc_client::{self, Client, MessageReader, Stream};
 use support::grpc_node;
 use support::test_server::TestServer;
 use support::wait::{wait_until, with_timeout};
@@ -22,16 +17,8 @@ const ACCEPTED_ENCODINGS: &str = "identity, deflate, gzip";
 /// A registered client that sends `grpc-accept-encoding`.
 struct CompressionClient {
     client: Client,
-    accepts: &'static str,
-    pushes: MessageReader,
-    _stream: SendStream<Bytes>,
-}
-
-/// Reads the gRPC messages of a unary response or of the push stream.
-struct MessageReader {
-    body: RecvStream,
-    decoder: FrameDecoder,
-    declares_gzip: bool,
+    headers: [(&'static str, &'static str); 1],
+    stream: Stream,
 }
 
 /// A message as JSON, and its compressed size if it was compressed.
@@ -42,84 +29,39 @@ impl CompressionClient {
         let mut client = Client::connect(server.grpc_address()).await;
         client.server_check().await;
         let headers = [("grpc-accept-encoding", accepts)];
-        let started = client
-            .send_headers("/BiRequestStream/requestBiStream", &headers)
-            .await;
-        let (response, mut stream) = started.expect("a stream");
+        let stream = with_timeout("a stream", client.try_open_stream_with_headers(&headers));
+        let mut stream = stream.await.expect("a stream");
         let setup = ConnectionSetupRequest {
             client_version: "Nacos-Python-Client:v3.2.0".into(),
             ..grpc_client::setup_request()
         };
-        stream
-            .send_data(nacos::request_frame(&setup, &[], ""), false)
-            .expect("it is sent");
-        let pushes = MessageReader::from_response(response).await;
+        stream.send(&setup).await;
         wait_until("it is registered", async || {
             client.health_check().await.result_and_error_code() == (200, 0)
         })
         .await;
         CompressionClient {
             client,
-            accepts,
-            pushes,
-            _stream: stream,
+            headers,
+            stream,
         }
     }
 
     async fn send_request(&mut self, request: &impl Message) -> ReceivedMessage {
-        let headers = [("grpc-accept-encoding", self.accepts)];
-        let (response, mut body) = self
-            .client
-            .send_headers("/Request/request", &headers)
-            .await
-            .expect("a stream");
-        body.send_data(nacos::request_frame(request, &[], ""), true)
-            .expect("it is sent");
-        MessageReader::from_response(response).await.next().await
-    }
-}
-
-impl MessageReader {
-    async fn from_response(response: h2::client::ResponseFuture) -> MessageReader {
-        let (head, body) = with_timeout("headers", response)
-            .await
-            .expect("a response")
-            .into_parts();
-        MessageReader {
-            body,
-            decoder: FrameDecoder::default(),
-            declares_gzip: head
-                .headers
-                .get("grpc-encoding")
-                .is_some_and(|name| name == "gzip"),
-        }
+        let started = self.client.send_headers(UNARY_PATH, &self.headers).await;
+        let (response, mut body) = started.expect("a stream");
+        let frame = nacos::request_frame(request, &[], "");
+        body.send_data(frame, true).expect("it is sent");
+        let reader = with_timeout("headers", MessageReader::open(response, &self.headers));
+        let mut reader = reader.await.expect("a response");
+        let outcome = with_timeout("a message", reader.outcome()).await;
+        let json = grpc_client::json(&outcome.expect("a response").expect_response());
+        (json, reader.compressed_bytes)
     }
 
-    async fn next(&mut self) -> ReceivedMessage {
-        let frame = loop {
-            if let Some(frame) = self.decoder.next_frame().expect("frames") {
-                break frame;
-            }
-            let chunk = with_timeout("a message", self.body.data())
-                .await
-                .expect("more")
-                .expect("bytes");
-            self.body
-                .flow_control()
-                .release_capacity(chunk.len())
-                .expect("an open stream");
-            self.decoder.push(chunk);
-        };
-        let mut message = frame.message.to_vec();
-        if frame.compressed {
-            assert!(self.declares_gzip, "a compressed message needs the header");
-            message.clear();
-            GzDecoder::new(&*frame.message)
-                .read_to_end(&mut message)
-                .expect("gzip");
-        }
-        let json = grpc_client::json(&Payload::decode(message.into()).expect("a payload"));
-        (json, frame.compressed.then_some(frame.message.len()))
+    async fn next_push(&mut self) -> ReceivedMessage {
+        let push = self.stream.next().await.expect("a push");
+        (grpc_client::json(&push), self.stream.pushes.compressed_bytes)
     }
 }
 
@@ -157,7 +99,7 @@ fn query() -> ServiceQueryRequest<'static> {
 #[tokio::test]
 async fn long_list_is_compressed_if_client_accepts_gzip() {
     let server = TestServer::start_ready(&[]).await;
-    let mut provider = grpc_node::Client::connect_to_address(server.grpc_address()).await;
+    let mut provider = server.client().await;
     register_instances(&mut provider, 500, 10).await;
     let (mut offers, mut plain) = (
         CompressionClient::open(&server, ACCEPTED_ENCODINGS).await,
@@ -188,13 +130,13 @@ async fn long_list_is_compressed_if_client_accepts_gzip() {
     }
     register_instances(&mut provider, 502, 10).await;
     for (reader, is_compressed) in [(&mut offers, true), (&mut plain, false)] {
-        let (push, size) = reader.pushes.next().await;
+        let (push, size) = reader.next_push().await;
         assert_eq!((instance_count(&push), size.is_some()), (502, is_compressed));
     }
     let over_http = server
         .get("/nacos/v2/ns/instance/list?groupName=g&serviceName=wide")
         .await;
-    let over_http: Value = serde_json::from_str(&over_http.body).expect("JSON");
+    let over_http = over_http.json();
     assert_eq!(over_http["data"]["hosts"].as_array().map(Vec::len), Some(502));
 
     register_instances(&mut provider, 3, 10).await;
@@ -207,7 +149,7 @@ async fn long_list_is_compressed_if_client_accepts_gzip() {
 async fn large_config_is_identical_on_every_route() {
     for (setting, is_compressed) in [("true", true), ("false", false)] {
         let server = TestServer::start_ready(&[("RNACOS_COMPRESS", setting)]).await;
-        let mut writer = grpc_node::Client::connect_to_address(server.grpc_address()).await;
+        let mut writer = server.client().await;
         let (mut offers, mut plain) = (
             CompressionClient::open(&server, "gzip").await,
             CompressionClient::open(&server, "identity").await,
@@ -243,7 +185,7 @@ async fn large_config_is_identical_on_every_route() {
             ] {
                 let response = server.get(target).await;
                 assert_eq!(response.header("content-encoding"), None);
-                let response: Value = serde_json::from_str(&response.body).expect("JSON");
+                let response = response.json();
                 assert!(
                     response["code"] == 0 && response.pointer(place).is_some_and(|text| *text == content),
                     "{target}"
@@ -258,8 +200,8 @@ async fn large_config_is_identical_on_every_route() {
 
 #[tokio::test]
 async fn operators_are_warned_before_list_exceeds_sdk_limit() {
-    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
-    let mut provider = grpc_node::Client::connect_to_address(server.grpc_address()).await;
+    let server = TestServer::start_open().await;
+    let mut provider = server.client().await;
     for (count, is_wide) in [(2_600, true), (100, false)] {
         register_instances(&mut provider, count, 1_000).await;
         assert_eq!(

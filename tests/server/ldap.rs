@@ -3,10 +3,12 @@
 use serde_json::Value;
 
 use proto::nacos::config::ConfigQueryRequest;
-use support::accounts::{PASSWORD, access_token_for, admin_token, login_form, post_with_token};
-use support::grpc_node::Client;
+use support::accounts::{
+    PASSWORD, access_token_for, admin_token, get_with_token, login_form, post_with_token, put_with_token,
+};
+use support::http::HttpResponse;
 use support::mock_ldap::{self, BASE_DN, MockEntry, MockLdapServer};
-use support::test_server::{HttpResponse, TestServer};
+use support::test_server::TestServer;
 
 const LOGIN_PATH: &str = "/nacos/v1/auth/login";
 const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
@@ -54,27 +56,12 @@ async fn log_in(server: &TestServer, user: &str, password: &str) -> HttpResponse
 }
 
 pub(crate) async fn login_token(server: &TestServer, user: &str, password: &str) -> String {
-    let response = log_in(server, user, password).await;
-    assert_eq!(response.status, 200, "{response:?}");
-    let body: Value = serde_json::from_str(&response.body).expect("a login response");
+    let body = log_in(server, user, password).await.assert_ok().json();
     body["accessToken"].as_str().expect("a token").to_owned()
 }
 
-async fn get(server: &TestServer, path: &str, token: &str) -> HttpResponse {
-    let sign = if path.contains('?') { '&' } else { '?' };
-    server.get(&format!("{path}{sign}accessToken={token}")).await
-}
-
 async fn get_data(server: &TestServer, path: &str, token: &str) -> Value {
-    let response = get(server, path, token).await;
-    assert_eq!(response.status, 200, "{response:?}");
-    let body: Value = serde_json::from_str(&response.body).expect("JSON");
-    body["data"].clone()
-}
-
-async fn put(server: &TestServer, path: &str, form: &str, token: &str) -> HttpResponse {
-    let request = format!("PUT {path}?{form}&accessToken={token} HTTP/1.1\r\nhost: x\r\n\r\n");
-    server.send_raw(request).await
+    get_with_token(server, path, token).await.data()
 }
 
 async fn list_users(server: &TestServer, admin: &str) -> Vec<Value> {
@@ -97,7 +84,7 @@ async fn ldap_groups_map_to_roles_with_local_permissions() {
 
     let first = login_token(&test_server, "ann", "one").await;
     assert_eq!(
-        get(&test_server, CONFIG_PATH, &first).await.status,
+        get_with_token(&test_server, CONFIG_PATH, &first).await.status,
         404,
         "she may read"
     );
@@ -110,12 +97,12 @@ async fn ldap_groups_map_to_roles_with_local_permissions() {
     .await;
     assert_eq!(written.status, 403);
     assert_eq!(
-        get(&test_server, &format!("{USERS_PATH}?pageNo=1&pageSize=9"), &first)
+        get_with_token(&test_server, &format!("{USERS_PATH}?pageNo=1&pageSize=9"), &first)
             .await
             .status,
         403
     );
-    let mut client = Client::connect_to_address(test_server.grpc_address()).await;
+    let mut client = test_server.client().await;
     let query = ConfigQueryRequest {
         data_id: "a".into(),
         group: "g".into(),
@@ -141,7 +128,7 @@ async fn ldap_groups_map_to_roles_with_local_permissions() {
     login_token(&test_server, "ann", "three").await;
     for token in [&first, &second] {
         assert_eq!(
-            get(&test_server, CONFIG_PATH, token).await.status,
+            get_with_token(&test_server, CONFIG_PATH, token).await.status,
             403,
             "older tokens have the same rights"
         );
@@ -210,7 +197,7 @@ async fn local_user_is_authenticated_only_locally() {
     );
 
     // An administrator links the LDAP account to the local user.
-    let link = put(
+    let link = put_with_token(
         &test_server,
         &format!("{USERS_PATH}/link"),
         "username=Ann&source=ldap&id=ann",
@@ -224,7 +211,7 @@ async fn local_user_is_authenticated_only_locally() {
         get_data(&test_server, &format!("{USERS_PATH}/strangers"), &admin).await,
         serde_json::json!([])
     );
-    let last = put(
+    let last = put_with_token(
         &test_server,
         &format!("{USERS_PATH}/link"),
         "username=nacos&source=ldap&id=nacos",
@@ -250,10 +237,10 @@ async fn unknown_and_locked_users_are_rejected() {
     let ann = login_token(&test_server, "ann", "one").await;
     // The user is an administrator through her group, but does not count as the last administrator.
     let lock = |locked: bool| format!("username=ann&locked={locked}");
-    let locked = put(&test_server, &format!("{USERS_PATH}/lock"), &lock(true), &admin).await;
+    let locked = put_with_token(&test_server, &format!("{USERS_PATH}/lock"), &lock(true), &admin).await;
     assert_eq!(locked.status, 200, "{locked:?}");
     assert_eq!(
-        get(&test_server, CONFIG_PATH, &ann).await.status,
+        get_with_token(&test_server, CONFIG_PATH, &ann).await.status,
         403,
         "her token ends at once"
     );
@@ -262,11 +249,11 @@ async fn unknown_and_locked_users_are_rejected() {
         rejected.status == 403 && rejected.body.contains("is locked"),
         "{rejected:?}"
     );
-    put(&test_server, &format!("{USERS_PATH}/lock"), &lock(false), &admin).await;
-    assert_eq!(get(&test_server, CONFIG_PATH, &ann).await.status, 403);
+    put_with_token(&test_server, &format!("{USERS_PATH}/lock"), &lock(false), &admin).await;
+    assert_eq!(get_with_token(&test_server, CONFIG_PATH, &ann).await.status, 403);
     let ann = login_token(&test_server, "ann", "one").await;
     // An external user cannot set a local password, because it would stay valid after the external account is removed.
-    let own = put(
+    let own = put_with_token(
         &test_server,
         "/nacos/v1/auth/users",
         "username=ann&newPassword=long-enough",
@@ -277,14 +264,13 @@ async fn unknown_and_locked_users_are_rejected() {
         own.status == 400 && own.body.contains("change the password at your identity provider"),
         "{own:?}"
     );
-    let delete =
-        format!("DELETE /nacos/v1/auth/users?username=ann&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
+    let delete = format!("/nacos/v1/auth/users?username=ann&accessToken={admin}");
     assert_eq!(
-        test_server.send_raw(delete).await.status,
+        test_server.delete(&delete).await.status,
         200,
         "mapped roles keep nobody"
     );
-    assert_eq!(get(&test_server, CONFIG_PATH, &ann).await.status, 403);
+    assert_eq!(get_with_token(&test_server, CONFIG_PATH, &ann).await.status, 403);
     login_token(&test_server, "ann", "one").await;
     test_server.close().await;
 }
@@ -299,7 +285,7 @@ async fn ldap_outage_does_not_lock_out_users() {
     let test_server = start_ldap_auth_server(&directory).await;
     let ann = login_token(&test_server, "ann", "one").await;
     directory.stop().await;
-    assert_eq!(get(&test_server, CONFIG_PATH, &ann).await.status, 404);
+    assert_eq!(get_with_token(&test_server, CONFIG_PATH, &ann).await.status, 404);
     login_token(&test_server, "ann", "one").await;
     for _ in 0..60 {
         let response = log_in(&test_server, "bob", "two").await;

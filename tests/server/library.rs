@@ -4,21 +4,13 @@
 
 use std::net::SocketAddr;
 
+use support::http::request;
 use support::wait::TEST_TIMEOUT;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
 
 /// Sends a request for one config, and returns the response body.
 async fn send_config_request(at: SocketAddr, method: &str, more: &str) -> String {
-    let request = format!(
-        "{method} /nacos/v1/cs/configs?dataId=d&group=g{more} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
-    );
-    let mut socket = TcpStream::connect(at).await.expect("a connection");
-    socket.write_all(request.as_bytes()).await.expect("sent");
-    let mut answer = String::new();
-    let read = tokio::time::timeout(TEST_TIMEOUT, socket.read_to_string(&mut answer)).await;
-    read.expect("in time").expect("a response");
-    answer.split_once("\r\n\r\n").expect("a body").1.to_owned()
+    let target = format!("/nacos/v1/cs/configs?dataId=d&group=g{more}");
+    request(at, method, &target).await.body
 }
 
 async fn publish_and_read(at: SocketAddr) {

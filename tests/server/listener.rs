@@ -4,16 +4,18 @@
 mod helpers;
 
 use self::helpers::{
-    CONFIGS_PATH, LISTENER_PATH, Node, PartitionProxy, build_long_poll_form, listening_configs_entry,
+    CONFIGS_PATH, Client, LISTENER_PATH, PartitionProxy, build_long_poll_form, listening_configs_entry,
     namespaced_listening_entry,
 };
+use support::cluster::Node;
+use support::test_server::TestServer;
 use support::wait::wait_until;
 
 /// A long poll that misses the change times out with an empty result, so the test cannot pass by accident.
 #[tokio::test(flavor = "multi_thread")]
 async fn change_wakes_poll_and_reports_only_changed_config() {
-    let node = Node::start(&[]).await;
-    let client = node.client();
+    let node = TestServer::start(&[]).await;
+    let client = Client::new(&node);
     client.publish("", "a", "1").await;
     client.publish("", "b", "1").await;
     let poll = client.spawn_poll(
@@ -38,13 +40,13 @@ async fn change_wakes_poll_and_reports_only_changed_config() {
     let metrics = client.send("GET", "/metrics", "").await.body;
     assert!(metrics.contains("\nrnacos_config_notifications_total 3\n"));
     assert!(metrics.contains("\nrnacos_config_notification_delay_seconds_count 3\n"));
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_namespace_spelling_is_accepted_and_echoed() {
-    let node = Node::start(&[]).await;
-    let client = node.client();
+    let node = TestServer::start(&[]).await;
+    let client = Client::new(&node);
     client.publish("", "a", "1").await;
     client.publish("dev", "a", "1").await;
     let all = listening_configs_entry("a", "0")
@@ -63,13 +65,13 @@ async fn every_namespace_spelling_is_accepted_and_echoed() {
     client.wait_for_pending_polls(1).await;
     client.publish("dev", "a", "2").await;
     assert_eq!(dev.await.unwrap(), "a|g|dev;");
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn gray_versions_wake_only_matching_clients() {
-    let node = Node::start(&[]).await;
-    let client = node.client();
+    let node = TestServer::start(&[]).await;
+    let client = Client::new(&node);
     client.publish("", "a", "1").await;
     let chosen = client.with_header("x-forwarded-for", "10.0.0.1");
     let tagged = client.with_header("vipserver-tag", "t1");
@@ -99,13 +101,13 @@ async fn gray_versions_wake_only_matching_clients() {
     assert_eq!(client.send("DELETE", &stop, "").await.status, 200);
     assert_eq!(beta.await.unwrap(), "a|g;");
     assert_eq!(chosen.read("a").await.as_deref(), Some("2"));
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_poll_handles_thousands_of_configs() {
-    let node = Node::start(&[]).await;
-    let client = node.client();
+    let node = TestServer::start(&[]).await;
+    let client = Client::new(&node);
     client.publish("", "d2999", "1").await;
     let names = (0..3_000).map(|number| format!("d{number}"));
     let has: String = names
@@ -133,15 +135,15 @@ async fn one_poll_handles_thousands_of_configs() {
             .status,
         200
     );
-    node.stop().await;
+    node.close().await;
 }
 
 /// Several writers publish as fast as they can. Clients poll and read in a loop, like SDKs. They must end up with the
 /// last content, and none may go without a notification for the duration of a poll.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_update_is_lost_under_concurrent_publishes() {
-    let node = Node::start(&[]).await;
-    let client = node.client();
+    let node = TestServer::start(&[]).await;
+    let client = Client::new(&node);
     client.publish("", "a", "0-0").await;
     let readers: Vec<_> = (0..4)
         .map(|_| {
@@ -174,13 +176,13 @@ async fn no_update_is_lost_under_concurrent_publishes() {
     for reader in readers {
         assert!(reader.await.unwrap() >= 1);
     }
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn listeners_and_their_configs_are_reported() {
-    let node = Node::start(&[]).await;
-    let client = node.client().with_header("x-forwarded-for", "10.0.0.7");
+    let node = TestServer::start(&[]).await;
+    let client = Client::new(&node).with_header("x-forwarded-for", "10.0.0.7");
     client.publish("", "a", "1").await;
     let poll =
         client.spawn_poll(&(listening_configs_entry("a", "1") + &namespaced_listening_entry("dev", "b", "")));
@@ -203,13 +205,13 @@ async fn listeners_and_their_configs_are_reported() {
     assert_eq!(poll.await.unwrap(), "b|g|dev;");
     client.wait_for_pending_polls(0).await;
     assert_eq!(by_ip("&all=true").await, told("{}"));
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn disconnected_client_is_removed() {
-    let node = Node::start(&[]).await;
-    let client = node.client();
+    let node = TestServer::start(&[]).await;
+    let client = Client::new(&node);
     let poll = client.spawn_poll(&listening_configs_entry("a", ""));
     client.wait_for_pending_polls(1).await;
     poll.abort();
@@ -220,19 +222,19 @@ async fn disconnected_client_is_removed() {
         client.send("GET", "/metrics", "").await.body.contains(alone)
     })
     .await;
-    node.stop().await;
+    node.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shutdown_ends_polls_immediately() {
-    let node = Node::start(&[]).await;
-    let client = node.client();
+    let node = TestServer::start(&[]).await;
+    let client = Client::new(&node);
     let polls: Vec<_> = (0..3)
         .map(|_| client.spawn_poll(&listening_configs_entry("a", "")))
         .collect();
     client.wait_for_pending_polls(3).await;
     // `stop` fails if requests are still in flight after the shutdown timeout, which is shorter than a poll.
-    node.stop().await;
+    node.close().await;
     for poll in polls {
         assert_eq!(
             poll.await.unwrap(),
@@ -244,8 +246,8 @@ async fn shutdown_ends_polls_immediately() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn malformed_poll_is_rejected_and_headers_set_timeout() {
-    let node = Node::start(&[]).await;
-    let client = node.client();
+    let node = TestServer::start(&[]).await;
+    let client = Client::new(&node);
     client.publish("", "a", "1").await;
     for (form, status) in [
         ("", 400),
@@ -293,30 +295,27 @@ async fn malformed_poll_is_rejected_and_headers_set_timeout() {
         )
         .await;
     assert_eq!(short.body, "a%02g%01\n");
-    let header = |name: &str| short.headers.get(name).and_then(|value| value.to_str().ok());
-    assert_eq!(header("probe-modify-response"), Some("a:g;"));
-    assert_eq!(header("probe-modify-response-new"), Some("a%02g%01"));
-    assert_eq!(header("cache-control"), Some("no-cache,no-store"));
-    node.stop().await;
+    assert_eq!(short.header("probe-modify-response"), Some("a:g;"));
+    assert_eq!(short.header("probe-modify-response-new"), Some("a%02g%01"));
+    assert_eq!(short.header("cache-control"), Some("no-cache,no-store"));
+    node.close().await;
 }
 
 /// Three nodes: a write through another node ends a poll on a follower. Then the follower is partitioned and falls
 /// behind. When a client then polls with newer content, the follower must not report its stale content as a change.
 #[tokio::test(flavor = "multi_thread")]
 async fn lagging_follower_does_not_report_stale_content_as_change() {
-    let first = Node::start(&[]).await;
-    let member = first.server.grpc_address().to_string();
-    let second = Node::start(&[("RNACOS_RAFT_NODE_ID", "2"), ("RNACOS_RAFT_JOIN_ADDR", &member)]).await;
-    let link = PartitionProxy::new().await;
-    let third = Node::start(&[
-        ("RNACOS_RAFT_NODE_ID", "3"),
-        ("RNACOS_RAFT_JOIN_ADDR", &member),
-        ("RNACOS_RAFT_NODE_ADDR", &link.address.to_string()),
-        ("RNACOS_WRITE_TIMEOUT_MS", "1000"),
-    ])
-    .await;
-    link.set_target(third.server.grpc_address());
-    let (writer, follower) = (first.client(), third.client());
+    let first = TestServer::start(&[]).await;
+    let second = Node::joining(2, &first)
+        .try_start_with(&[])
+        .await
+        .expect("it joins");
+    let (link, mut third) = (PartitionProxy::new().await, Node::joining(3, &first));
+    third.advertised_port = Some(link.address.port());
+    let third = third.try_start_with(&[("RNACOS_WRITE_TIMEOUT_MS", "1000")]);
+    let third = third.await.expect("it joins");
+    link.set_target(third.grpc_address());
+    let (writer, follower) = (Client::new(&first), Client::new(&third));
     wait_until("three voters", async || {
         let raft = writer.send("GET", "/nacos/v1/raft/metrics", "").await.body;
         raft.contains(r#""members":[1,2,3]"#)
@@ -364,7 +363,7 @@ async fn lagging_follower_does_not_report_stale_content_as_change() {
     writer.publish("", "a", "4").await;
     assert_eq!(poll.await.unwrap(), "a|g;");
     assert_eq!(follower.read("a").await.as_deref(), Some("4"));
-    for node in [third, second, first] {
-        node.stop().await;
-    }
+    third.stop().await;
+    second.stop().await;
+    first.close().await;
 }

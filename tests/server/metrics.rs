@@ -5,46 +5,14 @@ use std::net::SocketAddr;
 
 use engine::metrics::names::FAMILIES;
 use rnacos::server::Tuning;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 use support::cluster::Cluster;
-use support::wait::{wait_until, with_timeout};
-
-async fn send_raw_request(http: SocketAddr, request: &str) -> String {
-    let mut socket = TcpStream::connect(http).await.expect("a connection");
-    socket.write_all(request.as_bytes()).await.expect("it takes it");
-    let mut response = String::new();
-    with_timeout("an answer", socket.read_to_string(&mut response))
-        .await
-        .expect("a response");
-    response
-}
-
-async fn metrics_page(http: SocketAddr) -> String {
-    send_raw_request(
-        http,
-        "GET /metrics HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n",
-    )
-    .await
-}
+use support::http::request;
+use support::wait::wait_until;
 
 async fn publish(http: SocketAddr, number: u32) {
     let target = format!("/nacos/v1/cs/configs?dataId=d{number}&group=g&content=c");
-    let request =
-        format!("POST {target} HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
-    let response = send_raw_request(http, &request).await;
-    assert!(response.ends_with("true"), "{response}");
-}
-
-/// Returns the value of the metric line that begins with `name`.
-fn metric_value(page: &str, name: &str) -> f64 {
-    let line = page
-        .lines()
-        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    line.unwrap_or_else(|| panic!("no {name} in {page}"))
-        .parse()
-        .expect("a number")
+    assert_eq!(request(http, "POST", &target).await.body, "true");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -56,32 +24,32 @@ async fn cluster_metrics_cover_queues_log_indexes_and_peers() {
     cluster.wait_until_applied().await;
     let leader = cluster.leader().await;
     for (id, http) in (1..).zip(cluster.http_addresses()) {
-        let page = metrics_page(http).await;
+        let page = request(http, "GET", "/metrics").await;
         for family in FAMILIES {
             let is_leaders = family.help.ends_with("(leader only).");
             assert!(
-                (is_leaders && id != leader) || page.contains(&format!("# TYPE {} ", family.name)),
+                (is_leaders && id != leader) || page.body.contains(&format!("# TYPE {} ", family.name)),
                 "node {id} does not tell {}",
                 family.name
             );
         }
-        let cursor = |name: &str| metric_value(&page, &format!("rnacos_raft_{name}_index"));
+        let cursor = |name: &str| page.metric::<f64>(&format!("rnacos_raft_{name}_index"));
         assert!(cursor("base") <= cursor("applied"));
         assert!(cursor("applied") <= cursor("committed"));
         assert!(cursor("committed") <= cursor("last") && cursor("durable") <= cursor("last"));
-        assert!(metric_value(&page, "rnacos_log_syncs_total") >= 1.0);
-        assert!(metric_value(&page, "rnacos_log_sync_duration_seconds_count") >= 1.0);
-        assert!(metric_value(&page, "rnacos_log_batch_entries_count") >= 1.0);
-        assert!(metric_value(&page, "rnacos_log_entries_total") >= 12.0);
+        assert!(page.metric::<f64>("rnacos_log_syncs_total") >= 1.0);
+        assert!(page.metric::<f64>("rnacos_log_sync_duration_seconds_count") >= 1.0);
+        assert!(page.metric::<f64>("rnacos_log_batch_entries_count") >= 1.0);
+        assert!(page.metric::<f64>("rnacos_log_entries_total") >= 12.0);
         for queue in ["peer_messages", "requests", "completions", "log", "apply", "load"] {
-            let length = metric_value(&page, &format!("rnacos_queue_length{{queue=\"{queue}\"}}"));
+            let length = page.metric::<f64>(&format!("rnacos_queue_length{{queue=\"{queue}\"}}"));
             assert!(length < 100.0, "{queue}: {length} on an idle node");
         }
         for peer in (1..=3).filter(|peer| *peer != id) {
             for lane in ["control", "log"] {
                 let labels = format!("{{peer=\"{peer}\",lane=\"{lane}\"}}");
-                assert!((metric_value(&page, &format!("rnacos_peer_connected{labels}")) - 1.0).abs() < 0.1);
-                assert!(metric_value(&page, &format!("rnacos_peer_connects_total{labels}")) >= 1.0);
+                assert!((page.metric::<f64>(&format!("rnacos_peer_connected{labels}")) - 1.0).abs() < 0.1);
+                assert!(page.metric::<f64>(&format!("rnacos_peer_connects_total{labels}")) >= 1.0);
             }
         }
     }
@@ -94,14 +62,10 @@ async fn wait_for_followers(cluster: &Cluster, leader: u64) {
     let position = usize::try_from(leader - 1).expect("small");
     let http = cluster.http_addresses()[position];
     wait_until("followers catch up", async || {
-        let page = metrics_page(http).await;
-        let last = metric_value(&page, "rnacos_raft_last_index");
-        let matched = |peer: &u64| {
-            metric_value(
-                &page,
-                &format!("rnacos_raft_peer_matched_index{{peer=\"{peer}\"}}"),
-            )
-        };
+        let page = request(http, "GET", "/metrics").await;
+        let last = page.metric::<f64>("rnacos_raft_last_index");
+        let matched =
+            |peer: &u64| page.metric::<f64>(&format!("rnacos_raft_peer_matched_index{{peer=\"{peer}\"}}"));
         (1..=3)
             .filter(|peer| *peer != leader)
             .all(|peer| matched(&peer) >= last)

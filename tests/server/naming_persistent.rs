@@ -8,28 +8,23 @@ use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{ClusterMetadata, Instance, OverridePatch, StoredInstance};
 use domain::state::{Command, NamingCommand, Outcome};
 use engine::clock;
-use engine::settings::Settings;
-use rnacos::server::Server;
-use support::wait::{TEST_TIMEOUT, wait_until, with_timeout};
+use support::http::request;
+use support::test_server::TestServer;
+use support::wait::{TEST_TIMEOUT, wait_until};
 use tempfile::TempDir;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpSocket};
 
-async fn start(directory: &TempDir) -> Server {
-    let dir = directory.path().display().to_string();
-    let settings = Settings::with(&[
-        ("RNACOS_DATA_DIR", dir.as_str()),
-        ("RNACOS_SDK_HOST", "127.0.0.1"),
-        ("RNACOS_HTTP_PORT", "0"),
+async fn start(dir: &Arc<TempDir>) -> TestServer {
+    let settings = [
         ("RNACOS_NAMING_HEALTH_CHECKS", "all"),
         ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "127.0.0.0/8"),
-    ]);
-    let settings = settings.expect("settings");
-    Box::pin(Server::start(settings)).await.expect("it starts")
+    ];
+    TestServer::start_in_directory(Arc::clone(dir), &settings).await
 }
 
-async fn propose(server: &Server, command: Command) -> Outcome {
+async fn propose(server: &TestServer, command: Command) -> Outcome {
     let proposed = server
+        .server()
         .consensus()
         .propose(command, clock::now() + TEST_TIMEOUT)
         .await;
@@ -61,20 +56,9 @@ async fn listed_instances(http: SocketAddr) -> Option<Vec<(u64, f64, bool)>> {
 }
 
 async fn list_service_instances(http: SocketAddr, name: &str) -> Option<Vec<(u64, f64, bool)>> {
-    let mut socket = TcpStream::connect(http).await.expect("a connection");
-    let request = format!(
-        "GET /nacos/v1/ns/instance/list?serviceName={name} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n"
-    );
-    socket.write_all(request.as_bytes()).await.expect("it takes it");
-    let mut response = String::new();
-    with_timeout("an answer", socket.read_to_string(&mut response))
-        .await
-        .expect("a response");
-    let (head, body) = response.split_once("\r\n\r\n").expect("a head");
-    if !head.starts_with("HTTP/1.1 200") {
-        return None;
-    }
-    let body: serde_json::Value = serde_json::from_str(body).expect("JSON");
+    let target = format!("/nacos/v1/ns/instance/list?serviceName={name}");
+    let response = request(http, "GET", &target).await;
+    let body = (response.status == 200).then(|| response.json())?;
     let hosts = body["hosts"].as_array().expect("hosts").iter();
     let mut hosts: Vec<_> = hosts
         .map(|host| {
@@ -89,8 +73,8 @@ async fn list_service_instances(http: SocketAddr, name: &str) -> Option<Vec<(u64
     Some(hosts)
 }
 
-async fn wait_until_listed(server: &Server, wanted: &[(u64, f64, bool)]) {
-    let http = server.http_address();
+async fn wait_until_listed(server: &TestServer, wanted: &[(u64, f64, bool)]) {
+    let http = server.address();
     wait_until(&format!("{wanted:?} is listed"), async || {
         let found = listed_instances(http).await;
         (found.as_deref() == Some(wanted)).then_some(()).ok_or(found)
@@ -110,7 +94,7 @@ fn closed_port() -> (TcpSocket, u16) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_are_listed_checked_and_survive_restart() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let server = start(&dir).await;
     // First without health checks: the registered health is listed immediately and does not change.
     let set = ClusterMetadata {
@@ -154,7 +138,7 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
         (alive_port.into(), 3.0, false),
         (dead_port.into(), 1.0, true),
     ]);
-    assert_eq!(listed_instances(server.http_address()).await, Some(registered));
+    assert_eq!(listed_instances(server.address()).await, Some(registered));
     // Enable health checks for the instances.
     let checked = Command::Naming(NamingCommand::ClusterPut {
         service: service_key(),
@@ -171,29 +155,29 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
         (dead_port.into(), 1.0, false),
     ]);
     wait_until_listed(&server, &found).await;
-    assert!(server.stop().await);
+    server.close().await;
     // Health check results are in the Raft log. So a restarted node knows them before its first check.
     let server = start(&dir).await;
     wait_until_listed(&server, &found).await;
     drop((alive, dead));
-    assert!(server.stop().await);
+    server.close().await;
 }
 
 /// After a start the registry waits for clients to register again. Persistent instances are in the log, so they are
 /// listed as soon as the node is the leader.
 #[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_are_listed_without_waiting_for_clients() {
-    let dir = tempfile::tempdir().expect("a directory");
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let server = start(&dir).await;
     assert_eq!(
         propose(&server, put_instance_command(80, true)).await,
         Outcome::NamingDone
     );
-    assert!(server.stop().await);
+    server.close().await;
     // If the `naming` file is corrupt, the node must assume that it had clients before.
     std::fs::write(dir.path().join("naming"), "damaged").expect("it is written");
     let server = start(&dir).await;
-    let http = server.http_address();
+    let http = server.address();
     assert_eq!(list_service_instances(http, "somebody-elses").await, None);
     let first = wait_until("an answer", async || listed_instances(http).await).await;
     assert_eq!(
@@ -202,5 +186,5 @@ async fn persistent_instances_are_listed_without_waiting_for_clients() {
         "the registry is still waiting for clients"
     );
     assert_eq!(first.iter().map(|(port, ..)| *port).collect::<Vec<_>>(), [80]);
-    assert!(server.stop().await);
+    server.close().await;
 }

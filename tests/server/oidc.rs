@@ -5,10 +5,13 @@ use std::collections::HashMap;
 use serde_json::{Value, json};
 
 use proto::nacos::config::ConfigQueryRequest;
-use support::accounts::{PASSWORD, access_token_for, admin_token, create_user, login_form, post_with_token};
-use support::grpc_node::Client;
+use support::accounts::{
+    PASSWORD, access_token_for, admin_token, create_user, get_with_token, login_form, post_with_token,
+    put_with_token,
+};
+use support::http::HttpResponse;
 use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockOidcProvider};
-use support::test_server::{HttpResponse, TestServer};
+use support::test_server::TestServer;
 
 const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
 const USERS_PATH: &str = "/nacos/v3/console/rnacos/access/users";
@@ -46,9 +49,8 @@ impl Browser {
             .map(|(name, value)| format!("{name}={value}"))
             .collect();
         let cookies = cookies.join("; ");
-        let request =
-            format!("GET {path} HTTP/1.1\r\nhost: x\r\nx-rnacos-console: 1\r\ncookie: {cookies}\r\n\r\n");
-        let response = server.send_raw(request).await;
+        let request = server.get(path).header("x-rnacos-console", 1);
+        let response = request.header("cookie", cookies).await;
         for cookie in response_cookies(&response) {
             let (name, value) = cookie
                 .split(';')
@@ -75,7 +77,7 @@ impl Browser {
     }
 
     async fn session(&mut self, server: &TestServer) -> Value {
-        response_data(&self.get(server, "/v3/console/rnacos/session").await)
+        self.get(server, "/v3/console/rnacos/session").await.data()
     }
 }
 
@@ -92,20 +94,8 @@ fn location_header(response: &HttpResponse) -> &str {
     response.header("location").expect("an address")
 }
 
-fn response_data(response: &HttpResponse) -> Value {
-    assert_eq!(response.status, 200, "{response:?}");
-    let body: Value = serde_json::from_str(&response.body).expect("JSON");
-    body["data"].clone()
-}
-
 async fn get_as_admin(server: &TestServer, admin: &str, path: &str) -> Value {
-    let sign = if path.contains('?') { '&' } else { '?' };
-    response_data(&server.get(&format!("{path}{sign}accessToken={admin}")).await)
-}
-
-async fn put(server: &TestServer, path: &str, form: &str, admin: &str) -> HttpResponse {
-    let request = format!("PUT {path}?{form}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
-    server.send_raw(request).await
+    get_with_token(server, path, admin).await.data()
 }
 
 /// Returns the user's entry in the admin API's user list.
@@ -222,7 +212,7 @@ async fn groups_determine_permissions_at_each_login() {
         "{audit}"
     );
 
-    let locked = put(
+    let locked = put_with_token(
         &test_server,
         &format!("{USERS_PATH}/lock"),
         "username=ann&locked=true",
@@ -258,7 +248,7 @@ async fn external_account_cannot_take_existing_user_name() {
     let strangers = get_as_admin(&test_server, &admin, &format!("{USERS_PATH}/strangers")).await;
     assert_eq!(strangers[0]["id"], "id-1");
     let account = format!("username=Bob&source={}&id=id-1", provider.issuer());
-    let linked = put(&test_server, &format!("{USERS_PATH}/link"), &account, &admin).await;
+    let linked = put_with_token(&test_server, &format!("{USERS_PATH}/link"), &account, &admin).await;
     assert_eq!(linked.status, 200, "{linked:?}");
     assert_eq!(browser.log_in(&test_server, &provider).await, "/");
     assert_eq!(browser.session(&test_server).await["user"], "Bob");
@@ -328,13 +318,7 @@ async fn applications_authenticate_with_provider_tokens() {
             .status,
         200
     );
-    let ask = async |method: &str, target: &str, token: &str| {
-        test_server
-            .send_raw(format!(
-                "{method} {target} HTTP/1.1\r\nhost: x\r\nauthorization: Bearer {token}\r\n\r\n"
-            ))
-            .await
-    };
+    let ask = |method: &str, target: &str, token: &str| test_server.request(method, target).bearer(token);
     let ci = provider.issue_access_token(json!({"aud": "api", "client_id": "shop-ci"}));
     let written = ask("POST", &format!("{CONFIG_PATH}&content=1"), &ci).await;
     assert_eq!((written.status, &*written.body), (200, "true"), "{written:?}");
@@ -362,7 +346,7 @@ async fn applications_authenticate_with_provider_tokens() {
         group: "g".into(),
         ..ConfigQueryRequest::default()
     };
-    let mut client = Client::connect_to_address(test_server.grpc_address()).await;
+    let mut client = test_server.client().await;
     let found = client
         .send_request_with_headers(&query, &[("accessToken", &ci)])
         .await;
@@ -419,7 +403,7 @@ async fn user_gets_group_roles_not_client_roles() {
 
     provider.set_claims(json!({"sub": "b2", "preferred_username": "bob", "groups": []}));
     Browser::default().log_in(&test_server, &provider).await;
-    let locked = put(
+    let locked = put_with_token(
         &test_server,
         &format!("{USERS_PATH}/lock"),
         "username=bob&locked=true",
@@ -452,13 +436,8 @@ async fn sso_only_mode_limits_passwords_to_applications() {
     );
     let in_console = async |user: &str| {
         let form = login_form(user);
-        let length = form.len();
-        test_server
-            .send_raw(format!(
-                "POST /v3/auth/user/login HTTP/1.1\r\nhost: x\r\nx-rnacos-console: 1\r\n\
-             content-type: application/x-www-form-urlencoded\r\ncontent-length: {length}\r\n\r\n{form}"
-            ))
-            .await
+        let request = test_server.post("/v3/auth/user/login", &form);
+        request.header("x-rnacos-console", 1).await
     };
     assert_eq!(in_console("shop").await.status, 403);
     assert_eq!(in_console("nacos").await.status, 200);

@@ -7,21 +7,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use proto::grpc::FrameDecoder;
 use proto::nacos::config::{ConfigPublishRequest, ConfigQueryRequest};
 use proto::nacos::naming::{Instance, InstanceRequest};
 use proto::nacos::remote::{HealthCheckRequest, ServerCheckRequest};
-use proto::nacos::{self, Message, Payload};
+use proto::nacos::{self, Message};
 use serde_json::Value;
-use support::grpc_client::{self, CallOutcome, Client, Stream};
-use support::test_server::{HttpResponse, TestServer, read_response};
+use support::grpc_client::{self, CallOutcome, Client, MessageReader, Stream};
+use support::http::{HttpResponse, exchange};
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use support::wait::{wait_until, with_timeout};
-use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpSocket, TcpStream};
 
 const LIMITS_PATH: &str = "/nacos/v3/console/rnacos/limits";
 const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
-const CONSOLE_AUTH_DISABLED: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
 
 /// Connects from the loopback address with this last octet.
 async fn connect(last: u8, to: SocketAddr) -> TcpStream {
@@ -33,39 +31,25 @@ async fn connect(last: u8, to: SocketAddr) -> TcpStream {
 /// Sends a request. `line` is a method and a target.
 async fn send_request(socket: &mut TcpStream, line: &str) -> HttpResponse {
     let request = format!("{line} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-    socket.write_all(request.as_bytes()).await.expect("a request");
-    read_response(socket).await
+    exchange(socket, request.as_bytes()).await
 }
 
 async fn send_request_from_address(last: u8, server: &TestServer, line: &str) -> HttpResponse {
     send_request(&mut connect(last, server.address()).await, line).await
 }
 
-fn response_data(response: &HttpResponse) -> Value {
-    let mut body: Value = serde_json::from_str(&response.body).expect("JSON");
-    assert_eq!(response.status, 200, "{body}");
-    body["data"].take()
-}
-
-async fn metric(server: &TestServer, name: &str) -> u64 {
-    let page = server.get("/metrics").await.body;
-    let value = page
-        .lines()
-        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    value.expect("the metric").parse().expect("a number")
-}
-
 async fn delayed_request_count(server: &TestServer, reason: &str) -> u64 {
-    metric(
-        server,
-        &format!("rnacos_requests_delayed_total{{reason=\"{reason}\"}}"),
-    )
-    .await
+    server
+        .metric(&format!("rnacos_requests_delayed_total{{reason=\"{reason}\"}}"))
+        .await
 }
 
 /// The reason that `rnacos clients` reports for delaying an address.
 async fn delay_reason(server: &TestServer, address: &str) -> Value {
-    let busiest = response_data(&server.get("/nacos/v3/console/rnacos/clients/busiest").await);
+    let busiest = server
+        .get("/nacos/v3/console/rnacos/clients/busiest")
+        .await
+        .data();
     let mut clients = busiest["clients"].as_array().expect("a list").iter();
     clients
         .find(|client| client["address"] == address)
@@ -100,7 +84,7 @@ async fn listed_instance_count(server: &TestServer, service: &str) -> usize {
     let list = server
         .get(&format!("/nacos/v1/ns/instance/list?serviceName={service}"))
         .await;
-    let list: Value = serde_json::from_str(&list.body).expect("JSON");
+    let list = list.json();
     list["hosts"].as_array().expect("a list").len()
 }
 
@@ -116,15 +100,8 @@ async fn send_pipelined(client: &mut Client, frames: impl IntoIterator<Item = By
         responses.push(response);
     }
     let answers = responses.into_iter().map(async |response| {
-        let (mut body, mut decoder) = (
-            response.await.expect("a head").into_body(),
-            FrameDecoder::default(),
-        );
-        while let Some(chunk) = body.data().await {
-            decoder.push(chunk.expect("a body"));
-        }
-        let frame = decoder.next_frame().expect("a frame").expect("a response");
-        let payload = Payload::decode(frame.message).expect("a payload");
+        let mut reader = MessageReader::open(response, &[]).await.expect("a head");
+        let payload = reader.outcome().await.expect("a body").expect_response();
         let code = grpc_client::json(&payload)["errorCode"].as_i64();
         (payload.type_name().to_owned(), code.expect("a code"))
     });
@@ -134,8 +111,11 @@ async fn send_pipelined(client: &mut Client, frames: impl IntoIterator<Item = By
 /// Returns a server that limits 127.0.0.2 to four writes per second, a client at that address, and registration
 /// requests that exhaust the client's burst allowance.
 async fn server_with_write_limit() -> (TestServer, (Client, Stream), Vec<Bytes>) {
-    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
-    response_data(&server.post(LIMITS_PATH, "address=127.0.0.2&writes=4").await);
+    let server = TestServer::start_open().await;
+    server
+        .post(LIMITS_PATH, "address=127.0.0.2&writes=4")
+        .await
+        .data();
     let client = connect_sdk_client(2, &server).await;
     (
         server,
@@ -188,12 +168,15 @@ async fn delayed_registration_is_not_applied_after_deregistration() {
 
 #[tokio::test]
 async fn exempt_requests_bypass_reject_all_limit() {
-    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
+    let server = TestServer::start_open().await;
     let (mut client, _stream) = connect_sdk_client(2, &server).await;
     send_pipelined(&mut client, [instance_request_frame("registerInstance", "s", 80)]).await;
     let named = "serviceName=h&ip=10.0.0.1&port=80";
     assert_eq!(server.post("/nacos/v1/ns/instance", named).await.body, "ok");
-    response_data(&server.post(LIMITS_PATH, "address=127.0.0.2&requests=0").await);
+    server
+        .post(LIMITS_PATH, "address=127.0.0.2&requests=0")
+        .await
+        .data();
 
     let query = ConfigQueryRequest {
         data_id: "a".into(),
@@ -231,7 +214,9 @@ async fn exempt_requests_bypass_reject_all_limit() {
     );
     assert_eq!(over_http, [503, 503, 200, 200, 200, 200, 200]);
     assert_eq!(
-        metric(&server, "rnacos_requests_shed_total{reason=\"limit\"}").await,
+        server
+            .metric("rnacos_requests_shed_total{reason=\"limit\"}")
+            .await,
         3
     );
     assert_eq!(send_request_from_address(3, &server, &lines[0]).await.status, 404);
@@ -253,7 +238,10 @@ async fn administrator_cannot_be_locked_out_by_own_limit() {
     };
     let token = wait_until("the administrator exists", log_in).await;
     let nothing = "address=127.0.0.0/8&requests=0&connections=0";
-    response_data(&server.post(LIMITS_PATH, &format!("{token}&{nothing}")).await);
+    server
+        .post(LIMITS_PATH, &format!("{token}&{nothing}"))
+        .await
+        .data();
     assert_eq!(server.get(CONFIG_PATH).await.status, 503);
     let mut stranger = Client::connect(server.grpc_address()).await;
     assert_eq!(
@@ -267,16 +255,15 @@ async fn administrator_cannot_be_locked_out_by_own_limit() {
 
     let token = log_in().await.expect("a login");
     assert_eq!(server.get(&format!("{CONFIG_PATH}&{token}")).await.status, 404);
-    response_data(
-        &send_request_from_address(1, &server, &format!("DELETE {LIMITS_PATH}?number=1&{token}")).await,
-    );
+    send_request_from_address(1, &server, &format!("DELETE {LIMITS_PATH}?number=1&{token}"))
+        .await
+        .data();
     assert_eq!(server.get(CONFIG_PATH).await.status, 404);
-    let audit = response_data(
-        &server
-            .get(&format!("/nacos/v3/console/rnacos/audit?action=limit&{token}"))
-            .await,
-    )
-    .to_string();
+    let audit = server
+        .get(&format!("/nacos/v3/console/rnacos/audit?action=limit&{token}"))
+        .await
+        .data()
+        .to_string();
     let target = "1 (address=127.0.0.0/8 requests=0 connections=0)";
     assert_eq!(audit.matches(target).count(), 2, "{audit}");
     assert!(
@@ -288,12 +275,11 @@ async fn administrator_cannot_be_locked_out_by_own_limit() {
 
 #[tokio::test]
 async fn limit_supports_observe_mode_and_expires() {
-    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
-    response_data(
-        &server
-            .post(LIMITS_PATH, "address=127.0.0.2&requests=0&observe=true")
-            .await,
-    );
+    let server = TestServer::start_open().await;
+    server
+        .post(LIMITS_PATH, "address=127.0.0.2&requests=0&observe=true")
+        .await
+        .data();
     assert_eq!(
         send_request_from_address(2, &server, &format!("GET {CONFIG_PATH}"))
             .await
@@ -303,7 +289,7 @@ async fn limit_supports_observe_mode_and_expires() {
     assert_eq!(delayed_request_count(&server, "observed").await, 1);
     assert_eq!(delay_reason(&server, "127.0.0.2").await, "limit 1 (observed)");
     let short = "address=127.0.0.3&connections=0&seconds=1";
-    assert_eq!(response_data(&server.post(LIMITS_PATH, short).await)["number"], 2);
+    assert_eq!(server.post(LIMITS_PATH, short).await.data()["number"], 2);
     wait_until("the limit ends", async || {
         send_request_from_address(3, &server, &format!("GET {CONFIG_PATH}"))
             .await
@@ -312,12 +298,10 @@ async fn limit_supports_observe_mode_and_expires() {
     })
     .await;
     assert_eq!(
-        response_data(&server.get(LIMITS_PATH).await)
-            .as_array()
-            .map(Vec::len),
+        server.get(LIMITS_PATH).await.data().as_array().map(Vec::len),
         Some(1)
     );
-    assert_eq!(response_data(&server.post(LIMITS_PATH, short).await)["number"], 2);
+    assert_eq!(server.post(LIMITS_PATH, short).await.data()["number"], 2);
     server.close().await;
 }
 
@@ -337,7 +321,7 @@ async fn rate_limits_require_feature_level_4() {
 #[tokio::test]
 async fn overloaded_server_throttles_flood_only_if_other_clients_are_active() {
     const SEARCH_REQUEST: &str = "GET /nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9";
-    let server = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED]).await;
+    let server = TestServer::start_open().await;
     let blocking = tokio::spawn(async {
         loop {
             std::thread::sleep(Duration::from_millis(130));
@@ -345,7 +329,7 @@ async fn overloaded_server_throttles_flood_only_if_other_clients_are_active() {
         }
     });
     wait_until("there is pressure", async || {
-        metric(&server, "rnacos_pressure").await == 1
+        server.metric("rnacos_pressure").await == 1
     })
     .await;
     let flood =
@@ -369,7 +353,7 @@ async fn overloaded_server_throttles_flood_only_if_other_clients_are_active() {
     assert_eq!(delay_reason(&server, "127.0.0.2").await, "pressure");
     assert_eq!(delay_reason(&server, "127.0.0.3").await, "");
     wait_until("the pressure ends", async || {
-        metric(&server, "rnacos_pressure").await == 0
+        server.metric("rnacos_pressure").await == 0
     })
     .await;
     server.close().await;
@@ -398,7 +382,7 @@ async fn new_applications_connect_despite_connection_leak() {
     for _ in 0..115 {
         sockets.push(connect(2, server.address()).await);
     }
-    assert!(metric(&server, "rnacos_http_connections_refused_total").await >= 5);
+    assert!(server.metric("rnacos_http_connections_refused_total").await >= 5);
     drop((leaked, sockets));
     server.close().await;
 }
@@ -416,7 +400,7 @@ async fn instances_behind_failed_proxy_are_kept_until_clients_update_them() {
         .await;
         (client, stream)
     };
-    let kept = async || metric(&server, "rnacos_naming_kept_instances").await;
+    let kept = async || server.metric("rnacos_naming_kept_instances").await;
     let mut clients = join_all((1..=62).map(|port| registered(2, port))).await;
     let (direct, _stream) = registered(3, 100).await;
 
@@ -439,7 +423,7 @@ async fn instances_behind_failed_proxy_are_kept_until_clients_update_them() {
     let shown = server
         .get("/nacos/v3/console/ns/instance/list?serviceName=s&pageNo=1&pageSize=1")
         .await;
-    assert_eq!(response_data(&shown)["pageItems"][0]["isKept"], true);
+    assert_eq!(shown.data()["pageItems"][0]["isKept"], true);
 
     let (mut returned, _stream) = registered(2, 1).await;
     let (mut leaving, _stream) = connect_sdk_client(2, &server).await;
@@ -462,7 +446,7 @@ async fn instances_behind_failed_proxy_are_kept_until_clients_update_them() {
     let dropped =
         send_request_from_address(1, &server, "DELETE /nacos/v3/console/rnacos/services/kept").await;
     assert_eq!(
-        (response_data(&dropped), listed_instance_count(&server, "s").await),
+        (dropped.data(), listed_instance_count(&server, "s").await),
         (58.into(), 0)
     );
     server.close().await;

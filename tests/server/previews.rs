@@ -7,7 +7,7 @@ use proto::nacos::config::{ConfigBatchListenRequest, ListenContext};
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use serde_json::{Value, json};
 use support::accounts;
-use support::test_server::TestServer;
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 
 /// Retries a query until the new node's registry responds.
 async fn get_when_ready(server: &TestServer, target: &str) -> Value {
@@ -15,14 +15,11 @@ async fn get_when_ready(server: &TestServer, target: &str) -> Value {
         Some(server.get(target).await).filter(|response| response.status != 503)
     })
     .await;
-    assert_eq!(response.status, 200, "{target}: {}", response.body);
-    let body: Value = serde_json::from_str(&response.body).expect("JSON");
-    body["data"].clone()
+    response.data()
 }
 
 async fn start_server() -> TestServer {
-    // With these settings the routes of the console need no login.
-    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let server = TestServer::start_open().await;
     let created = server
         .post(
             "/nacos/v3/admin/core/namespace",
@@ -35,8 +32,7 @@ async fn start_server() -> TestServer {
 
 async fn publish(server: &TestServer, namespace: &str, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&groupName=g&namespaceId={namespace}&content={content}");
-    let response = server.post("/nacos/v3/admin/cs/config", &form).await;
-    assert_eq!(response.status, 200, "{}", response.body);
+    server.post("/nacos/v3/admin/cs/config", &form).await.assert_ok();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -80,8 +76,8 @@ async fn namespaces_are_compared_and_deleted_configs_listed() {
 
     let deleted = "/nacos/v3/console/rnacos/configs/deleted?pageNo=1&pageSize=9";
     assert_eq!(get_when_ready(&server, deleted).await["totalCount"], 0);
-    let remove = "DELETE /nacos/v3/admin/cs/config?dataId=old&groupName=g&namespaceId=prod HTTP/1.1\r\nhost: x\r\n\r\n";
-    assert_eq!(server.send_raw(remove).await.status, 200);
+    let remove = "/nacos/v3/admin/cs/config?dataId=old&groupName=g&namespaceId=prod";
+    assert_eq!(server.delete(remove).await.status, 200);
     let page = get_when_ready(&server, deleted).await;
     assert_eq!(page["totalCount"], 1);
     assert_eq!(page["pageItems"][0]["dataId"], "old");
@@ -301,10 +297,8 @@ async fn search_returns_small_contents_on_request() {
 async fn description_update_keeps_content() {
     let server = start_server().await;
     publish(&server, "public", "a", "content").await;
-    let put = "PUT /nacos/v3/admin/cs/config/metadata?dataId=a&groupName=g&desc=why&configTags=x,y HTTP/1.1\r\n\
-               host: x\r\n\r\n";
-    let response = server.send_raw(put).await;
-    assert_eq!(response.status, 200, "{}", response.body);
+    let put = "/nacos/v3/admin/cs/config/metadata?dataId=a&groupName=g&desc=why&configTags=x,y";
+    server.put(put).await.assert_ok();
     let found = get_when_ready(&server, "/nacos/v3/admin/cs/config?dataId=a&groupName=g").await;
     assert_eq!(
         (&found["content"], &found["desc"], &found["configTags"]),
@@ -319,17 +313,17 @@ async fn gray_release_preview_lists_matching_clients() {
     publish(&server, "public", "a", "content").await;
     let md5 = "9a0364b9e99bb480dd25e1f0284c8555";
     let listening = format!("a%02g%02{md5}%01");
-    let poll = format!(
-        "POST /nacos/v1/cs/configs/listener HTTP/1.1\r\nhost: x\r\nLong-Pulling-Timeout: 3000\r\nVipserver-Tag: canary\r\n\
-         content-type: application/x-www-form-urlencoded\r\ncontent-length: {}\r\n\r\nListening-Configs={listening}",
-        "Listening-Configs=".len() + listening.len()
+    let poll = server.post(
+        "/nacos/v1/cs/configs/listener",
+        &format!("Listening-Configs={listening}"),
     );
+    let poll = poll.header("Long-Pulling-Timeout", 3_000);
     let reach = async |rule: &str| {
         let target = format!("/nacos/v3/console/rnacos/configs/reach?dataId=a&groupName=g&{rule}");
         let found = get_when_ready(&server, &target).await;
         (found["listening"].clone(), found["reached"].clone())
     };
-    let (_, ()) = tokio::join!(server.send_raw(poll), async {
+    let (_, ()) = tokio::join!(poll.header("Vipserver-Tag", "canary"), async {
         // The client's long poll takes a moment to register.
         wait_until("it listens", async || {
             reach("grayType=tag&grayRuleExp=canary").await.0 == 1
@@ -357,20 +351,15 @@ async fn temporarily_offline_host_comes_back_online_automatically() {
     }
     let machine = "/nacos/v3/console/rnacos/machines?address=10.0.0.7";
     let found = get_when_ready(&server, machine).await;
-    let put = format!(
-        "PUT /nacos/v3/console/rnacos/instances?{} HTTP/1.1\r\nhost: x\r\n\r\n",
-        {
-            let mut query = form_urlencoded::Serializer::new(String::new());
-            query.append_pair("instances", &found.to_string());
-            query
-                .append_pair("enabled", "false")
-                .append_pair("seconds", "3")
-                .finish()
-        }
-    );
+    let fields = [
+        ("instances", &*found.to_string()),
+        ("enabled", "false"),
+        ("seconds", "3"),
+    ];
+    let put = server.put("/nacos/v3/console/rnacos/instances").query(&fields);
     // A new node is briefly at the first feature level, and rejects this change until the level is raised.
     let response = wait_until("the feature level", async || {
-        Some(server.send_raw(&put).await).filter(|response| response.status != 503)
+        Some(put.clone().await).filter(|response| response.status != 503)
     })
     .await;
     assert_eq!(response.status, 200, "{}", response.body);
@@ -410,8 +399,8 @@ async fn problem_services_sort_first_and_offline_instances_are_found() {
         assert_eq!(server.post("/nacos/v1/ns/instance", &form).await.status, 200);
     }
     let out = "serviceName=b-out&ip=10.0.0.2&port=80&ephemeral=false&enabled=false";
-    let put = format!("PUT /nacos/v1/ns/instance?{out} HTTP/1.1\r\nhost: x\r\n\r\n");
-    assert_eq!(server.send_raw(put).await.status, 200);
+    let put = format!("/nacos/v1/ns/instance?{out}");
+    assert_eq!(server.put(&put).await.status, 200);
 
     let found = get_when_ready(&server, "/nacos/v3/console/rnacos/services").await;
     let rows = found["pageItems"].as_array().expect("a page").iter();
@@ -460,8 +449,7 @@ async fn service_that_lost_all_instances_is_listed_until_dismissed() {
         assert_eq!(server.post("/nacos/v1/ns/instance", &form).await.status, 200);
     };
     let delete = async |target: &str| {
-        let request = format!("DELETE {target} HTTP/1.1\r\nhost: x\r\n\r\n");
-        assert_eq!(server.send_raw(request).await.status, 200, "{target}");
+        assert_eq!(server.delete(target).await.status, 200, "{target}");
     };
     register("stock", "").await;
     delete("/nacos/v1/ns/instance?serviceName=stock&ip=10.0.0.7&port=80").await;
@@ -508,7 +496,7 @@ async fn service_that_lost_all_instances_is_listed_until_dismissed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn failing_health_check_is_reported_with_reason() {
     let server = TestServer::start_ready(&[
-        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+        CONSOLE_AUTH_DISABLED,
         ("RNACOS_NAMING_HEALTH_CHECKS", "tcp"),
         ("RNACOS_NAMING_HEALTH_CHECK_NETWORKS", "127.0.0.0/8"),
     ])

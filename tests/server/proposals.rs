@@ -19,15 +19,10 @@ struct Client<'a>(&'a TestServer, String);
 impl Client<'_> {
     /// Returns the `data` field of the response, or the entire body of a rejection.
     async fn send_request(&self, verb: &str, target: &str, body: &str) -> Result<Value, String> {
-        let request = format!(
-            "{verb} /nacos{target} HTTP/1.1\r\nhost: x\r\naccessToken: {}\r\ncontent-type: application/json\r\n\
-             content-length: {}\r\n\r\n{body}",
-            self.1,
-            body.len()
-        );
-        let response = self.0.send_raw(request).await;
+        let request = self.0.request(verb, &format!("/nacos{target}"));
+        let response = request.token(&self.1).json(body).await;
         match response.status {
-            200 => Ok(serde_json::from_str::<Value>(&response.body).expect("JSON")["data"].take()),
+            200 => Ok(response.json()["data"].take()),
             _ => Err(response.body),
         }
     }

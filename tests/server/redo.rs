@@ -12,8 +12,8 @@ const LIMITS_PATH: &str = "/nacos/v3/console/rnacos/limits";
 
 /// Returns a server that temporarily rejects all requests, and a client that identifies itself as the Go SDK.
 async fn server_rejecting_all_requests() -> (TestServer, Client) {
-    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
-    let client = Client::connect_to_address(server.grpc_address()).await;
+    let server = TestServer::start_open().await;
+    let client = server.client().await;
     wait_until("the registry is ready", async || {
         server
             .get("/nacos/v1/ns/instance/list?serviceName=a")
@@ -43,12 +43,7 @@ async fn server_rejecting_all_requests() -> (TestServer, Client) {
 
 async fn stop_rejecting(server: &TestServer) {
     assert_eq!(
-        server
-            .send_raw(format!(
-                "DELETE {LIMITS_PATH}?number=1 HTTP/1.1\r\nhost: x\r\n\r\n"
-            ))
-            .await
-            .status,
+        server.delete(&format!("{LIMITS_PATH}?number=1")).await.status,
         200
     );
 }
@@ -122,7 +117,7 @@ async fn pending_retry_does_not_mark_node_at_capacity() {
 #[tokio::test]
 async fn deregistration_and_disconnect_cancel_rejected_registration() {
     let (server, mut client) = server_rejecting_all_requests().await;
-    let mut leaving = Client::connect_to_address(server.grpc_address()).await;
+    let mut leaving = server.client().await;
     leaving
         .send_request(&instance_request("registerInstance", "disconnected"))
         .await;

@@ -1,6 +1,5 @@
 //! The list of rejected clients shows which clients are rejected, and why.
 
-use serde_json::Value;
 use support::accounts::{access_token_for, create_user, server_with_auth};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -12,12 +11,7 @@ async fn locked_user_is_listed_by_name() {
     assert!(server.get(&read).await.body.contains("authorization failed"));
     let lock =
         format!("/nacos/v3/console/rnacos/access/users/lock?username=job&locked=true&accessToken={admin}");
-    let locked = server
-        .send_raw(format!(
-            "PUT {lock} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n"
-        ))
-        .await;
-    assert_eq!(locked.status, 200, "{}", locked.body);
+    server.put(&lock).await.assert_ok();
     // SDKs recognize this message and log in again.
     assert!(server.get(&read).await.body.contains("token expired!"));
 
@@ -26,7 +20,7 @@ async fn locked_user_is_listed_by_name() {
             "/nacos/v3/console/rnacos/access/observed?accessToken={admin}"
         ))
         .await;
-    let listed: Value = serde_json::from_str(&listed.body).expect("JSON");
+    let listed = listed.json();
     let listed = listed["data"].to_string();
     assert!(
         listed.contains(r#""user":"job""#) && listed.contains("the user is locked"),

@@ -8,6 +8,7 @@ mod undo;
 
 use serde_json::{Value, json};
 use support::accounts::{access_token_for, create_user, post_with_token, server_with_auth};
+use support::http::encode_form;
 use support::test_server::TestServer;
 
 /// A server that requires authentication, with the namespaces `test` and `prod`.
@@ -40,14 +41,9 @@ impl ReleaseFixture {
     }
 
     async fn send(&self, token: &str, verb: &str, target: &str, body: &str) -> (u16, Value) {
-        let request = format!(
-            "{verb} /nacos{target} HTTP/1.1\r\nhost: x\r\naccessToken: {token}\r\ncontent-type: application/json\r\n\
-             content-length: {}\r\n\r\n{body}",
-            body.len()
-        );
-        let response = self.server.send_raw(request).await;
-        let mut body: Value = serde_json::from_str(&response.body).unwrap_or_else(|_| panic!("{response:?}"));
-        (response.status, body["data"].take())
+        let request = self.server.request(verb, &format!("/nacos{target}"));
+        let response = request.token(token).json(body).await;
+        (response.status, response.json()["data"].take())
     }
 
     /// Sends a request as the administrator, and returns the `data` field of the response.
@@ -88,12 +84,6 @@ impl ReleaseFixture {
 
 fn config_change(namespace: &str, name: &str, content: Option<&str>) -> Value {
     json!({"namespaceId": namespace, "groupName": "g", "dataId": name, "content": content})
-}
-
-fn encode_form(fields: &[(&str, &str)]) -> String {
-    form_urlencoded::Serializer::new(String::new())
-        .extend_pairs(fields)
-        .finish()
 }
 
 /// Returns the request target that publishes a prompt, or a version of an MCP server or an agent with `template` as its

@@ -19,6 +19,7 @@ use rnacos::server::Tuning;
 
 use self::writers::Writers;
 use support::cluster::{Cluster, Node, small_log_tuning};
+use support::process::{rnacos_command, run_and_capture_output};
 use support::wait::with_timeout;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -162,7 +163,7 @@ async fn corrected_address_replaces_wrong_one() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let mut node = cluster.take_node(3).stop_keeping_data().await;
     let wrong = support::ports::next_free_port();
-    node.wrong_port = Some(wrong);
+    node.advertised_port = Some(wrong);
     let running = node.try_start().await.expect("it starts");
     let is_wrong = |status: &NodeStatus| {
         let members = &status.raft.configuration.members;
@@ -175,7 +176,7 @@ async fn corrected_address_replaces_wrong_one() {
         .wait_for_status("learn the wrong address", is_wrong)
         .await;
     let mut node = running.stop_keeping_data().await;
-    node.wrong_port = None;
+    node.advertised_port = None;
     cluster.add(node.try_start().await.expect("it starts again"));
     cluster.wait_for_addresses().await;
     cluster.stop().await;
@@ -338,13 +339,9 @@ async fn cluster_command_prints_text_and_json() {
 
 /// Runs the binary. Returns exit code, standard output and standard error.
 async fn run_binary(arguments: &[&str]) -> (i32, String, String) {
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_rnacos"));
-    command
-        .args(arguments)
-        .env_clear()
-        .current_dir(std::env::temp_dir());
-    let output =
-        tokio::task::spawn_blocking(move || support::process::run_and_capture_output(&mut command)).await;
+    let mut command = rnacos_command(&std::env::temp_dir());
+    command.args(arguments);
+    let output = tokio::task::spawn_blocking(move || run_and_capture_output(&mut command)).await;
     let output = output.expect("a thread");
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");
     (

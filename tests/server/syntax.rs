@@ -1,10 +1,8 @@
 //! The syntax check of a namespace applies to every way to write a config.
 
-use support::grpc_node::Client;
-use support::test_server::{HttpResponse, TestServer};
+use support::http::{HttpResponse, build_zip};
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use support::wait::wait_until;
-
-use std::io::{Cursor, Write as _};
 
 use proto::nacos::config::ConfigPublishRequest;
 use serde_json::{Value, json};
@@ -13,7 +11,7 @@ const INVALID_YAML: &str = "a%3A%20b%3A%20c";
 const EXPECTED_SYNTAX_ERROR: &str = "no valid YAML, line 1, column 5";
 
 async fn start_server(mode: &str) -> TestServer {
-    let server = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let server = TestServer::start_open().await;
     set_syntax_check(&server, mode, "").await;
     server
 }
@@ -21,9 +19,7 @@ async fn start_server(mode: &str) -> TestServer {
 async fn set_syntax_check(server: &TestServer, mode: &str, patterns: &str) {
     let target =
         format!("/nacos/v3/console/rnacos/syntax?namespaceId=public&mode={mode}&patterns={patterns}");
-    let put = format!("PUT {target} HTTP/1.1\r\nhost: x\r\n\r\n");
-    let response = server.send_raw(put).await;
-    assert_eq!(response.status, 200, "{}", response.body);
+    server.put(&target).await.assert_ok();
 }
 
 /// Publishes a config through the given HTTP route.
@@ -34,28 +30,13 @@ async fn publish(server: &TestServer, path: &str, data_id: &str, more: &str) -> 
 
 /// Imports a zip file with one config.
 async fn import(server: &TestServer, data_id: &str, content: &str) -> Value {
-    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
-    let options = zip::write::SimpleFileOptions::default();
-    zip.start_file(format!("g/{data_id}"), options).expect("an entry");
-    zip.write_all(content.as_bytes()).expect("its text");
-    let zip = zip.finish().expect("a file").into_inner();
-    let head = b"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
-    let body = [&head[..], &zip, b"\r\n--b--\r\n"].concat();
-    let request = format!(
-        "POST /nacos/v3/admin/cs/config/import?namespaceId=public&policy=OVERWRITE HTTP/1.1\r\nhost: x\r\n\
-         content-type: multipart/form-data; boundary=b\r\ncontent-length: {}\r\n\r\n",
-        body.len()
-    );
-    let response = server.send_raw([request.as_bytes(), &body].concat()).await;
-    let response: Value = serde_json::from_str(&response.body).expect("JSON");
-    response["data"].clone()
+    let target = "/nacos/v3/admin/cs/config/import?namespaceId=public&policy=OVERWRITE";
+    let zip = build_zip(&[(format!("g/{data_id}"), content.as_bytes())]);
+    server.request("POST", target).file(&zip).await.json()["data"].take()
 }
 
 async fn get_json(server: &TestServer, target: &str) -> Value {
-    let response = server.get(&format!("/nacos{target}")).await;
-    assert_eq!(response.status, 200, "{target}: {}", response.body);
-    let body: Value = serde_json::from_str(&response.body).expect("JSON");
-    body["data"].clone()
+    server.get(&format!("/nacos{target}")).await.data()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -81,7 +62,7 @@ async fn invalid_content_is_rejected_on_every_write_path() {
             response.body
         );
     }
-    let mut sdk = Client::connect_to_address(server.grpc_address()).await;
+    let mut sdk = server.client().await;
     let request = ConfigPublishRequest {
         data_id: "a.yaml".into(),
         group: "g".into(),
@@ -114,13 +95,8 @@ async fn invalid_content_is_rejected_on_every_write_path() {
         "/v3/admin/cs/config?namespaceId=free&groupName=g&dataId=a.yaml",
     )
     .await;
-    let body = json!([{"cfgId": source["id"]}]).to_string();
-    let clone = format!(
-        "POST /nacos/v3/admin/cs/config/clone?namespaceId=public HTTP/1.1\r\nhost: x\r\ncontent-type: application/json\r\n\
-         content-length: {}\r\n\r\n{body}",
-        body.len()
-    );
-    let cloned = server.send_raw(clone).await;
+    let clone = server.request("POST", "/nacos/v3/admin/cs/config/clone?namespaceId=public");
+    let cloned = clone.json(json!([{"cfgId": source["id"]}])).await;
     assert!(cloned.body.contains(EXPECTED_SYNTAX_ERROR), "{}", cloned.body);
 
     // Valid, encrypted and exempt contents are accepted.
@@ -203,10 +179,7 @@ async fn warning_appears_in_response_history_and_audit_log() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_with_older_nodes_reports_syntax_check_unsupported() {
-    let settings = [
-        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
-        ("RNACOS_FEATURE_LEVEL_MAX", "2"),
-    ];
+    let settings = [CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", "2")];
     let server = TestServer::start(&settings).await;
     for request in [
         "PUT /nacos/v3/console/rnacos/syntax?mode=warn",

@@ -1,10 +1,12 @@
 //! Webhooks against an in-process receiver: the messages that it gets, and what happens while it rejects them.
 
-use support::test_server::TestServer;
+use support::http::build_zip;
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use support::wait::wait_until;
 
 use std::sync::{Arc, Mutex};
 
+use loadtest::http::find_header;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
@@ -34,9 +36,7 @@ struct ReceivedMessage {
 
 impl ReceivedMessage {
     fn header(&self, name: &str) -> &str {
-        let mut lines = self.head.lines().filter_map(|line| line.split_once(": "));
-        let found = lines.find(|(key, _)| key.eq_ignore_ascii_case(name));
-        found.map_or("", |(_, value)| value)
+        find_header(&self.head, name).unwrap_or_default()
     }
 
     fn change_targets(&self) -> Vec<&str> {
@@ -114,34 +114,19 @@ async fn add_webhook(server: &TestServer, url: &str, more: &str) -> Value {
     let response = server
         .post("/nacos/v3/console/rnacos/webhooks", &format!("url={url}{more}"))
         .await;
-    assert_eq!(response.status, 200, "{}", response.body);
-    let body: Value = serde_json::from_str(&response.body).expect("JSON");
-    body["data"].clone()
+    response.data()
 }
 
 async fn publish(server: &TestServer, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&groupName=g&content={content}&message=why");
-    let response = server.post("/nacos/v3/admin/cs/config", &form).await;
-    assert_eq!(response.status, 200, "{}", response.body);
+    server.post("/nacos/v3/admin/cs/config", &form).await.assert_ok();
 }
 
 /// Imports configs named `c0`, `c1` and so on from a zip file.
 async fn import(server: &TestServer, count: usize) {
-    let mut zip = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
-    for number in 0..count {
-        let options = zip::write::SimpleFileOptions::default();
-        zip.start_file(format!("g/c{number}"), options).expect("an entry");
-        std::io::Write::write_all(&mut zip, b"text").expect("its text");
-    }
-    let zip = zip.finish().expect("a file").into_inner();
-    let head = b"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a.zip\"\r\n\r\n";
-    let body = [&head[..], &zip, b"\r\n--b--\r\n"].concat();
-    let request = format!(
-        "POST /nacos/v3/admin/cs/config/import?namespaceId=public HTTP/1.1\r\nhost: x\r\n\
-         content-type: multipart/form-data; boundary=b\r\ncontent-length: {}\r\n\r\n",
-        body.len()
-    );
-    let imported = server.send_raw([request.as_bytes(), &body].concat()).await;
+    let files = Vec::from_iter((0..count).map(|number| (format!("g/c{number}"), &b"text"[..])));
+    let request = server.request("POST", "/nacos/v3/admin/cs/config/import?namespaceId=public");
+    let imported = request.file(&build_zip(&files)).await;
     let done = format!("\"succCount\":{count}");
     assert!(imported.body.contains(&done), "{}", imported.body);
 }
@@ -150,16 +135,12 @@ async fn send_test_message(server: &TestServer) -> Value {
     let response = server
         .post("/nacos/v3/console/rnacos/webhooks/test", "number=1")
         .await;
-    let body: Value = serde_json::from_str(&response.body).expect("JSON");
-    body["data"].clone()
+    response.json()["data"].take()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn changes_are_delivered_in_order_regardless_of_responses() {
-    let settings = [
-        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
-        ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
-    ];
+    let settings = [CONSOLE_AUTH_DISABLED, ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8")];
     let server = TestServer::start_ready(&settings).await;
     let receiver = MockWebhookReceiver::open().await;
     publish(&server, "before", "0").await;
@@ -227,7 +208,7 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
         let response = server
             .get("/nacos/v3/console/rnacos/webhooks/deliveries?number=1")
             .await;
-        let attempts = serde_json::from_str::<Value>(&response.body).expect("JSON")["data"].take();
+        let attempts = response.json()["data"].take();
         attempts.as_array().filter(|all| all.len() == 4).cloned()
     })
     .await;
@@ -254,10 +235,7 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
 #[tokio::test(flavor = "multi_thread")]
 async fn size_limited_receiver_gets_smaller_messages() {
     const CHANGE_COUNT: usize = 100;
-    let settings = [
-        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
-        ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
-    ];
+    let settings = [CONSOLE_AUTH_DISABLED, ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8")];
     let server = TestServer::start_ready(&settings).await;
     let receiver = MockWebhookReceiver::open().await;
     *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::SizeLimited(30);
@@ -290,10 +268,7 @@ async fn size_limited_receiver_gets_smaller_messages() {
 async fn import_is_delivered_completely_across_leader_restart() {
     const IMPORTED_CONFIG_COUNT: usize = 1_000;
     let dir = Arc::new(tempfile::tempdir().expect("a directory"));
-    let settings = [
-        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
-        ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
-    ];
+    let settings = [CONSOLE_AUTH_DISABLED, ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8")];
     let server = TestServer::start_in_directory(Arc::clone(&dir), &settings).await;
     let receiver = MockWebhookReceiver::open().await;
     server
@@ -334,17 +309,13 @@ async fn import_is_delivered_completely_across_leader_restart() {
     server.close().await;
 }
 
-const SETTINGS: [(&str, &str); 2] = [
-    ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
-    ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
-];
+const SETTINGS: [(&str, &str); 2] = [CONSOLE_AUTH_DISABLED, ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8")];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn chat_messages_are_localized_and_omit_config_content() {
     let server = TestServer::start_ready(&SETTINGS).await;
-    let warn =
-        "PUT /nacos/v3/console/rnacos/syntax?mode=warn HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n";
-    assert_eq!(server.send_raw(warn).await.status, 200);
+    let warn = "/nacos/v3/console/rnacos/syntax?mode=warn";
+    assert_eq!(server.put(warn).await.status, 200);
     let receiver = MockWebhookReceiver::open().await;
     add_webhook(&server, &receiver.url, "&form=slack").await;
     add_webhook(&server, &receiver.url, "&form=slack&language=zh").await;

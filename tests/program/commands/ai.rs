@@ -27,7 +27,7 @@ fn run_json(dir: &Path, arguments: &[&str]) -> Value {
 
 fn send_request(node: &Node, verb: &str, target: &str) -> Value {
     let response = node.send_request(verb, &format!("/nacos/v3/admin/ai{target}"));
-    let mut body: Value = serde_json::from_str(&response.body).expect("JSON");
+    let mut body = response.json();
     assert_eq!(body["code"], 0, "{target}: {body}");
     body["data"].take()
 }
@@ -170,7 +170,7 @@ fn import_and_export_include_prompts_and_skills() {
 #[test]
 fn replica_cluster_gets_published_versions() {
     let dir = tempfile::TempDir::new().expect("a directory");
-    let (node, _) = super::start_node_with_grpc(dir.path(), "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
+    let node = Node::start_with_settings(dir.path(), "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     run(dir.path(), &["health", "--wait", "30"]);
     run(dir.path(), &["namespace", "add", "test"]);
     for text in ["one", "two"] {

@@ -2,17 +2,11 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
 
 use serde_json::{Value, json};
+use support::process::write_file;
 
 use super::run::{run, run_expecting_failure, start_node_in_temp_dir, try_run};
-
-fn write_file(dir: &Path, file: &str, content: impl AsRef<[u8]>) {
-    let path = dir.join(file);
-    fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
-    fs::write(path, content).expect("a file");
-}
 
 fn skill_markdown(name: &str, more: &str) -> String {
     format!("---\nname: {name}\ndescription: Helps\n{more}---\nSteps.\n")

@@ -1,14 +1,11 @@
 //! A test server with an administrator and the namespace `prod`, and helpers that run CLI commands against it.
 
 use std::fs;
-use std::process::{Command, Stdio};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::start_node_with_grpc;
-use support::process::{Node, binary_path, wait_for_output};
-use support::wait::wait_until_blocking;
+use support::process::{Node, rnacos_command, run_and_capture_output, write_file};
 
 pub(super) const PASSWORD: &str = "correct-horse-9";
 
@@ -38,16 +35,13 @@ impl CommandOutcome {
 impl TestServer {
     pub(super) fn start() -> TestServer {
         let directory = TempDir::new().expect("a directory");
-        let (node, _) = start_node_with_grpc(
+        let node = Node::start_with_settings(
             directory.path(),
             &format!("RNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\n"),
         );
-        let level = format!("rnacos_feature_level {}\n", domain::state::FEATURE_LEVEL_MAX);
         node.wait_until_ready();
-        wait_until_blocking(&level, || {
-            node.send_request("GET", "/metrics").body.contains(&level)
-        });
-        let token = wait_until_blocking("the administrator logs in", || log_in(&node, "nacos"));
+        node.wait_for_feature_level();
+        let token = node.admin_token(PASSWORD);
         let server = TestServer {
             directory,
             node,
@@ -65,8 +59,7 @@ impl TestServer {
 
     pub(super) fn write(&self, name: &str, content: &str) {
         let path = self.directory.path().join(name);
-        fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
-        fs::write(&path, content).expect("a file");
+        write_file(self.directory.path(), name, content);
         fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o600)).expect("a file");
     }
 
@@ -74,21 +67,13 @@ impl TestServer {
     /// environment variables.
     pub(super) fn run_without_settings(&self, line: &str) -> CommandOutcome {
         let mut words = line.split(' ').peekable();
-        let mut command = Command::new(binary_path());
-        command
-            .env_clear()
-            .env("HOME", self.directory.path())
-            .current_dir(self.directory.path());
+        let mut command = rnacos_command(self.directory.path());
+        command.env("HOME", self.directory.path());
         while let Some((name, value)) = words.peek().and_then(|word| word.split_once('=')) {
             command.env(name, value);
             words.next();
         }
-        command
-            .args(words)
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
-        let done = wait_for_output(command.spawn().expect("it starts"));
+        let done = run_and_capture_output(command.args(words));
         CommandOutcome {
             code: done.status.code().expect("an exit code"),
             stdout: String::from_utf8_lossy(&done.stdout).into_owned(),
@@ -129,18 +114,7 @@ impl TestServer {
         );
         self.run_ok(&format!("role add of-{name} {name}"));
         self.run_ok(&format!("permission grant of-{name} {resource} {actions}"));
-        log_in(&self.node, name).expect("a token")
+        let credentials = format!("username={name}&password={PASSWORD}");
+        self.node.try_log_in(&credentials).expect("a token")
     }
-}
-
-fn log_in(node: &Node, user: &str) -> Option<String> {
-    let response = node.send_request(
-        "POST",
-        &format!("/nacos/v3/auth/user/login?username={user}&password={PASSWORD}"),
-    );
-    let response: Value = serde_json::from_str(&response.body).ok()?;
-    let token = response["accessToken"]
-        .as_str()
-        .filter(|token| *token != "AUTH_DISABLED");
-    token.map(str::to_owned)
 }

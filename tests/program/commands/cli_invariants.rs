@@ -13,7 +13,7 @@ use std::sync::LazyLock;
 use serde_json::{Value, json};
 
 use super::run::{run, start_node_in_temp_dir, try_run};
-use support::process::{binary_path, run_and_capture_output};
+use support::process::{Node, binary_path, combined_output, run_and_capture_output};
 use support::wait::wait_until_blocking;
 
 /// Each command with the arguments in its usage, such as `("config get", "<DATA_ID>")`.
@@ -65,8 +65,7 @@ fn split_words(line: &str) -> Vec<&str> {
 /// The exit code of a command, and all its output.
 fn exit_code_and_output(dir: &Path, line: &str) -> (Option<i32>, String) {
     let output = try_run(dir, &split_words(line));
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    (output.status.code(), printed)
+    (output.status.code(), combined_output(&output))
 }
 
 /// Commands that must fail, each with a substring of its error message.
@@ -178,7 +177,7 @@ fn commands_without_effect_fail() {
     );
     let dir = tempfile::TempDir::new().expect("a directory");
     let dir = dir.path();
-    let (node, _) = super::start_node_with_grpc(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
+    let node = Node::start_with_settings(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     node.wait_until_ready();
     wait_until_blocking("there is an administrator", || {
         run(dir, &["user", "list"]).contains("nacos")

@@ -5,14 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use super::run::{run, run_expecting_failure, start_node_in_temp_dir, try_run};
-use super::start_node_with_grpc;
-use support::wait::wait_until_blocking;
-
-fn write_file(dir: &Path, path: &str, content: impl AsRef<[u8]>) {
-    let path = dir.join(path);
-    fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
-    fs::write(path, content).expect("a file");
-}
+use support::process::{Node, combined_output, write_file};
 
 fn read_file(dir: &Path, path: &str) -> String {
     fs::read_to_string(dir.join(path)).expect("a file")
@@ -28,8 +21,7 @@ fn create_namespace_with_config(dir: &Path, name: &str) {
 /// Returns the stdout and stderr of a command, and its exit code.
 fn output_and_exit_code(dir: &Path, arguments: &[&str]) -> (String, Option<i32>) {
     let output = try_run(dir, arguments);
-    let text = [output.stdout, output.stderr].concat();
-    (String::from_utf8(text).expect("text"), output.status.code())
+    (combined_output(&output), output.status.code())
 }
 
 #[test]
@@ -130,15 +122,10 @@ fn dry_run_rejects_same_configs_as_push() {
 fn dry_run_reports_configs_without_write_permission() {
     let dir = tempfile::TempDir::new().expect("a directory");
     let dir = dir.path();
-    let (node, port) = start_node_with_grpc(dir, "RNACOS_INIT_ADMIN_PASSWORD=correct-horse\n");
+    let node = Node::start_with_settings(dir, "RNACOS_INIT_ADMIN_PASSWORD=correct-horse\n");
     node.wait_until_ready();
-    let login = "/nacos/v1/auth/login?username=nacos&password=correct-horse";
-    wait_until_blocking("the administrator can log in", || {
-        node.send_request("POST", login).status == 200
-    });
-    let welcome: serde_json::Value =
-        serde_json::from_str(&node.send_request("POST", login).body).expect("JSON");
-    let admin = welcome["accessToken"].as_str().expect("a token");
+    let port = node.http_address().port();
+    let admin = &node.admin_token("correct-horse");
     let user = "/nacos/v1/auth/users?username=ann&password=battery-staple";
     assert_eq!(node.send_request_with_token(admin, "POST", user).status, 200);
     run(dir, &["role", "add", "developers", "ann"]);

@@ -10,8 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tempfile::TempDir;
 
 use super::run::run;
-use super::start_node_with_grpc;
-use support::process::run_and_capture_output;
+use support::process::{Node, run_and_capture_output};
 use support::wait::wait_until_blocking;
 
 /// Guides whose examples need other software. The suites in `tests/suites` run them.
@@ -90,12 +89,9 @@ fn run_script(script: &str, page: &Path) {
     } else {
         ""
     };
-    let (node, port) = start_node_with_grpc(directory, password);
-    node.wait_until_ready();
-    let level = format!("rnacos_feature_level {}\n", domain::state::FEATURE_LEVEL_MAX);
-    wait_until_blocking(&level, || {
-        node.send_request("GET", "/metrics").body.contains(&level)
-    });
+    let node = Node::start_with_settings(directory, password).ready();
+    let port = node.http_address().port();
+    node.wait_for_feature_level();
     wait_until_blocking("the administrator exists", || {
         !has_administrator || run(directory, &["user", "list"]).contains("nacos")
     });

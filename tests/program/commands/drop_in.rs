@@ -1,14 +1,13 @@
 //! Replacing a Nacos container: SQL dumps, initial data, Nacos settings, and the files of an existing project.
 
 use std::fs;
-use std::process::Command;
 
 use domain::access::PasswordHash;
 use tempfile::TempDir;
 
 use super::auth_server::TestServer;
 use support::ports;
-use support::process::{Node, binary_path, run_and_capture_output};
+use support::process::{Node, operator_command, rnacos_command, run_and_capture_output, run_with_stdin};
 
 const DUMP: &str = "INSERT INTO config_info (data_id, group_id, content) VALUES ('a', 'g', 'dumped');\n";
 
@@ -16,21 +15,17 @@ const DUMP: &str = "INSERT INTO config_info (data_id, group_id, content) VALUES 
 fn initial_data_is_imported_completely_and_only_once() {
     let (home, port) = (TempDir::new().unwrap(), ports::next_free_port());
     let command = || {
-        let mut command = Command::new(binary_path());
-        command
-            .env_clear()
-            .current_dir(&home)
-            .env("BASE_DIR", home.path())
-            .envs([
-                ("RNACOS_NACOS_COMPAT", "true"),
-                ("RNACOS_REQUIRE_VOLUME", "false"),
-                ("RNACOS_INIT_DATA", "dump.sql"),
-                ("RNACOS_SDK_HOST", "127.0.0.1"),
-                ("RNACOS_GRPC_PORT", "0"),
-                ("NACOS_CONSOLE_PORT", "0"),
-                ("NACOS_APPLICATION_PORT", &port.to_string()),
-                ("SERVER_SERVLET_CONTEXTPATH", "/registry"),
-            ]);
+        let mut command = rnacos_command(home.path());
+        command.env("BASE_DIR", home.path()).envs([
+            ("RNACOS_NACOS_COMPAT", "true"),
+            ("RNACOS_REQUIRE_VOLUME", "false"),
+            ("RNACOS_INIT_DATA", "dump.sql"),
+            ("RNACOS_SDK_HOST", "127.0.0.1"),
+            ("RNACOS_GRPC_PORT", "0"),
+            ("NACOS_CONSOLE_PORT", "0"),
+            ("NACOS_APPLICATION_PORT", &port.to_string()),
+            ("SERVER_SERVLET_CONTEXTPATH", "/registry"),
+        ]);
         command
     };
     let write_dump = |rest: &str| fs::write(home.path().join("dump.sql"), format!("{DUMP}{rest}")).unwrap();
@@ -83,13 +78,9 @@ fn initial_data_is_imported_completely_and_only_once() {
 fn standard_input_is_named_in_the_history() {
     let server = TestServer::start();
     server.write("dump.sql", DUMP);
-    let imported = Command::new(binary_path())
-        .env_clear()
-        .current_dir(&server.directory)
-        .args(["-e", "env", "import", "sql", "-"])
-        .stdin(fs::File::open(server.directory.path().join("dump.sql")).unwrap())
-        .output()
-        .unwrap();
+    let dump = fs::File::open(server.directory.path().join("dump.sql")).unwrap();
+    let mut command = operator_command(server.directory.path());
+    let imported = run_with_stdin(command.args(["import", "sql", "-"]), dump.into());
     assert!(imported.status.success(), "{imported:?}");
     let history = server.run_ok("config history a --group g");
     assert!(history.contains("from standard input"), "{history}");

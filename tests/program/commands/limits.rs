@@ -3,14 +3,16 @@
 use serde_json::{Value, json};
 
 use super::run::{run, try_run};
+use support::process::Node;
 use support::wait::wait_until_blocking;
 
 #[test]
 fn rate_limit_does_not_default_to_logged_in_user() {
     let dir = tempfile::TempDir::new().expect("a directory");
     let dir = dir.path();
-    let (node, port) = super::start_node_with_grpc(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
+    let node = Node::start_with_settings(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     node.wait_until_ready();
+    let port = node.http_address().port();
     let login = format!("--url http://127.0.0.1:{port} --user nacos --password long-enough-1");
     let of_address = format!("limit add --address 10.0.0.8 --connections 20 {login}");
     wait_until_blocking("the administrator can add a limit", || {

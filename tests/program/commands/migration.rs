@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use serde_json::Value;
+use support::process::unpack_archive;
 
 use super::run::{run, start_node_in_temp_dir, try_run};
 
@@ -13,16 +13,6 @@ const SAMPLES_ARCHIVE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/tests/fixtures/migration/samples.tar.gz"
 );
-
-fn unpack_fixture(archive: &Path, into: &Path) {
-    let unpacked = Command::new("tar")
-        .arg("-xzf")
-        .arg(archive)
-        .arg("-C")
-        .arg(into)
-        .status();
-    assert!(unpacked.expect("tar runs").success());
-}
 
 /// Runs an import or export, and returns its report.
 fn run_and_parse_report(dir: &Path, arguments: &[&str]) -> Value {
@@ -42,7 +32,7 @@ fn items_with_outcome<'a>(report: &'a Value, outcome: &str) -> Vec<&'a str> {
 fn r_nacos_export_file_is_imported_completely() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    unpack_fixture(Path::new(SAMPLES_ARCHIVE), dir);
+    unpack_archive(Path::new(SAMPLES_ARCHIVE), dir);
     let import = ["import", "r-nacos", "rnacos-transfer.data"];
     let planned = run_and_parse_report(dir, &[&import[..], &["--dry-run"]].concat());
     assert_eq!(planned["dryRun"], true);
@@ -82,7 +72,7 @@ fn r_nacos_export_file_is_imported_completely() {
         "POST",
         "/nacos/v3/auth/user/login?username=ci_bot&password=Invented-2",
     );
-    let login: Value = serde_json::from_str(&login.body).expect("JSON");
+    let login = login.json();
     assert_eq!(
         login["accessToken"]
             .as_str()
@@ -90,7 +80,7 @@ fn r_nacos_export_file_is_imported_completely() {
         Some(3)
     );
     let history = "/nacos/v1/cs/history?search=accurate&dataId=application.properties&group=DEFAULT_GROUP&pageNo=1&pageSize=9";
-    let history: Value = serde_json::from_str(&node.send_request("GET", history).body).expect("JSON");
+    let history = node.send_request("GET", history).json();
     assert_eq!(history["totalCount"], 3, "two versions of before, and the import");
 
     let again = run_and_parse_report(dir, &import);
@@ -122,7 +112,7 @@ fn r_nacos_export_file_is_imported_completely() {
 fn export_in_r_nacos_format_has_all_supported_data() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    unpack_fixture(Path::new(SAMPLES_ARCHIVE), dir);
+    unpack_archive(Path::new(SAMPLES_ARCHIVE), dir);
     run_and_parse_report(dir, &["import", "r-nacos", "rnacos-transfer.data"]);
     // Create a role with a permission that the r-nacos export cannot represent.
     run(dir, &["role", "add", "auditor", "ci_bot"]);

@@ -1,9 +1,10 @@
 //! Commands whose output pipe is closed early, as in `rnacos … | head`.
 
 use std::io::{PipeWriter, pipe};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use super::run::start_node_in_temp_dir;
+use support::process::operator_command;
 
 /// Returns the write end of a pipe that has no reader.
 fn closed_pipe() -> PipeWriter {
@@ -42,9 +43,8 @@ fn broken_pipe_is_not_failure() {
     ];
     for arguments in commands {
         let run = |out: Stdio, errors: Stdio| {
-            let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-            let command = command.env_clear().args(["-e", "env"]).args(arguments.split(' '));
-            let command = command.current_dir(dir.path()).stdin(Stdio::null());
+            let mut command = operator_command(dir.path());
+            let command = command.args(arguments.split(' ')).stdin(Stdio::null());
             support::process::wait_for_output(command.stdout(out).stderr(errors).spawn().expect("it runs"))
         };
         // Each command is run twice. Some, such as `user add`, fail the second time.

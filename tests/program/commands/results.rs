@@ -1,7 +1,7 @@
 //! Commands report what actually happened, including partial results.
 
 use super::auth_server::TestServer;
-use support::process::run_and_capture_output;
+use support::process::{rnacos_command, run_and_capture_output};
 
 #[test]
 fn undo_skips_publishes_that_changed_nothing() {
@@ -291,11 +291,8 @@ fn excluded_configs_are_neither_pulled_nor_pruned() {
 fn zip_is_exported_to_pipe() {
     let server = TestServer::start();
     server.run_ok("config put a one");
-    let mut command = std::process::Command::new(support::process::binary_path());
-    command
-        .env_clear()
-        .args(["export", "zip", "/dev/stdout", "-e", "env"]);
-    let done = run_and_capture_output(command.current_dir(server.directory.path()));
+    let mut command = rnacos_command(server.directory.path());
+    let done = run_and_capture_output(command.args(["export", "zip", "/dev/stdout", "-e", "env"]));
     assert!(
         done.status.success() && done.stdout.starts_with(b"PK"),
         "{done:?}"

@@ -1,22 +1,16 @@
 //! Runs commands in the directory of a node.
 
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use tempfile::TempDir;
 
-use support::process::{Node, run_and_capture_output};
-use support::wait::wait_until_blocking;
+use support::process::{Node, operator_command, run_and_capture_output};
 
 /// Runs `rnacos` in the directory of a node, as its operator would.
 pub(crate) fn try_run(dir: &Path, arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-    let command = command
-        .env_clear()
-        .env("PATH", "/usr/bin:/bin")
-        .args(["-e", "env"])
-        .args(arguments);
-    run_and_capture_output(command.current_dir(dir))
+    let mut command = operator_command(dir);
+    run_and_capture_output(command.env("PATH", "/usr/bin:/bin").args(arguments))
 }
 
 pub(crate) fn run(dir: &Path, arguments: &[&str]) -> String {
@@ -36,10 +30,6 @@ pub(crate) fn run_expecting_failure(dir: &Path, arguments: &[&str]) -> String {
 pub(crate) fn start_node_in_temp_dir() -> (TempDir, Node) {
     let dir = TempDir::new().expect("a directory");
     let node = Node::start_fresh(dir.path());
-    node.wait_until_ready();
-    let level = format!("rnacos_feature_level {}\n", domain::state::FEATURE_LEVEL_MAX);
-    wait_until_blocking(&level, || {
-        node.send_request("GET", "/metrics").body.contains(&level)
-    });
+    node.wait_for_feature_level();
     (dir, node)
 }

@@ -1,7 +1,6 @@
 //! The CLI against servers that require a client certificate.
 
 use std::fs;
-use std::net::{Ipv4Addr, TcpListener};
 
 use tempfile::TempDir;
 
@@ -9,7 +8,7 @@ use super::run::{run, run_expecting_failure};
 use super::watch_until_change_printed;
 use support::certificates::{CertificateAuthority, CertificateFiles, CertificateSpec};
 use support::ports;
-use support::process::Node;
+use support::process::{Node, write_settings};
 
 #[test]
 fn cli_presents_client_certificate() {
@@ -34,18 +33,13 @@ fn cli_presents_client_certificate() {
         .map(|(name, value)| format!("{name}={value}\n"))
         .concat();
     // Clients derive the gRPC port from the HTTP port.
-    let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1000)).is_ok();
-    let port = std::iter::repeat_with(ports::next_free_port)
-        .find(is_free)
-        .expect("ports");
-    let settings = format!(
-        "{settings}RNACOS_TLS_CLIENT_CA_FILE={trusted}\nRNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={port}\n\
-         RNACOS_GRPC_PORT={}\nRNACOS_HTTP_CONSOLE_PORT=0\nRNACOS_DATA_DIR=db\n",
-        port + 1000
+    let port = ports::next_free_port();
+    let ports = format!("RNACOS_HTTP_PORT={port}\nRNACOS_GRPC_PORT={}", port + 1000);
+    write_settings(
+        dir,
+        &format!("{settings}RNACOS_TLS_CLIENT_CA_FILE={trusted}\n{ports}\n"),
     );
-    fs::write(dir.join("env"), settings).expect("a file");
-    let node = Node::start(dir, "env", port);
-    node.wait_until_ready();
+    let node = Node::start(dir, "env", port).ready();
     let url = format!("https://127.0.0.1:{port}");
     let with =
         |more: &[&'static str]| [&["config", "ls", "--url", &url, "--ca-file", &trusted], more].concat();

@@ -88,7 +88,10 @@ async fn no_route_command_or_file_reveals_secret_value() {
         for (method, path) in routes().filter(|(method, path)| *method == "GET" || path.contains("export")) {
             for more in ["", "&show=all", "&search=blur", "&exportV2=true", "&all=true"] {
                 let response = site.send(token, method, &format!("{path}?{params}{more}"));
-                assert_no_secret_leak(path, &format!("{} {:?}", response.body, response.content_md5));
+                assert_no_secret_leak(
+                    path,
+                    &format!("{} {:?}", response.body, response.header("content-md5")),
+                );
                 successes += usize::from(response.status == 200);
             }
         }

@@ -1,17 +1,15 @@
 //! A server process with a key file, the namespaces `prod` and `test`, and users with different permissions.
 
 use std::fs;
-use std::io::{Seek as _, Write as _};
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::process::Command;
 
 use proto::nacos::config::{ConfigBatchListenRequest, ConfigQueryRequest, ListenContext};
 use serde_json::Value;
 use support::accounts::TEST_KEY_FILE;
 use support::grpc_node::Client;
-use support::ports;
-use support::process::{Node, ProcessResponse, binary_path};
+use support::http::HttpResponse;
+use support::process::{Node, client_command, run_with_input, write_settings};
 use support::wait::wait_until_blocking;
 use tempfile::TempDir;
 
@@ -35,28 +33,22 @@ pub(super) fn resolved(value: &str) -> String {
 impl Site {
     /// Starts a server with the test key. `settings` are additional lines of its settings file.
     pub(super) fn start_empty(dir: TempDir, settings: &str) -> Site {
-        let (http, grpc) = (ports::next_free_port(), ports::next_free_port());
         let key_file = dir.path().join("key");
         if !key_file.exists() {
             fs::copy(TEST_KEY_FILE, key_file).unwrap();
         }
         let settings = format!(
-            "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT={grpc}\nRNACOS_HTTP_CONSOLE_PORT=0\n\
-             RNACOS_DATA_DIR=db\nRNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\nRNACOS_SECRETS_KEY_FILE=key\nRUST_LOG=debug\n{settings}"
+            "RNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\nRNACOS_SECRETS_KEY_FILE=key\nRUST_LOG=debug\n{settings}"
         );
-        fs::write(dir.path().join("env"), settings).unwrap();
-        let mut command = Command::new(binary_path());
-        command.env_clear().args(["-e", "env"]).current_dir(dir.path());
-        let node = Node::start_with_command(command, http, &dir.path().join("log"));
-        node.wait_until_ready();
-        let mut site = Site {
+        let (http, grpc) = write_settings(dir.path(), &settings);
+        let node = Node::start(dir.path(), "env", http).ready();
+        let admin = node.admin_token(PASSWORD);
+        Site {
             dir,
             node,
             grpc,
-            admin: String::new(),
-        };
-        site.admin = wait_until_blocking("the administrator exists", || site.try_log_in("nacos"));
-        site
+            admin,
+        }
     }
 
     /// Starts a server in which `prod/app.yaml` refers to the secret `db`.
@@ -71,19 +63,6 @@ impl Site {
         site
     }
 
-    fn try_log_in(&self, user: &str) -> Option<String> {
-        let response = self.send(
-            "",
-            "POST",
-            &format!("/v1/auth/login?username={user}&password={PASSWORD}"),
-        );
-        Some(
-            serde_json::from_str::<Value>(&response.body).ok()?["accessToken"]
-                .as_str()?
-                .to_owned(),
-        )
-    }
-
     /// Creates a user with permissions such as `prod:*:* rw`, and returns the token.
     pub(super) fn create_user(&self, name: &str, permissions: &[&str]) -> String {
         self.post(&format!("/v1/auth/users?username={name}&password={PASSWORD}"));
@@ -91,7 +70,8 @@ impl Site {
         permissions
             .iter()
             .for_each(|permission| self.grant(name, permission));
-        self.try_log_in(name).unwrap()
+        let credentials = format!("username={name}&password={PASSWORD}");
+        self.node.try_log_in(&credentials).unwrap()
     }
 
     /// Creates a user who may read all configs and secrets.
@@ -108,12 +88,10 @@ impl Site {
 
     #[track_caller]
     pub(super) fn post(&self, target: &str) -> String {
-        let response = self.send(&self.admin, "POST", target);
-        assert_eq!(response.status, 200, "{target}: {}", response.body);
-        response.body
+        self.send(&self.admin, "POST", target).assert_ok().body
     }
 
-    pub(super) fn send(&self, token: &str, method: &str, target: &str) -> ProcessResponse {
+    pub(super) fn send(&self, token: &str, method: &str, target: &str) -> HttpResponse {
         self.node
             .send_request_with_token(token, method, &format!("/nacos{target}"))
     }
@@ -142,22 +120,9 @@ impl Site {
 
     /// Runs the CLI, and returns its standard output followed by its standard error.
     pub(super) fn run(&self, token: &str, arguments: &str, input: &str) -> Result<String, String> {
-        let mut stdin = tempfile::tempfile().unwrap();
-        stdin.write_all(input.as_bytes()).unwrap();
-        stdin.rewind().unwrap();
-        let mut command = Command::new(binary_path());
-        command.env_clear().current_dir(self.dir.path()).stdin(stdin);
-        command.env("RNACOS_URL", self.url()).env("RNACOS_TOKEN", token);
-        command
-            .env("RNACOS_REMOTE_USER", "nacos")
-            .env("RNACOS_REMOTE_PASSWORD", PASSWORD);
-        let output = command.args(arguments.split(' ')).output().unwrap();
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        if output.status.success() {
-            Ok(text)
-        } else {
-            Err(text)
-        }
+        let mut command = client_command(self.dir.path(), self.node.http_address(), token, arguments);
+        command.env("RNACOS_REMOTE_USER", "nacos");
+        run_with_input(command.env("RNACOS_REMOTE_PASSWORD", PASSWORD), input)
     }
 
     #[track_caller]
@@ -189,18 +154,12 @@ impl Site {
 
     pub(super) async fn connect(&self, token: &str) -> Sdk {
         let client = Client::connect_to_address(SocketAddr::from(([127, 0, 0, 1], self.grpc))).await;
-        Sdk {
-            client,
-            token: token.to_owned(),
-        }
+        Sdk(client.with_token(token))
     }
 }
 
 /// A gRPC client of a config in `prod`.
-pub(super) struct Sdk {
-    client: Client,
-    token: String,
-}
+pub(super) struct Sdk(Client);
 
 impl Sdk {
     pub(super) async fn query(&mut self, data_id: &str) -> Value {
@@ -210,10 +169,7 @@ impl Sdk {
             tenant: "prod".into(),
             ..ConfigQueryRequest::default()
         };
-        self.client
-            .send_request_with_headers(&request, &[("accessToken", &self.token)])
-            .await
-            .body
+        self.0.send_request(&request).await.body
     }
 
     /// Listens with an MD5. Returns whether the server reports a change.
@@ -228,11 +184,7 @@ impl Sdk {
             }],
             ..ConfigBatchListenRequest::default()
         };
-        let response = self
-            .client
-            .send_request_with_headers(&request, &[("accessToken", &self.token)])
-            .await
-            .body;
+        let response = self.0.send_request(&request).await.body;
         assert_eq!(response["resultCode"], 200, "{response}");
         response["changedConfigs"]
             .as_array()
@@ -241,8 +193,8 @@ impl Sdk {
 
     /// Waits for a notification, and returns its Data ID.
     pub(super) async fn next_notification(&mut self) -> String {
-        let push = self.client.expect_push().await;
-        self.client.acknowledge(&push, "ConfigChangeNotifyResponse").await;
+        let push = self.0.expect_push().await;
+        self.0.acknowledge(&push, "ConfigChangeNotifyResponse").await;
         support::grpc_client::json(&push)["dataId"]
             .as_str()
             .unwrap()

@@ -8,9 +8,7 @@ use std::process::{Command, Output, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use support::ports;
-use support::process::{Node, run_and_capture_output, wait_for_output};
-use support::wait::wait_until_blocking;
+use support::process::{Node, run_and_capture_output, run_with_stdin, write_file, write_settings};
 
 pub(super) const CASES: &str = include_str!("cases.txt");
 const PASSWORD: &str = "correct-horse-9";
@@ -47,26 +45,17 @@ struct ServerFixture<'a> {
 
 impl<'a> ServerFixture<'a> {
     fn start(program: &'a Path, more: &str) -> ServerFixture<'a> {
-        let (directory, http) = (TempDir::new().expect("a directory"), ports::next_free_port());
-        let settings = format!(
-            "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT={}\nRNACOS_HTTP_CONSOLE_PORT=0\nRNACOS_DATA_DIR=db\n{more}",
-            ports::next_free_port()
-        );
-        for (name, content) in INPUT_FILES.into_iter().chain([(".env", &*settings)]) {
-            let path = directory.path().join(name);
-            fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
-            fs::write(path, content).expect("a file");
+        let directory = TempDir::new().expect("a directory");
+        let (http, _) = write_settings(directory.path(), more);
+        fs::rename(directory.path().join("env"), directory.path().join(".env")).expect("a file");
+        for (name, content) in INPUT_FILES {
+            write_file(directory.path(), name, content);
         }
         let mut command = Command::new(program);
         command.env_clear().current_dir(directory.path());
         let node = Node::start_with_command(command, http, &directory.path().join("log"));
         node.wait_until_ready();
-        wait_until_blocking("the highest feature level", || {
-            let metrics = node.send_request("GET", "/metrics").body;
-            let value = |name| metrics.lines().find_map(|line| line.strip_prefix(name));
-            value("rnacos_feature_level ")
-                .is_some_and(|level| Some(level) == value("rnacos_feature_level_known "))
-        });
+        node.wait_for_feature_level();
         ServerFixture {
             program,
             directory,
@@ -85,16 +74,8 @@ impl<'a> ServerFixture<'a> {
             .env("PATH", "/usr/bin:/bin")
             .env("EDITOR", "true")
             .current_dir(self.directory.path());
-        command
-            .args(line.split(' '))
-            .stdin(input.map_or_else(Stdio::null, Stdio::from));
-        wait_for_output(
-            command
-                .stdout(Stdio::piped())
-                .stderr(Stdio::piped())
-                .spawn()
-                .expect("it starts"),
-        )
+        let input = input.map_or_else(Stdio::null, Stdio::from);
+        run_with_stdin(command.args(line.split(' ')), input)
     }
 
     fn listed_ids(&self, line: &str) -> Vec<u64> {

@@ -1,12 +1,12 @@
 //! A test server on which one sample of each stored object type is created, queried and deleted.
 
-use std::io::{Seek as _, Write as _};
-use std::process::Command;
+use std::path::Path;
 use std::sync::Arc;
 
 use domain::kinds::StoredKind;
 use serde_json::Value;
 use support::accounts::{PASSWORD, TEST_KEY_FILE, admin_token, create_user};
+use support::process::{client_command, run_with_input};
 use support::test_server::TestServer;
 use tempfile::TempDir;
 
@@ -98,21 +98,13 @@ impl SampleServer {
     /// Sends a request such as `GET /v1/…`, with a JSON body unless `body` is empty.
     pub(super) async fn send_http(&self, token: &str, request: &str, body: &str) -> RequestResult {
         let (method, target) = request.split_once(' ').expect("a method and a path");
-        let kind = if body.is_empty() {
-            ""
+        let request = self.server.request(method, &format!("/nacos{target}"));
+        let request = if body.is_empty() {
+            request
         } else {
-            "content-type: application/json\r\n"
+            request.json(body)
         };
-        let length = body.len();
-        let request = format!(
-            "{method} /nacos{target} HTTP/1.1\r\nhost: x\r\naccessToken: {token}\r\n{kind}content-length: {length}\r\n\r\n{body}"
-        );
-        let response = self.server.send_raw(request).await;
-        if response.status == 200 {
-            Ok(response.body)
-        } else {
-            Err(response.body)
-        }
+        request.token(token).await.into_result()
     }
 
     /// Returns the `data` field that an administrator gets from an API v3 route.
@@ -126,28 +118,9 @@ impl SampleServer {
 
     /// Runs the CLI against this server. All sample servers share the same administrator credentials.
     pub(super) fn run_cli(&self, token: &str, arguments: &str, input: &str) -> RequestResult {
-        let mut file = tempfile::tempfile().expect("a file");
-        file.write_all(input.as_bytes()).expect("room");
-        file.rewind().expect("its beginning");
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-        command
-            .env_clear()
-            .env("RNACOS_URL", self.url())
-            .env("RNACOS_TOKEN", token);
-        command
-            .env("RNACOS_REMOTE_USER", "nacos")
-            .env("RNACOS_REMOTE_PASSWORD", PASSWORD);
-        let output = command
-            .args(arguments.split(' '))
-            .stdin(file)
-            .output()
-            .expect("it runs");
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        if output.status.success() {
-            Ok(text)
-        } else {
-            Err(text)
-        }
+        let mut command = client_command(Path::new("."), self.server.address(), token, arguments);
+        command.env("RNACOS_REMOTE_USER", "nacos");
+        run_with_input(command.env("RNACOS_REMOTE_PASSWORD", PASSWORD), input)
     }
 
     pub(super) async fn send_sample_request(

@@ -5,7 +5,8 @@ pub(super) mod permissions;
 
 use serde_json::{Map, Value, json};
 
-use support::process::{Node, ProcessResponse};
+use support::http::HttpResponse;
+use support::process::Node;
 
 /// Extracts the part of a body that is compared.
 type BodyExtractor = fn(&str) -> Value;
@@ -53,7 +54,7 @@ pub(crate) fn mismatched_responses(node: &Node, stored: &Map<String, Value>) -> 
 }
 
 /// Status, body and one header of a response, in the recorded format.
-fn to_recorded_format(response: &ProcessResponse, keep: BodyExtractor, header: &str) -> Value {
+fn to_recorded_format(response: &HttpResponse, keep: BodyExtractor, header: &str) -> Value {
     let body = match response.status {
         200 => keep(&response.body),
         _ => response.body.chars().take(100).collect::<String>().into(),

@@ -5,9 +5,8 @@
 //! `second` is scheduled for 2099.
 
 use std::path::Path;
-use std::process::Command;
 
-use support::process::{Node, binary_path, run_and_capture_output, unpack_release_fixture, wait_for_port};
+use support::process::{Node, rnacos_command, run_successfully, unpack_release_fixture, wait_for_port};
 use support::wait::wait_until_blocking;
 
 use crate::upgrades::start;
@@ -20,15 +19,7 @@ fn run(node: &Node, dir: &Path, line: &str) -> String {
         "--url http://{} --user nacos --password Str0ng-and-long-1",
         node.http_address()
     );
-    let mut program = Command::new(binary_path());
-    let output = run_and_capture_output(
-        program
-            .current_dir(dir)
-            .args(line.split(' '))
-            .args(login.split(' ')),
-    );
-    assert!(output.status.success(), "{line}: {output:?}");
-    String::from_utf8(output.stdout).expect("text")
+    run_successfully(rnacos_command(dir).args(line.split(' ')).args(login.split(' ')))
 }
 
 fn config(node: &Node, method: &str, query: &str) -> String {

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use regex::Regex;
+use support::generated::assert_up_to_date;
 
-use super::pages::{guide_and_operations_pages, markdown_pages, read, write};
+use super::pages::{guide_and_operations_pages, markdown_pages, read};
 
 const SUMMARY_PAGE_PATH: &str = "docs/SUMMARY.md";
 
@@ -40,13 +41,7 @@ fn build_table_of_contents() -> String {
 
 #[test]
 fn site_summary_matches_indexes() {
-    if std::env::var_os("REWRITE").is_some() {
-        write(SUMMARY_PAGE_PATH, &build_table_of_contents());
-    }
-    assert!(
-        read(SUMMARY_PAGE_PATH) == build_table_of_contents(),
-        "{SUMMARY_PAGE_PATH} is not up to date: REWRITE=1 cargo test --workspace --test project docs"
-    );
+    assert_up_to_date(SUMMARY_PAGE_PATH, &build_table_of_contents());
 }
 
 #[test]

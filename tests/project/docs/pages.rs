@@ -2,31 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::sync::RwLock;
+use std::path::PathBuf;
 
 use sha2::{Digest, Sha256};
+use support::generated::FILES_LOCK;
+pub(crate) use support::generated::{read, repository_root};
 
 /// Directories that tools generate. They are not part of the repository.
 const GENERATED_DIRS: [&str; 4] = [".git", "target", "node_modules", "nacos_db"];
-
-/// With `REWRITE=1`, one test writes pages while others read them. This lock prevents partial reads.
-static FILES_LOCK: RwLock<()> = RwLock::new(());
-
-pub(crate) fn repository_root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
-
-pub(crate) fn read(file: impl AsRef<Path>) -> String {
-    let (file, _reading) = (file.as_ref(), FILES_LOCK.read());
-    fs::read_to_string(repository_root().join(file))
-        .unwrap_or_else(|error| panic!("{}: {error}", file.display()))
-}
-
-pub(crate) fn write(file: &str, text: &str) {
-    let _writing = FILES_LOCK.write();
-    fs::write(repository_root().join(file), text).unwrap_or_else(|error| panic!("{file}: {error}"));
-}
 
 /// All text files of the repository with their contents. Paths are relative to the repository root.
 pub(crate) fn text_files() -> BTreeMap<PathBuf, String> {

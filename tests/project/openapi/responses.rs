@@ -41,7 +41,7 @@ async fn responses_and_parameters_match_document() {
         ("RNACOS_OIDC_REDIRECT_URL", CALLBACK_URL),
     ])
     .await;
-    let remote = TestServer::start_ready(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
+    let remote = TestServer::start_open().await;
     let admin = admin_token(&server).await;
     accounts::create_user(&server, &admin, "ann", "public:*:*", "rw").await;
     let mut api = ValidatingClient::new(server.address());
@@ -70,12 +70,12 @@ async fn responses_and_parameters_match_document() {
 async fn log_in(api: &mut ValidatingClient, user: &str) {
     let grant = api.call("login", &accounts::login_form(user)).await;
     let token = grant["accessToken"].as_str().expect("a token");
-    api.headers = format!("authorization: Bearer {token}\r\n");
+    api.headers = vec![("authorization", format!("Bearer {token}"))];
 }
 
 /// Connects a client that listens to a config, and both provides and calls a service.
 async fn connect_application(server: &TestServer) -> Client {
-    let mut client = Client::connect_to_address(server.grpc_address()).await;
+    let mut client = server.client().await;
     let register = InstanceRequest {
         group_name: "g".into(),
         service_name: "shop".into(),
@@ -450,8 +450,7 @@ async fn check_external_account_routes(
     let cookie = redirect
         .header("set-cookie")
         .and_then(|cookie| cookie.split(';').next());
-    api.headers
-        .push_str(&format!("cookie: {}\r\n", cookie.expect("a cookie")));
+    api.headers.push(("cookie", cookie.expect("a cookie").to_owned()));
     let given = provider.log_in(redirect.header("location").expect("an address"));
     let params: Vec<_> = given
         .iter()
@@ -489,7 +488,7 @@ async fn check_access_routes(api: &mut ValidatingClient) {
 /// Uses a cluster with DNS and authentication disabled, whose responses have different fields.
 async fn check_membership_routes(api: &mut ValidatingClient) {
     let cluster = Cluster::start_with_voters(2, small_log_tuning()).await;
-    (api.server, api.headers) = (cluster.http_addresses()[0], String::new());
+    (api.server, api.headers) = (cluster.http_addresses()[0], Vec::new());
     api.call("getServiceDnsName", "serviceName=shop").await;
     api.call("getSession", "").await;
     api.call("getScheduledBackups", "").await;

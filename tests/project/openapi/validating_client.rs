@@ -7,10 +7,8 @@ use std::net::SocketAddr;
 use rnacos::http::openapi::{self, Operation, Presence, Response};
 use rnacos::http::table;
 use serde_json::{Value, json};
-use support::test_server::{HttpResponse, read_response};
+use support::http::{HttpResponse, MULTIPART_CONTENT_TYPE, encode_form, encode_multipart, request};
 use support::wait::wait_until;
-use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
 
 use super::operations::{FORM_MEDIA_TYPE, MULTIPART_MEDIA_TYPE, parameters};
 use super::schemas::visit_schemas;
@@ -26,8 +24,8 @@ const OPERATION_WITH_EMPTY_RESPONSE: &str = "listLostServices";
 
 pub(super) struct ValidatingClient {
     pub(super) server: SocketAddr,
-    /// Header lines with the credentials.
-    pub(super) headers: String,
+    /// Headers with the credentials.
+    pub(super) headers: Vec<(&'static str, String)>,
     /// The value for a variable in a path.
     pub(super) path_variable: String,
     document: Value,
@@ -44,7 +42,7 @@ impl ValidatingClient {
         let document: Value = serde_json::from_str(&DOCUMENT).expect("JSON");
         ValidatingClient {
             server,
-            headers: String::new(),
+            headers: Vec::new(),
             path_variable: String::new(),
             validator: RefCell::new(Validator::new(&document)),
             document,
@@ -189,33 +187,21 @@ impl ValidatingClient {
     }
 
     async fn send(&self, own: &Operation, params: &[(&str, &str)], body: &Value) -> HttpResponse {
-        let form = form_urlencoded::Serializer::new(String::new())
-            .extend_pairs(params)
-            .finish();
+        let path = own.path.replace("{key}", &self.path_variable);
+        let mut request = request(self.server, own.method.as_str(), &format!("/nacos{path}"));
+        for (name, value) in &self.headers {
+            request = request.header(name, value);
+        }
         let content = &self.operation(own)["requestBody"]["content"];
-        let (query, media, body) = match body {
-            _ if content[FORM_MEDIA_TYPE].is_object() => (String::new(), FORM_MEDIA_TYPE, form),
-            _ if content[MULTIPART_MEDIA_TYPE].is_object() => (
-                String::new(),
-                "multipart/form-data; boundary=part",
-                encode_multipart(params),
-            ),
-            Value::Null => (form, FORM_MEDIA_TYPE, String::new()),
-            body => (form, "application/json", body.to_string()),
+        let request = match body {
+            _ if content[FORM_MEDIA_TYPE].is_object() => request.form(&encode_form(params)),
+            _ if content[MULTIPART_MEDIA_TYPE].is_object() => {
+                request.body(MULTIPART_CONTENT_TYPE, encode_multipart(params, None))
+            }
+            Value::Null => request.query(params).form(""),
+            body => request.query(params).json(body),
         };
-        let request = format!(
-            "{} /nacos{}?{query} HTTP/1.1\r\nhost: x\r\n{}content-type: {media}\r\ncontent-length: {}\r\n\r\n{body}",
-            own.method.as_str(),
-            own.path.replace("{key}", &self.path_variable),
-            self.headers,
-            body.len()
-        );
-        let mut socket = TcpStream::connect(self.server).await.expect("a connection");
-        socket
-            .write_all(request.as_bytes())
-            .await
-            .expect("the request is sent");
-        read_response(&mut socket).await
+        request.await
     }
 
     /// Validates a response, and returns its JSON value or its text.
@@ -322,13 +308,6 @@ fn parse_params(params: &str) -> Vec<(&str, &str)> {
         .split('&')
         .filter_map(|pair| pair.split_once('='))
         .collect()
-}
-
-fn encode_multipart(params: &[(&str, &str)]) -> String {
-    let part = |(name, value): &(&str, &str)| {
-        format!("--part\r\ncontent-disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n")
-    };
-    params.iter().map(part).collect::<String>() + "--part--\r\n"
 }
 
 fn is_integer_or_boolean(schema: &Value) -> bool {

@@ -33,8 +33,8 @@ async fn configured_password_protects_admin_routes_from_first_request() {
             route.method.as_str(),
             route.path.replace("{key}", "dev%23%23g%40%40s"),
         );
-        let request = format!("{verb} /nacos{path}?{about} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-        let response = server.send_raw(request).await;
+        let target = format!("/nacos{path}?{about}");
+        let response = server.request(verb, &target).await;
         if response.status != 503 || !response.body.contains("users are not loaded yet") {
             open.push(format!("{verb} {path}: {} {}", response.status, response.body));
         }

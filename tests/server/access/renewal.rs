@@ -1,12 +1,12 @@
 //! Web console sessions are renewed while they are in use.
 
-use std::sync::Arc;
-
 use domain::access::{Claims, TokenKeys};
 use serde_json::Value;
 
 use support::accounts::{PASSWORD, access_token_for, admin_token, create_user, login_form, server_with_auth};
-use support::test_server::{HttpResponse, TestServer};
+use support::cluster::Node;
+use support::http::HttpResponse;
+use support::test_server::TestServer;
 use support::wait::wait_until;
 
 /// Token signing secret, in Base64.
@@ -15,13 +15,9 @@ const SESSION_PATH: &str = "/nacos/v3/console/rnacos/session";
 
 /// Sends a request as the console does.
 async fn send_console_request(server: &TestServer, request: &str, cookie: &str, form: &str) -> HttpResponse {
-    let length = form.len();
-    server
-        .send_raw(format!(
-            "{request} HTTP/1.1\r\nhost: x\r\nx-rnacos-console: 1\r\ncookie: {cookie}\r\n\
-         content-type: application/x-www-form-urlencoded\r\ncontent-length: {length}\r\n\r\n{form}"
-        ))
-        .await
+    let (method, target) = request.split_once(' ').expect("a method and a target");
+    let request = server.request(method, target).header("x-rnacos-console", 1);
+    request.header("cookie", cookie).form(form).await
 }
 
 /// The cookie that a response sets, as `name=token`.
@@ -121,7 +117,7 @@ async fn console_password_change_requires_old_password() {
 
     let user = "username=nacos&password=battery%20staple";
     let response = server.post("/nacos/v1/auth/login", user).await;
-    let body: serde_json::Value = serde_json::from_str(&response.body).expect("a login response");
+    let body = response.json();
     let token = body["accessToken"].as_str().expect("a token");
     let back =
         format!("PUT /nacos/v3/auth/user?username=nacos&newPassword=correct%20horse&accessToken={token}");
@@ -141,14 +137,8 @@ async fn ended_session_is_not_renewed_by_any_node() {
         ("RNACOS_TOKEN_SECRET_KEY", TOKEN_SIGNING_SECRET),
     ];
     let first = TestServer::start_ready(&settings).await;
-    let address = first.grpc_address().to_string();
-    let joining = [
-        ("RNACOS_RAFT_NODE_ID", "2"),
-        ("RNACOS_RAFT_JOIN_ADDR", address.as_str()),
-    ];
-    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
-    let settings = [&settings[..], &joining].concat();
-    let second = TestServer::start_in_directory(Arc::clone(&dir), &settings).await;
+    let joining = Node::joining(2, &first);
+    let second = joining.try_start_with(&settings).await.expect("it joins");
     let used = format!("GET {SESSION_PATH}?active=true");
     let is_renewed = async |server: &TestServer, session: &str| {
         let response = send_console_request(server, &used, session, "").await;
@@ -163,14 +153,14 @@ async fn ended_session_is_not_renewed_by_any_node() {
     assert!(!is_renewed(&second, &session).await && !is_renewed(&first, &session).await);
 
     // A restarted node learns about the logout from the other nodes.
-    second.close().await;
-    let second = TestServer::start_in_directory(dir, &settings).await;
+    second.stop().await;
+    let second = joining.try_start_with(&settings).await.expect("it starts");
     admin_token(&second).await;
     wait_until("it learns of the end", async || {
         !is_renewed(&second, &session).await
     })
     .await;
-    second.close().await;
+    second.stop().await;
     first.close().await;
 }
 
@@ -184,8 +174,7 @@ async fn session_reports_user_permissions() {
             send_console_request(&server, "POST /nacos/v3/auth/user/login", "", &login_form(name)).await;
         let cookie = response_cookie(&response).expect("a cookie");
         let response = send_console_request(&server, &format!("GET {SESSION_PATH}"), &cookie, "").await;
-        let body: Value = serde_json::from_str(&response.body).expect("JSON");
-        body["data"].clone()
+        response.json()["data"].take()
     };
     let reader = session("reader").await;
     assert_eq!(reader["isAdministrator"], false);

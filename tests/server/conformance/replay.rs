@@ -1,17 +1,14 @@
 //! Sends the recorded requests, like the corresponding part of `tests/suites/oracle/replay.py`.
 
 use std::collections::{BTreeMap, HashMap};
-use std::io::{Cursor, Read, Write};
+use std::io::{Cursor, Read};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use bytes::Bytes;
-use http_body_util::{BodyExt, Full};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
+use loadtest::http::encode_form;
 use serde_json::Value;
+use support::http::{HttpResponse, MULTIPART_CONTENT_TYPE, Request, build_zip, encode_multipart, request};
 use support::wait::{retry_with_timeout, wait_until};
-use tokio::net::TcpStream;
 
 /// A case of `cases_base.json` or another suite.
 #[derive(Clone, Debug)]
@@ -118,11 +115,8 @@ impl ReplayPass {
     pub(crate) async fn wait_for_login(&self, user: &str, password: &str) {
         let target = format!("/v3/auth/user/login?username={user}&password={password}");
         wait_until("the administrator can log in", async || {
-            let request = http::Request::post(&target)
-                .header("host", "x")
-                .body(Full::default());
-            let response = send_on_new_connection(self.address, request.expect("a request")).await;
-            String::from_utf8_lossy(response.body()).contains("\"globalAdmin\":true")
+            let response = request(self.address, "POST", &target).await;
+            response.body.contains("\"globalAdmin\":true")
         })
         .await;
     }
@@ -158,114 +152,60 @@ impl ReplayPass {
             if let Some((after, request)) = background {
                 // The delay is part of the recorded case.
                 tokio::time::sleep(Duration::from_secs_f64(after)).await;
-                drop(send_on_new_connection(self.address, request).await);
+                request.await;
             }
         };
-        let (response, ()) = tokio::join!(send_on_new_connection(self.address, request), beside);
+        let (response, ()) = tokio::join!(request, beside);
         self.normalise(response)
     }
 
-    fn build_request(&self, case: &Value) -> http::Request<Full<Bytes>> {
+    fn build_request(&self, case: &Value) -> Request {
         let method = case["method"].as_str().unwrap_or("GET");
-        let mut target = format!(
-            "{}{}",
-            self.context,
-            self.expand_placeholders(case["path"].as_str().unwrap_or_default())
-        );
-        let query = self.encode_form(&case["q"]);
+        let path = self.expand_placeholders(case["path"].as_str().unwrap_or_default());
+        let mut target = format!("{}{path}", self.context);
+        let query = self.with_fields(&case["q"], encode_form);
         if !query.is_empty() {
             target = format!("{target}?{query}");
         }
-        let form = "application/x-www-form-urlencoded";
-        let file = match (&case["zip"], case["file"].as_str()) {
-            (Value::Object(entries), _) => Some(self.build_zip(entries)),
-            (_, Some(text)) => Some(self.expand_placeholders(text).into_bytes()),
-            _ => None,
+        let request = request(self.address, method, &target).host(self.address);
+        let mut request = request.header("user-agent", "curl/7.88.1");
+        let zip = |files: &[(&str, &str)]| {
+            build_zip(&Vec::from_iter(
+                files.iter().map(|(path, text)| (path, text.as_bytes())),
+            ))
         };
-        let (body, kind) = if let Some(file) = file {
-            let (body, kind) = self.multipart_form(&case["fields"], &file);
-            (body, Some(kind))
+        let file = match case["file"].as_str() {
+            _ if case["zip"].is_object() => Some(self.with_fields(&case["zip"], zip)),
+            text => text.map(|text| self.expand_placeholders(text).into_bytes()),
+        };
+        if let Some(file) = file {
+            let body = self.with_fields(&case["fields"], |fields| encode_multipart(fields, Some(&file)));
+            request = request.body(MULTIPART_CONTENT_TYPE, body);
         } else if case["form"].is_object() {
-            (
-                self.encode_form(&case["form"]).into_bytes(),
-                Some(form.to_owned()),
-            )
-        } else if let Some(json) = case.get("json").filter(|json| !json.is_null()) {
-            let json = self.expand_placeholders(&json.to_string());
-            (json.into_bytes(), Some("application/json".to_owned()))
+            request = request.form(&self.with_fields(&case["form"], encode_form));
+        } else if !case["json"].is_null() {
+            request = request.json(self.expand_placeholders(&case["json"].to_string()));
         } else if let Some(raw) = case["raw"].as_str() {
-            (
-                self.expand_placeholders(raw).into_bytes(),
-                Some(case["raw_type"].as_str().unwrap_or("text/plain").to_owned()),
-            )
+            let kind = case["raw_type"].as_str().unwrap_or("text/plain");
+            request = request.body(kind, self.expand_placeholders(raw));
         } else if ["POST", "PUT", "PATCH"].contains(&method) {
-            (Vec::new(), Some(form.to_owned()))
-        } else {
-            (Vec::new(), None)
-        };
-        let mut request = http::Request::builder().method(method).uri(target);
-        request = request
-            .header("host", self.address.to_string())
-            .header("user-agent", "curl/7.88.1");
-        if let Some(kind) = kind {
-            request = request.header("content-type", kind);
+            request = request.form("");
         }
-        if let Some(headers) = case["headers"].as_object() {
-            for (name, value) in headers {
-                request = request.header(name, self.expand_placeholders(value.as_str().unwrap_or_default()));
-            }
-        }
-        request.body(Full::from(body)).expect("a request")
+        self.with_fields(&case["headers"], |headers| {
+            headers
+                .iter()
+                .fold(request, |request, (name, value)| request.header(name, value))
+        })
     }
 
-    fn build_zip(&self, entries: &serde_json::Map<String, Value>) -> Vec<u8> {
-        let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
-        for (name, content) in entries {
-            let options = zip::write::SimpleFileOptions::default();
-            zip.start_file(self.expand_placeholders(name), options)
-                .expect("an entry");
-            let content = self.expand_placeholders(content.as_str().unwrap_or_default());
-            zip.write_all(content.as_bytes()).expect("a content");
-        }
-        zip.finish().expect("a file").into_inner()
-    }
-
-    /// Encodes a multipart form with a file.
-    fn multipart_form(&self, fields: &Value, file: &[u8]) -> (Vec<u8>, String) {
-        let mut body = Vec::new();
-        for (name, value) in fields.as_object().into_iter().flatten() {
-            let value = self.expand_placeholders(value.as_str().unwrap_or_default());
-            let part = format!("--b\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n");
-            body.extend_from_slice(part.as_bytes());
-        }
-        let disposition = "Content-Disposition: form-data; name=\"file\"; filename=\"cfg.zip\"";
-        body.extend_from_slice(format!("--b\r\n{disposition}\r\n\r\n").as_bytes());
-        body.extend_from_slice(file);
-        body.extend_from_slice(b"\r\n--b--\r\n");
-        (body, "multipart/form-data; boundary=b".to_owned())
-    }
-
-    fn encode_form(&self, fields: &Value) -> String {
-        let encode = |text: &str| -> String {
-            let plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_.~".contains(byte);
-            text.bytes()
-                .map(|byte| {
-                    if plain(&byte) {
-                        char::from(byte).to_string()
-                    } else {
-                        format!("%{byte:02X}")
-                    }
-                })
-                .collect()
-        };
-        let pairs = fields.as_object().into_iter().flatten().map(|(name, value)| {
-            format!(
-                "{}={}",
-                encode(name),
-                encode(&self.expand_placeholders(value.as_str().unwrap_or_default()))
-            )
-        });
-        pairs.collect::<Vec<_>>().join("&")
+    /// Calls `encode` with the names and values of an object, after expanding their placeholders.
+    fn with_fields<T>(&self, object: &Value, encode: impl FnOnce(&[(&str, &str)]) -> T) -> T {
+        let fields = object.as_object().into_iter().flatten();
+        let fields = fields.map(|(name, value)| [name, value.as_str().unwrap_or_default()]);
+        let fields = Vec::from_iter(fields.map(|field| field.map(|text| self.expand_placeholders(text))));
+        encode(&Vec::from_iter(
+            fields.iter().map(|[name, value]| (&**name, &**value)),
+        ))
     }
 
     /// Replaces `${name}` by the saved value, and `BIG:n` by n letters.
@@ -309,23 +249,20 @@ impl ReplayPass {
         }
     }
 
-    fn normalise(&self, response: http::Response<Bytes>) -> NormalizedResponse {
+    fn normalise(&self, response: HttpResponse) -> NormalizedResponse {
         let mask = |text: &str| {
             text.replace(&self.run, "$RUN")
                 .replace(&self.run.to_uppercase(), "$RUN")
                 .replace(&format!("127.0.0.1:{}", self.address.port()), "127.0.0.1:$PORT")
         };
-        let headers: BTreeMap<String, String> = response
-            .headers()
-            .iter()
-            .map(|(name, value)| (name.to_string(), mask(&String::from_utf8_lossy(value.as_bytes()))))
-            .collect();
+        let headers = response.head.lines().filter_map(|line| line.split_once(':'));
+        let headers =
+            BTreeMap::from_iter(headers.map(|(name, value)| (name.to_lowercase(), mask(value.trim()))));
         let media = headers
             .get("content-type")
             .map(|kind| kind.split(';').next().unwrap_or_default().trim().to_lowercase());
         let media = media.unwrap_or_default();
-        let bytes = response.body();
-        let raw = String::from_utf8_lossy(bytes).into_owned();
+        let (bytes, raw) = (response.bytes(), response.body.clone());
         let text = mask(&raw);
         let looks_like_json =
             text.starts_with(['{', '[']) || text == "true" || text == "false" || media == "application/json";
@@ -337,7 +274,7 @@ impl ReplayPass {
             _ => Body::Text(text),
         };
         NormalizedResponse {
-            status: response.status().as_u16(),
+            status: response.status,
             media,
             headers,
             body,
@@ -347,7 +284,7 @@ impl ReplayPass {
 }
 
 /// Reads the text entries of a zip file, by name.
-fn zip_entries(bytes: &Bytes, mask: impl Fn(&str) -> String) -> Value {
+fn zip_entries(bytes: &[u8], mask: impl Fn(&str) -> String) -> Value {
     let mut zip = zip::ZipArchive::new(Cursor::new(bytes)).expect("a zip file");
     let mut entries = serde_json::Map::new();
     for place in 0..zip.len() {
@@ -365,22 +302,4 @@ fn summarize_long_body(bytes: &[u8]) -> String {
         bytes.len(),
         domain::model::Md5::of(bytes).hex()
     )
-}
-
-/// Sends one request on a new connection.
-async fn send_on_new_connection(
-    address: SocketAddr,
-    request: http::Request<Full<Bytes>>,
-) -> http::Response<Bytes> {
-    let socket = TcpStream::connect(address).await.expect("the server accepts");
-    let (mut sender, connection) = http1::handshake(TokioIo::new(socket))
-        .await
-        .expect("a connection");
-    let connection = tokio::spawn(connection);
-    let response = sender.send_request(request).await.expect("a response");
-    let (head, body) = response.into_parts();
-    let body = body.collect().await.expect("a whole body").to_bytes();
-    drop(sender);
-    drop(connection.await);
-    http::Response::from_parts(head, body)
 }

@@ -156,13 +156,9 @@ impl MockNacos {
 
 /// Listens on a pair of ports: for HTTP, and 1,000 above it for gRPC.
 fn bind_port_pair() -> (TcpListener, TcpListener) {
-    loop {
-        let http = support::ports::next_free_port();
-        let listen = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
-        if let (Ok(http), Ok(grpc)) = (listen(http), listen(http + 1_000)) {
-            return (http, grpc);
-        }
-    }
+    let listen = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).expect("a free port");
+    let http = support::ports::next_free_port();
+    (listen(http), listen(http + 1_000))
 }
 
 fn read_request(reader: &mut BufReader<&TcpStream>) -> Option<(String, String, Params)> {

@@ -1,30 +1,22 @@
 //! Multi-site replication: a three-node cluster keeps a read-only replica of a namespace of another cluster.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::SocketAddr;
 
 use proto::nacos::config::ConfigPublishRequest;
 use proto::nacos::naming::{Instance, PersistentInstanceRequest};
 use rnacos::server::Tuning;
 use serde_json::Value;
-use tokio::io::AsyncWriteExt as _;
-use tokio::net::TcpStream;
 
-use super::{SYNC_PATH, request, start_server};
+use super::{SYNC_PATH, send_ok};
 use support::cluster::Cluster;
 use support::grpc_node::Client;
+use support::http::request;
 use support::ports;
-use support::test_server::{HttpResponse, TestServer, read_response};
+use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use support::wait::wait_until;
 
-async fn send_request(at: SocketAddr, verb: &str, target: &str) -> HttpResponse {
-    let mut socket = TcpStream::connect(at).await.expect("a connection");
-    let request = format!("{verb} {target} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n");
-    socket.write_all(request.as_bytes()).await.expect("it takes it");
-    read_response(&mut socket).await
-}
-
 async fn get_data(at: SocketAddr, target: &str) -> Value {
-    let body: Value = serde_json::from_str(&send_request(at, "GET", target).await.body).unwrap_or_default();
+    let body: Value = serde_json::from_str(&request(at, "GET", target).await.body).unwrap_or_default();
     body["data"].clone()
 }
 
@@ -36,24 +28,18 @@ const INSTANCE_LIST_PATH: &str =
 
 /// Starts the source cluster with a namespace, a config, and an ephemeral and a persistent instance.
 async fn start_source_cluster() -> TestServer {
-    let ports = std::iter::repeat_with(ports::next_free_port);
     // A syncing server expects the gRPC port 1,000 above the HTTP port, as SDKs do.
-    let mut pairs = ports.filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1_000)).is_ok());
-    start_source_on_port(pairs.next().expect("a pair of ports")).await
+    start_source_on_port(ports::next_free_port()).await
 }
 
 async fn start_source_on_port(port: u16) -> TestServer {
     let port = port.to_string();
-    let first = TestServer::start_ready(&[
-        ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
-        ("RNACOS_HTTP_PORT", port.as_str()),
-    ])
-    .await;
+    let first = TestServer::start_ready(&[CONSOLE_AUTH_DISABLED, ("RNACOS_HTTP_PORT", port.as_str())]).await;
     let namespace = "/nacos/v1/console/namespaces?customNamespaceId=dev&namespaceName=dev";
-    request(&first, "POST", namespace).await;
-    request(&first, "POST", &format!("{CONFIG_PATH}=a&content=1")).await;
-    request(&first, "POST", &format!("{PERSISTENT_INSTANCE_PATH}=1")).await;
-    request(&first, "POST", &register_instance_path(1)).await;
+    send_ok(&first, "POST", namespace).await;
+    send_ok(&first, "POST", &format!("{CONFIG_PATH}=a&content=1")).await;
+    send_ok(&first, "POST", &format!("{PERSISTENT_INSTANCE_PATH}=1")).await;
+    send_ok(&first, "POST", &register_instance_path(1)).await;
     first
 }
 
@@ -104,7 +90,7 @@ async fn assert_all_writes_rejected(at: SocketAddr, grpc: SocketAddr, owner: &st
             "/nacos/v1/console/namespaces?namespaceId=dev".to_owned(),
         ),
     ] {
-        let response = send_request(at, verb, &target).await;
+        let response = request(at, verb, &target).await;
         let is_refused = response.status != 200 && response.body.contains(owner);
         assert!(
             is_refused,
@@ -147,23 +133,23 @@ async fn replicated_namespace_is_read_only() {
     let second = Cluster::start_with_voters(3, Tuning::default()).await;
     let nodes = second.http_addresses();
     assert_eq!(
-        send_request(nodes[0], "POST", &sync_request_path(&first, ""))
+        request(nodes[0], "POST", &sync_request_path(&first, ""))
             .await
             .status,
         400
     );
     wait_until("it follows", async || {
-        send_request(nodes[0], "POST", &sync_request_path(&first, "dev"))
+        request(nodes[0], "POST", &sync_request_path(&first, "dev"))
             .await
             .status
             == 200
     })
     .await;
     wait_until("every node has the copies", async || {
-        request(&first, "PUT", &beat(1)).await;
+        send_ok(&first, "PUT", &beat(1)).await;
         let mut has_all = true;
         for node in &nodes {
-            let config = send_request(*node, "GET", &format!("{CONFIG_PATH}=a")).await;
+            let config = request(*node, "GET", &format!("{CONFIG_PATH}=a")).await;
             let db = get_data(*node, &format!("{INSTANCE_LIST_PATH}&serviceName=db")).await;
             has_all &= config.body == "1" && db["totalCount"] == 1;
             has_all &= shop_service_instances(*node).await == [(1, Some(owner.clone()))];
@@ -177,24 +163,19 @@ async fn replicated_namespace_is_read_only() {
     }
     // Other namespaces remain writable, and applications can register in all namespaces.
     let own = "/nacos/v1/cs/configs?group=g&dataId=own&content=1";
-    assert_eq!(send_request(nodes[1], "POST", own).await.status, 200);
+    assert_eq!(request(nodes[1], "POST", own).await.status, 200);
     assert_eq!(
-        send_request(nodes[1], "POST", &register_instance_path(2))
-            .await
-            .status,
+        request(nodes[1], "POST", &register_instance_path(2)).await.status,
         200
     );
-    request(&first, "POST", &format!("{CONFIG_PATH}=a&content=2")).await;
+    send_ok(&first, "POST", &format!("{CONFIG_PATH}=a&content=2")).await;
     wait_until(
         "a change arrives, and both sites' instances are listed",
         async || {
-            request(&first, "PUT", &beat(1)).await;
-            send_request(nodes[1], "PUT", &beat(2)).await;
+            send_ok(&first, "PUT", &beat(1)).await;
+            request(nodes[1], "PUT", &beat(2)).await;
             let here = (2, None);
-            send_request(nodes[2], "GET", &format!("{CONFIG_PATH}=a"))
-                .await
-                .body
-                == "2"
+            request(nodes[2], "GET", &format!("{CONFIG_PATH}=a")).await.body == "2"
                 && shop_service_instances(nodes[2]).await == [(1, Some(owner.clone())), here]
         },
     )
@@ -206,7 +187,7 @@ async fn replicated_namespace_is_read_only() {
         .await;
     assert!(listed.body.contains("\"totalCount\":0"), "{}", listed.body);
     let back = format!("{SYNC_PATH}?readOnly=true&namespaces=dev&url=http://{}", nodes[0]);
-    let rejected = send_request(first.address(), "POST", &back).await;
+    let rejected = first.request("POST", &back).await;
     assert!(
         rejected.status == 400 && rejected.body.contains("is a read-only copy"),
         "{}",
@@ -219,19 +200,16 @@ async fn replicated_namespace_is_read_only() {
     })
     .await;
     for node in &nodes {
-        assert_eq!(
-            send_request(*node, "GET", &format!("{CONFIG_PATH}=a")).await.body,
-            "2"
-        );
+        assert_eq!(request(*node, "GET", &format!("{CONFIG_PATH}=a")).await.body, "2");
         assert!(
             shop_service_instances(*node)
                 .await
                 .contains(&(1, Some(owner.clone())))
         );
     }
-    assert_eq!(send_request(nodes[0], "DELETE", SYNC_PATH).await.status, 200);
+    assert_eq!(request(nodes[0], "DELETE", SYNC_PATH).await.status, 200);
     wait_until("the namespace belongs to this site", async || {
-        send_request(nodes[0], "POST", &format!("{CONFIG_PATH}=a&content=3"))
+        request(nodes[0], "POST", &format!("{CONFIG_PATH}=a&content=3"))
             .await
             .status
             == 200
@@ -249,22 +227,19 @@ async fn replicated_namespace_is_read_only() {
 #[tokio::test(flavor = "multi_thread")]
 async fn existing_local_data_is_not_lost() {
     let first = start_source_cluster().await;
-    let second = start_server().await;
-    request(&second, "POST", &format!("{CONFIG_PATH}=a&content=other")).await;
-    request(&second, "POST", &format!("{CONFIG_PATH}=old&content=1")).await;
+    let second = TestServer::start_open().await;
+    send_ok(&second, "POST", &format!("{CONFIG_PATH}=a&content=other")).await;
+    send_ok(&second, "POST", &format!("{CONFIG_PATH}=old&content=1")).await;
     let beta = "/nacos/v3/admin/cs/config?namespaceId=dev&groupName=g&dataId=a&content=beta&betaIps=10.9.9.9";
-    request(&second, "POST", beta).await;
+    send_ok(&second, "POST", beta).await;
     // Clients can use a namespace that was never created.
     let elsewhere = "/nacos/v1/cs/configs?tenant=unnamed&group=g&dataId=a";
-    request(&first, "POST", &format!("{elsewhere}&content=1")).await;
+    send_ok(&first, "POST", &format!("{elsewhere}&content=1")).await;
     wait_until("it follows", async || {
-        send_request(
-            second.address(),
-            "POST",
-            &sync_request_path(&first, "dev,unnamed"),
-        )
-        .await
-        .status
+        second
+            .request("POST", &sync_request_path(&first, "dev,unnamed"))
+            .await
+            .status
             == 200
     })
     .await;
@@ -282,8 +257,8 @@ async fn existing_local_data_is_not_lost() {
     let status = get_data(second.address(), SYNC_PATH).await;
     assert_eq!(status["lost"][0]["dataId"], "a", "{status}");
     let stop = "/nacos/v3/admin/cs/config/beta?namespaceId=dev&groupName=g&dataId=a";
-    request(&second, "DELETE", stop).await;
-    request(&first, "POST", &format!("{CONFIG_PATH}=later&content=1")).await;
+    send_ok(&second, "DELETE", stop).await;
+    send_ok(&first, "POST", &format!("{CONFIG_PATH}=later&content=1")).await;
     wait_until("another comparison", async || {
         second.get(&format!("{CONFIG_PATH}=later")).await.body == "1"
     })
@@ -295,10 +270,11 @@ async fn existing_local_data_is_not_lost() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replaced_remote_cluster_is_synced_only_after_confirmation() {
-    let (first, second) = (start_source_cluster().await, start_server().await);
-    request(&first, "POST", &format!("{CONFIG_PATH}=a&content=newer")).await;
+    let (first, second) = (start_source_cluster().await, TestServer::start_open().await);
+    send_ok(&first, "POST", &format!("{CONFIG_PATH}=a&content=newer")).await;
     wait_until("it follows", async || {
-        send_request(second.address(), "POST", &sync_request_path(&first, "dev"))
+        second
+            .request("POST", &sync_request_path(&first, "dev"))
             .await
             .status
             == 200
@@ -322,7 +298,7 @@ async fn replaced_remote_cluster_is_synced_only_after_confirmation() {
             .body
             .contains("\nrnacos_follow_halted 1")
     );
-    request(&second, "PUT", &format!("{SYNC_PATH}?action=resume")).await;
+    send_ok(&second, "PUT", &format!("{SYNC_PATH}?action=resume")).await;
     wait_until("the older text is taken", async || text().await == "1").await;
     restored.close().await;
     second.close().await;
@@ -332,17 +308,17 @@ async fn replaced_remote_cluster_is_synced_only_after_confirmation() {
 async fn sync_works_with_any_remote_node() {
     let (mut main, second, stranger) = (
         Cluster::start_with_voters(3, Tuning::default()).await,
-        start_server().await,
+        TestServer::start_open().await,
         start_source_cluster().await,
     );
     let nodes = main.http_addresses();
     let begin = async |url: String| {
         let target = format!("{SYNC_PATH}?readOnly=true&namespaces=dev&url={url}");
-        send_request(second.address(), "POST", &target).await
+        second.request("POST", &target).await
     };
     let arrives = async |text: &str| {
         wait_until("the text arrives", async || {
-            send_request(nodes[0], "POST", &format!("{CONFIG_PATH}=a&content={text}")).await;
+            request(nodes[0], "POST", &format!("{CONFIG_PATH}=a&content={text}")).await;
             second.get(&format!("{CONFIG_PATH}=a")).await.body == text
         })
         .await;

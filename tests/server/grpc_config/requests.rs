@@ -6,10 +6,11 @@ use proto::nacos::config::{
 };
 
 use support::grpc_client as client;
-pub(crate) use support::grpc_node::{Client, GrpcResponse, Node};
+pub(crate) use support::grpc_node::{Client, GrpcResponse};
+use support::test_server::TestServer;
 
 /// A client that listens to a config that does not exist.
-pub(crate) async fn listening_client(node: &Node, data_id: &str) -> Client {
+pub(crate) async fn listening_client(node: &TestServer, data_id: &str) -> Client {
     let mut client = node.client().await;
     let response = client
         .send_request(&batch_listen_request(&[(data_id, "", "")]))

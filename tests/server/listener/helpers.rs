@@ -2,68 +2,16 @@
 
 use std::net::SocketAddr;
 
-use bytes::Bytes;
 use domain::model::Md5;
-use engine::settings::Settings;
-use http_body_util::{BodyExt, Full};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
-use rnacos::server::Server;
-use support::wait::{wait_until, with_timeout};
-use tempfile::TempDir;
+use support::http::{HttpResponse, request};
+use support::test_server::TestServer;
+use support::wait::wait_until;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 pub(crate) const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
 pub(crate) const LISTENER_PATH: &str = "/nacos/v1/cs/configs/listener";
-
-/// A server with its own data directory.
-pub(crate) struct Node {
-    pub server: Server,
-    _dir: TempDir,
-}
-
-impl Node {
-    pub(crate) async fn start(settings: &[(&str, &str)]) -> Node {
-        let directory = tempfile::tempdir().expect("a directory");
-        let dir = directory.path().display().to_string();
-        let base = [
-            ("RNACOS_DATA_DIR", dir.as_str()),
-            ("RNACOS_SDK_HOST", "127.0.0.1"),
-            ("RNACOS_HTTP_PORT", "0"),
-        ];
-        let all: Vec<_> = base.iter().chain(settings).copied().collect();
-        let settings = Settings::with(&all).expect("settings");
-        let server = with_timeout("a start", Server::start(settings))
-            .await
-            .expect("a server");
-        Node {
-            server,
-            _dir: directory,
-        }
-    }
-
-    pub(crate) fn client(&self) -> Client {
-        Client {
-            address: self.server.http_address(),
-            headers: Vec::new(),
-        }
-    }
-
-    pub(crate) async fn stop(self) {
-        assert!(
-            with_timeout("a stop", self.server.stop()).await,
-            "the server stops in order"
-        );
-    }
-}
-
-pub(crate) struct BufferedHttpResponse {
-    pub status: u16,
-    pub headers: http::HeaderMap,
-    pub body: String,
-}
 
 /// A client that opens a connection for each request. All requests have the same additional headers.
 #[derive(Clone)]
@@ -73,46 +21,28 @@ pub(crate) struct Client {
 }
 
 impl Client {
+    pub(crate) fn new(server: &TestServer) -> Client {
+        Client {
+            address: server.address(),
+            headers: Vec::new(),
+        }
+    }
+
     pub(crate) fn with_header(&self, name: &'static str, value: &str) -> Client {
         let mut client = self.clone();
         client.headers.push((name, value.to_owned()));
         client
     }
 
-    pub(crate) async fn send(&self, method: &str, target: &str, form: &str) -> BufferedHttpResponse {
-        with_timeout(target, self.send_on_new_connection(method, target, form)).await
-    }
-
-    async fn send_on_new_connection(&self, method: &str, target: &str, form: &str) -> BufferedHttpResponse {
-        let socket = TcpStream::connect(self.address).await.expect("a connection");
-        let (mut sender, connection) = http1::handshake(TokioIo::new(socket))
-            .await
-            .expect("a connection");
-        let connection = tokio::spawn(connection);
-        let mut request = http::Request::builder()
-            .method(method)
-            .uri(target)
-            .header("host", "x");
-        if method == "POST" {
-            request = request.header("content-type", "application/x-www-form-urlencoded");
-        }
+    pub(crate) async fn send(&self, method: &str, target: &str, form: &str) -> HttpResponse {
+        let mut request = request(self.address, method, target);
         for (name, value) in &self.headers {
-            request = request.header(*name, value);
+            request = request.header(name, value);
         }
-        let request = request.body(Full::new(Bytes::copy_from_slice(form.as_bytes())));
-        let response = sender
-            .send_request(request.expect("a request"))
-            .await
-            .expect("a response");
-        let (head, body) = response.into_parts();
-        let body = body.collect().await.expect("a whole body").to_bytes();
-        drop(sender);
-        drop(connection.await);
-        BufferedHttpResponse {
-            status: head.status.as_u16(),
-            headers: head.headers,
-            body: String::from_utf8_lossy(&body).into_owned(),
+        if method == "POST" {
+            request = request.form(form);
         }
+        request.await
     }
 
     /// Publishes a config in the group `g`.
@@ -156,7 +86,7 @@ impl Client {
     }
 
     /// Sends a poll that returns immediately. If it waited, it would outlast the test's timeout.
-    pub(crate) async fn poll_without_waiting(&self, listening: &str) -> BufferedHttpResponse {
+    pub(crate) async fn poll_without_waiting(&self, listening: &str) -> HttpResponse {
         let client = self
             .with_header("long-pulling-timeout", "600000")
             .with_header("long-pulling-timeout-no-hangup", "true");

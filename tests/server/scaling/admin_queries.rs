@@ -41,7 +41,7 @@ pub(super) async fn wait_for_response(
 
 /// Connects a client with its own IP address to one node.
 pub(super) async fn connect_client(cluster: &Cluster, node: u64, ip: &str) -> (Client, Stream) {
-    let address = cluster.node(node).server().grpc_address();
+    let address = cluster.node(node).grpc_address();
     Client::connect_with_setup(address, &setup_request(), ip).await
 }
 
@@ -286,7 +286,7 @@ async fn switches_apply_cluster_wide_or_per_node() {
     }
     let stopped = cluster.take_node(3).stop_keeping_data().await;
     let back = stopped.try_start().await.expect("it starts");
-    let address = back.server().http_address();
+    let address = back.address();
     cluster.add(back);
     wait_until_node_ready(address).await;
     wait_for_response(address, switches, is(6_000, true)).await;

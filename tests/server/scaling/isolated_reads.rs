@@ -8,7 +8,7 @@ use support::cluster::Cluster;
 #[tokio::test(flavor = "multi_thread")]
 async fn linearizable_reads_are_rejected_without_majority() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
-    let http = cluster.node(1).server().http_address();
+    let http = cluster.node(1).address();
     let published = request_nacos_api(http, "POST", "/v2/cs/config", "dataId=c&groupName=g&content=x");
     assert_eq!(published.await.0, 200);
     cluster.wait_until_applied().await;

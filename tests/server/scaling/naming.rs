@@ -88,7 +88,7 @@ async fn restarted_node_lists_everything_or_reports_not_ready() {
         wait_until_listed(node, &["10.0.0.1"]).await;
     }
     let back = stopped.try_start().await.expect("it starts");
-    let address = back.server().http_address();
+    let address = back.address();
     cluster.add(back);
     for service in 0..SERVICE_COUNT {
         let first = wait_until("it gets ready", async || instance_ips(address, service).await).await;
@@ -153,7 +153,7 @@ async fn node_started_without_majority_accepts_clients() {
 
     let node = stopped.try_start().await.expect("it starts");
     // The other nodes stay down, so a node that waited for a leader would never accept the client.
-    let client = wait_until_accepted(node.server().grpc_address()).await;
+    let client = wait_until_accepted(node.grpc_address()).await;
     let (mut client, _stream, _) = client.register_connection().await;
     let instance = r#"{"type":"registerInstance","serviceName":"s0","groupName":"DEFAULT_GROUP","namespace":"public",
         "instance":{"ip":"10.0.0.9","port":80,"ephemeral":true}}"#;
@@ -177,10 +177,7 @@ async fn node_started_without_majority_accepts_clients() {
         );
     }
     // By now the node's grace period for earlier clients has expired, and none of them has registered again.
-    let first = wait_until("it gets ready", async || {
-        instance_ips(node.server().http_address(), 0).await
-    })
-    .await;
+    let first = wait_until("it gets ready", async || instance_ips(node.address(), 0).await).await;
     assert_eq!(first, ["10.0.0.9"]);
     node.stop().await;
 }

@@ -2,10 +2,7 @@
 
 use cli::cluster::ClusterAction;
 use support::cluster::{Cluster, Node, RunningNode};
-use support::test_server::read_response;
 use support::wait::wait_until;
-use tokio::io::AsyncWriteExt as _;
-use tokio::net::TcpStream;
 
 async fn start(mut node: Node, client_address: Option<&'static str>) -> RunningNode {
     node.client_address = client_address;
@@ -13,12 +10,7 @@ async fn start(mut node: Node, client_address: Option<&'static str>) -> RunningN
 }
 
 async fn get_server_list(node: &RunningNode) -> (u16, String) {
-    let mut socket = TcpStream::connect(node.server().http_address())
-        .await
-        .expect("a connection");
-    let request = b"GET /nacos/serverlist?namespace=dev HTTP/1.1\r\nhost: x\r\n\r\n";
-    socket.write_all(request).await.expect("it is sent");
-    let response = read_response(&mut socket).await;
+    let response = node.get("/nacos/serverlist?namespace=dev").await;
     (response.status, response.body)
 }
 

@@ -4,11 +4,10 @@
 use std::net::SocketAddr;
 
 use rnacos::server::Tuning;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 use super::writers::request_nacos_api;
 use support::cluster::{Cluster, Node};
+use support::http::request;
 use support::wait::{wait_until, with_timeout};
 
 /// Number of configs. Large enough that a node needs some time to apply them.
@@ -60,17 +59,8 @@ async fn assert_never_reports_not_found(address: SocketAddr, name: &str) {
 
 /// Returns the readiness status for a client with this user agent.
 async fn readiness_status(address: SocketAddr, program: &str) -> u16 {
-    let mut socket = TcpStream::connect(address).await.expect("a connection");
-    let request = format!(
-        "GET /nacos/v2/console/health/readiness HTTP/1.1\r\nhost: x\r\nuser-agent: {program}\r\nconnection: close\r\n\r\n"
-    );
-    socket.write_all(request.as_bytes()).await.expect("it is sent");
-    let mut response = String::new();
-    with_timeout("an answer", socket.read_to_string(&mut response))
-        .await
-        .expect("a response");
-    let status = response.split_whitespace().nth(1).expect("a status");
-    status.parse().expect("a number")
+    let request = request(address, "GET", "/nacos/v2/console/health/readiness");
+    request.header("user-agent", program).await.status
 }
 
 /// Kubernetes routes clients only to ready pods, so its probes must not wait for clients to reconnect.
@@ -114,7 +104,7 @@ async fn restarted_member_reports_starting_instead_of_not_found() {
     let behind = cluster.take_node(3).stop_keeping_data().await;
     write_test_data(cluster.http_addresses()[0], "meanwhile").await;
     let back = behind.try_start().await.expect("it starts again");
-    assert_never_reports_not_found(back.server().http_address(), "meanwhile").await;
+    assert_never_reports_not_found(back.address(), "meanwhile").await;
     cluster.add(back);
     cluster.stop().await;
 }
@@ -125,7 +115,7 @@ async fn new_member_reports_starting_instead_of_not_found() {
     write_test_data(cluster.http_addresses()[0], "before").await;
     let new = Node::with_empty_data_dir(2).with_join_address(cluster.peer_address());
     let new = new.try_start().await.expect("it joins");
-    assert_never_reports_not_found(new.server().http_address(), "before").await;
+    assert_never_reports_not_found(new.address(), "before").await;
     cluster.add(new);
     cluster.stop().await;
 }
@@ -138,7 +128,7 @@ async fn leaderless_node_serves_local_data_and_never_reports_not_found() {
     let last = cluster.take_node(3).stop_keeping_data().await;
     cluster.stop().await;
     let alone = last.try_start().await.expect("it starts again");
-    let http = alone.server().http_address();
+    let http = alone.address();
     let known = "/v1/cs/configs?dataId=before-0&group=g";
     // The node waits for a leader before it responds to this request.
     wait_until("it gives up waiting", async || {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
+use loadtest::http::ExchangeError;
+use support::http::request;
 use support::wait::TEST_TIMEOUT;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -91,10 +91,7 @@ impl WriteHistory {
                 .expect("some were acknowledged");
             for node in nodes {
                 let target = format!("{CONFIGS_PATH}?dataId={key}&group=scaling&consistency=linearizable");
-                let (status, body) = request(*node, "GET", &target, "")
-                    .await
-                    .expect("a linearizable read");
-                assert_eq!(status, 200, "{key} on {node}: {body}");
+                let body = request(*node, "GET", &target).await.assert_ok().body;
                 let found: usize = body
                     .split(' ')
                     .next()
@@ -143,65 +140,26 @@ const CONFIGS_PATH: &str = "/nacos/v1/cs/configs";
 
 async fn publish(address: SocketAddr, key: &str, content: &str) -> WriteOutcome {
     let form = format!("dataId={key}&group=scaling&content={}", content.replace(' ', "+"));
-    match request(address, "POST", CONFIGS_PATH, &form).await {
+    let response = request(address, "POST", CONFIGS_PATH).form(&form).try_send();
+    match response.await.map(|response| (response.status, response.body)) {
         Ok((200, body)) if body == "true" => WriteOutcome::Done,
         Ok((503, _)) => WriteOutcome::NotDone,
         Ok((504, _)) => WriteOutcome::Unknown,
         Ok((status, body)) => panic!("publish: {status} {body}"),
-        Err(TransportFailure::BeforeSending) => WriteOutcome::NotDone,
-        Err(TransportFailure::AfterSending) => WriteOutcome::Unknown,
+        Err(ExchangeError::Unsent(_)) => WriteOutcome::NotDone,
+        Err(_) => WriteOutcome::Unknown,
     }
 }
 
-#[derive(Debug)]
-pub(crate) enum TransportFailure {
-    BeforeSending,
-    AfterSending,
-}
-
-/// Like [`request`], with a target below `/nacos`. The node must be running.
+/// Sends a form to a target below `/nacos`, and returns status and body.
 pub(crate) async fn request_nacos_api(
     address: SocketAddr,
     method: &str,
     target: &str,
     form: &str,
 ) -> (u16, String) {
-    let response = request(address, method, &format!("/nacos{target}"), form).await;
-    response.unwrap_or_else(|lost| panic!("{method} {target} at {address}: {lost:?}"))
-}
-
-/// Sends one request on a new connection. Returns status and body.
-pub(crate) async fn request(
-    address: SocketAddr,
-    method: &str,
-    target: &str,
-    form: &str,
-) -> Result<(u16, String), TransportFailure> {
-    let mut socket = TcpStream::connect(address)
-        .await
-        .map_err(|_| TransportFailure::BeforeSending)?;
-    let length = form.len();
-    let request = format!(
-        "{method} {target} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\
-         content-type: application/x-www-form-urlencoded\r\ncontent-length: {length}\r\n\r\n{form}"
-    );
-    socket
-        .write_all(request.as_bytes())
-        .await
-        .map_err(|_| TransportFailure::AfterSending)?;
-    let mut bytes = Vec::new();
-    socket
-        .read_to_end(&mut bytes)
-        .await
-        .map_err(|_| TransportFailure::AfterSending)?;
-    let text = String::from_utf8(bytes).map_err(|_| TransportFailure::AfterSending)?;
-    let (head, body) = text
-        .split_once("\r\n\r\n")
-        .ok_or(TransportFailure::AfterSending)?;
-    let status = head
-        .split(' ')
-        .nth(1)
-        .and_then(|status| status.parse().ok())
-        .ok_or(TransportFailure::AfterSending)?;
-    Ok((status, body.to_owned()))
+    let response = request(address, method, &format!("/nacos{target}"))
+        .form(form)
+        .await;
+    (response.status, response.body)
 }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::test_server::{HttpResponse, TestServer};
+use crate::http::HttpResponse;
+use crate::test_server::TestServer;
 use crate::wait::wait_until;
 
 pub const PASSWORD: &str = "correct horse";
@@ -47,13 +48,22 @@ pub fn login_form(user: &str) -> String {
 
 pub async fn access_token_for(server: &TestServer, user: &str) -> String {
     let response = server.post("/nacos/v1/auth/login", &login_form(user)).await;
-    let body: Value = serde_json::from_str(&response.body).expect("a login response");
+    let body = response.json();
     assert_eq!(body["username"], user);
     body["accessToken"].as_str().expect("a token").to_owned()
 }
 
 pub async fn post_with_token(server: &TestServer, path: &str, form: &str, token: &str) -> HttpResponse {
     server.post(path, &format!("{form}&accessToken={token}")).await
+}
+
+/// Sends the token in the query.
+pub async fn get_with_token(server: &TestServer, target: &str, token: &str) -> HttpResponse {
+    server.get(target).query(&[("accessToken", token)]).await
+}
+
+pub async fn put_with_token(server: &TestServer, path: &str, query: &str, token: &str) -> HttpResponse {
+    server.put(&format!("{path}?{query}&accessToken={token}")).await
 }
 
 /// Creates a user with one role, which has one permission.
@@ -70,31 +80,17 @@ pub async fn create_user(
         r#"{"code":200,"message":null,"data":"create user ok!"}"#
     );
     let role = format!("role=of-{name}&username={name}");
-    assert_eq!(
-        post_with_token(server, "/nacos/v1/auth/roles", &role, admin)
-            .await
-            .status,
-        200
-    );
+    post_with_token(server, "/nacos/v1/auth/roles", &role, admin)
+        .await
+        .assert_ok();
     let permission = format!("role=of-{name}&resource={resource}&action={action}");
-    assert_eq!(
-        post_with_token(server, "/nacos/v1/auth/permissions", &permission, admin)
-            .await
-            .status,
-        200
-    );
+    post_with_token(server, "/nacos/v1/auth/permissions", &permission, admin)
+        .await
+        .assert_ok();
     access_token_for(server, name).await
 }
 
 /// Asserts that the table matches the file in `tests/fixtures`. `REWRITE=1` updates the file.
 pub fn assert_matches_fixture(name: &str, table: &str) {
-    let file = format!("{}/../fixtures/{name}", env!("CARGO_MANIFEST_DIR"));
-    if std::env::var_os("REWRITE").is_some() {
-        std::fs::write(&file, table).expect("write the table");
-    }
-    assert_eq!(
-        std::fs::read_to_string(&file).unwrap_or_default(),
-        table,
-        "run with REWRITE=1 and read the difference"
-    );
+    crate::generated::assert_up_to_date(&format!("tests/fixtures/{name}"), table);
 }

@@ -1,9 +1,11 @@
 //! In-process servers, each with its own data directory and ports, and the `rnacos cluster` command.
 
 use crate::ports;
+use crate::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
 use crate::wait::{TEST_TIMEOUT, with_timeout};
 
 use std::net::SocketAddr;
+use std::ops::Deref;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,7 +13,7 @@ use cli::cluster::{self, ClusterAction, ClusterCommand, ClusterOutcome, ClusterV
 use engine::consensus::NodeStatus;
 use engine::settings::Settings;
 use raft::{Index, NodeId};
-use rnacos::server::{Server, Tuning};
+use rnacos::server::Tuning;
 use tempfile::TempDir;
 
 /// Returns settings that compact the Raft log after a few hundred small writes.
@@ -29,14 +31,15 @@ pub fn small_log_tuning() -> Tuning {
 }
 
 /// A node that is not running: its data directory and its parameters.
+#[derive(Clone)]
 pub struct Node {
     id: u64,
     dir: Arc<TempDir>,
     join: Option<String>,
     /// Port for gRPC.
     port: u16,
-    /// If set, the node advertises this incorrect port in RNACOS_RAFT_NODE_ADDR.
-    pub wrong_port: Option<u16>,
+    /// If set, the node advertises this port in RNACOS_RAFT_NODE_ADDR: that of a proxy, or an incorrect one.
+    pub advertised_port: Option<u16>,
     tuning: Tuning,
     /// The node's `RNACOS_FEATURE_LEVEL_MAX`.
     pub feature_level_max: Option<u32>,
@@ -52,12 +55,17 @@ impl Node {
             dir: Arc::new(tempfile::tempdir().expect("a directory")),
             join: None,
             port: ports::next_free_port(),
-            wrong_port: None,
+            advertised_port: None,
             tuning: Tuning::default(),
             feature_level_max: None,
             client_address: None,
             last: Index(0),
         }
+    }
+
+    /// A new node that joins the cluster of `member`.
+    pub fn joining(id: u64, member: &TestServer) -> Node {
+        Node::with_empty_data_dir(id).with_join_address(member.grpc_address().to_string())
     }
 
     pub fn with_join_address(mut self, server: String) -> Node {
@@ -95,51 +103,45 @@ impl Node {
     }
 
     pub async fn try_start(&self) -> anyhow::Result<RunningNode> {
+        self.try_start_with(&[CONSOLE_AUTH_DISABLED]).await
+    }
+
+    /// Starts the node with additional settings. The console requires a login unless they disable that.
+    pub async fn try_start_with(&self, more: &[(&str, &str)]) -> anyhow::Result<RunningNode> {
         let (id, port) = (self.id.to_string(), self.port.to_string());
-        let dir = self.dir.path().display().to_string();
-        let address = format!("127.0.0.1:{}", self.wrong_port.unwrap_or(self.port));
+        let address = format!("127.0.0.1:{}", self.advertised_port.unwrap_or(self.port));
+        let level = self.feature_level_max.map(|level| level.to_string());
         let mut settings = vec![
-            ("RNACOS_DATA_DIR", dir.as_str()),
-            ("RNACOS_SDK_HOST", "127.0.0.1"),
-            ("RNACOS_HTTP_PORT", "0"),
-            ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
             ("RNACOS_RAFT_NODE_ID", id.as_str()),
             ("RNACOS_GRPC_PORT", port.as_str()),
             ("RNACOS_RAFT_NODE_ADDR", address.as_str()),
         ];
-        if let Some(join) = &self.join {
-            settings.push(("RNACOS_RAFT_JOIN_ADDR", join.as_str()));
-        }
+        settings.extend(self.join.as_deref().map(|join| ("RNACOS_RAFT_JOIN_ADDR", join)));
         settings.extend(self.client_address.map(|address| ("RNACOS_CLIENT_ADDR", address)));
-        let held = self.feature_level_max.map(|level| level.to_string());
-        if let Some(level) = &held {
-            settings.push(("RNACOS_FEATURE_LEVEL_MAX", level.as_str()));
-        }
-        let settings = Settings::with(&settings).expect("settings");
-        let server = with_timeout("the node starts", Server::start_tuned(settings, self.tuning)).await?;
-        Ok(RunningNode {
-            node: Node {
-                dir: self.dir.clone(),
-                join: self.join.clone(),
-                port: server.grpc_address().port(),
-                ..*self
-            },
-            server,
-        })
+        settings.extend(level.as_deref().map(|level| ("RNACOS_FEATURE_LEVEL_MAX", level)));
+        settings.extend(more);
+        let server = TestServer::try_start(self.dir.clone(), &settings, self.tuning).await?;
+        let mut node = self.clone();
+        node.port = server.grpc_address().port();
+        Ok(RunningNode { node, server })
     }
 }
 
 /// A running node.
 pub struct RunningNode {
     node: Node,
-    server: Server,
+    server: TestServer,
+}
+
+impl Deref for RunningNode {
+    type Target = TestServer;
+
+    fn deref(&self) -> &TestServer {
+        &self.server
+    }
 }
 
 impl RunningNode {
-    pub fn server(&self) -> &Server {
-        &self.server
-    }
-
     pub fn grpc_port(&self) -> u16 {
         self.node.port
     }
@@ -155,12 +157,8 @@ impl RunningNode {
 
     /// Stops the node, so that it can be started again.
     pub async fn stop_keeping_data(self) -> Node {
-        let core = self.server.consensus().clone();
-        assert!(
-            with_timeout("the node stops", self.server.stop()).await,
-            "node {} did not stop in order",
-            self.node.id
-        );
+        let core = self.server().consensus().clone();
+        self.server.close().await;
         // Read the final status. Until shutdown, more entries can arrive from the leader.
         let last = core.status().raft.last;
         Node { last, ..self.node }
@@ -168,14 +166,14 @@ impl RunningNode {
 
     /// Waits until the status satisfies a condition.
     pub async fn wait_for_status(&self, what: &str, is_it: impl Fn(&NodeStatus) -> bool) -> Arc<NodeStatus> {
-        let mut changes = self.server.consensus().status_changes();
+        let mut changes = self.server().consensus().status_changes();
         let found = tokio::time::timeout(TEST_TIMEOUT, changes.wait_for(|status| is_it(status))).await;
         match found {
             Ok(Ok(status)) => status.clone(),
             _ => panic!(
                 "node {} did not {what}: {:#?}",
                 self.node.id,
-                self.server.consensus().status()
+                self.server().consensus().status()
             ),
         }
     }
@@ -239,7 +237,7 @@ impl Cluster {
     }
 
     pub fn http_addresses(&self) -> Vec<SocketAddr> {
-        self.nodes.iter().map(|node| node.server.http_address()).collect()
+        self.nodes.iter().map(|node| node.address()).collect()
     }
 
     pub async fn stop(self) {
@@ -293,16 +291,8 @@ impl Cluster {
 
     /// Waits until every node has applied all entries that were committed on any node at the time of the call.
     pub async fn wait_until_applied(&self) {
-        let end = self
-            .nodes
-            .iter()
-            .map(|node| node.server.consensus().applied())
-            .max()
-            .unwrap_or_default();
         for node in &self.nodes {
-            let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
-            let applied = node.server.consensus().wait_applied(end, deadline).await;
-            applied.unwrap_or_else(|error| panic!("node {} did not apply {end:?}: {error}", node.node.id));
+            self.wait_until_node_applied(node.node.id).await;
             node.wait_for_status("hear of a leader", |status| status.leader().is_some())
                 .await;
         }
@@ -313,11 +303,16 @@ impl Cluster {
         let end = self
             .nodes
             .iter()
-            .map(|node| node.server.consensus().applied())
+            .map(|node| node.server().consensus().applied())
             .max()
             .unwrap_or_default();
         let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
-        let applied = self.node(id).server.consensus().wait_applied(end, deadline).await;
+        let applied = self
+            .node(id)
+            .server()
+            .consensus()
+            .wait_applied(end, deadline)
+            .await;
         applied.unwrap_or_else(|error| panic!("node {id} did not apply {end:?}: {error}"));
     }
 

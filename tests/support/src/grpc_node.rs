@@ -1,62 +1,29 @@
-//! A server and clients that act like SDKs, for tests that start a complete server.
+//! Clients that act like SDKs, for tests that start a complete server.
 
-use engine::settings::Settings;
 use proto::nacos::remote::ConnectionSetupRequest;
 use proto::nacos::{self, Message, Payload};
-use rnacos::server::Server;
 use serde_json::Value;
-use tempfile::TempDir;
 
 use crate::grpc_client::{self as client, Stream};
+use crate::test_server::TestServer;
 use crate::wait::with_timeout;
 
-/// A server with its own data directory.
-pub struct Node {
-    server: Server,
-    _dir: TempDir,
-}
+/// The client version of the Go SDK.
+const GO_SDK_VERSION: &str = "Nacos-Go-Client:v2.3.5";
 
-impl Node {
-    pub async fn start() -> Node {
-        let directory = tempfile::tempdir().expect("a directory");
-        let dir = directory.path().display().to_string();
-        let settings = Settings::with(&[
-            ("RNACOS_DATA_DIR", dir.as_str()),
-            ("RNACOS_SDK_HOST", "127.0.0.1"),
-            ("RNACOS_HTTP_PORT", "0"),
-        ]);
-        let server = with_timeout("the server starts", Server::start(settings.expect("settings"))).await;
-        Node {
-            server: server.expect("a server"),
-            _dir: directory,
-        }
-    }
-
+impl TestServer {
     pub async fn client(&self) -> Client {
         self.client_with_ip("10.1.2.3").await
     }
 
     /// Connects a client that reports this address as its own.
     pub async fn client_with_ip(&self, ip: &str) -> Client {
-        self.client_with_version("Nacos-Go-Client:v2.3.5", ip).await
+        self.client_with_version(GO_SDK_VERSION, ip).await
     }
 
     /// Connects a client like an SDK.
     pub async fn client_with_version(&self, version: &'static str, ip: &str) -> Client {
-        let setup = ConnectionSetupRequest {
-            client_version: version.into(),
-            ..client::setup_request()
-        };
-        let address = self.server.grpc_address();
-        let (client, stream) = client::Client::connect_with_setup(address, &setup, ip).await;
-        Client { client, stream }
-    }
-
-    pub async fn stop(self) {
-        assert!(
-            with_timeout("the server stops", self.server.stop()).await,
-            "everything ends in time"
-        );
+        Client::connect(self.grpc_address(), version, ip).await
     }
 }
 
@@ -64,17 +31,33 @@ impl Node {
 pub struct Client {
     client: client::Client,
     stream: Stream,
+    /// The `accessToken` of its requests.
+    token: Option<String>,
 }
 
 impl Client {
     /// Connects to a server at this address.
     pub async fn connect_to_address(address: std::net::SocketAddr) -> Client {
+        Client::connect(address, GO_SDK_VERSION, "10.1.2.3").await
+    }
+
+    async fn connect(address: std::net::SocketAddr, version: &'static str, ip: &str) -> Client {
         let setup = ConnectionSetupRequest {
-            client_version: "Nacos-Go-Client:v2.3.5".into(),
+            client_version: version.into(),
             ..client::setup_request()
         };
-        let (client, stream) = client::Client::connect_with_setup(address, &setup, "10.1.2.3").await;
-        Client { client, stream }
+        let (client, stream) = client::Client::connect_with_setup(address, &setup, ip).await;
+        Client {
+            client,
+            stream,
+            token: None,
+        }
+    }
+
+    #[must_use]
+    pub fn with_token(mut self, token: &str) -> Client {
+        self.token = Some(token.to_owned());
+        self
     }
 }
 
@@ -96,7 +79,9 @@ impl GrpcResponse {
 
 impl Client {
     pub async fn send_request<M: Message>(&mut self, message: &M) -> GrpcResponse {
-        self.send_request_with_headers(message, &[]).await
+        let token = self.token.clone();
+        let header = token.as_deref().map(|token| ("accessToken", token));
+        self.send_request_with_headers(message, header.as_slice()).await
     }
 
     pub async fn send_request_with_headers<M: Message>(

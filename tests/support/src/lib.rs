@@ -2,11 +2,13 @@
 //!
 //! | A test needs | Module |
 //! |---|---|
-//! | an in-process server, and HTTP requests | [`test_server`]; with authentication, [`accounts`] |
+//! | an in-process server | [`test_server`]; with authentication, [`accounts`] |
+//! | HTTP requests | [`http`] |
 //! | clients that act like SDKs over gRPC | [`grpc_node`]; single frames, [`grpc_client`] |
 //! | an in-process cluster | [`cluster`] |
 //! | the `rnacos` binary as a child process: a server or a command | [`process`] |
 //! | an LDAP directory or an identity provider | [`mock_ldap`], [`mock_oidc`] |
+//! | to compare or update a generated file | [`generated`] |
 //! | to wait for a condition | [`wait`] |
 
 #![expect(missing_docs, reason = "only tests use this crate, and most names say all")]
@@ -14,7 +16,9 @@
 pub mod accounts;
 pub mod certificates;
 pub mod cluster;
+pub mod generated;
 pub mod grpc_node;
+pub mod http;
 pub mod ports;
 pub mod process;
 pub mod test_server;

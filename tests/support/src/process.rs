@@ -1,16 +1,19 @@
-//! Data directories of released versions, a server process that is started with an env file, and HTTP requests to it.
+//! The `rnacos` binary as a command or as a server with an env file, and the data directories of released versions.
 
+use crate::http::{HttpResponse, request};
 use crate::ports;
-use crate::wait::{TEST_TIMEOUT, wait_until_blocking};
+use crate::wait::{TEST_TIMEOUT, block_on, wait_until_blocking};
 
-use std::fs::File;
-use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
-use std::sync::mpsc;
+use std::process::{Command, Output, Stdio};
+use std::sync::{Mutex, MutexGuard, mpsc};
 
+use loadtest::process::Child;
 use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
 use tempfile::TempDir;
 
 /// Directory with an archive for each released version.
@@ -20,10 +23,21 @@ pub const RELEASED_FIXTURES_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..
 pub fn unpack_release_fixture(release: &str) -> TempDir {
     let dir = TempDir::new().expect("a directory");
     let packed = Path::new(RELEASED_FIXTURES_DIR).join(format!("{release}.tar.gz"));
-    let mut tar = Command::new("tar");
-    let unpacked = tar.arg("-xzf").arg(packed).current_dir(dir.path()).status();
-    assert!(unpacked.expect("tar runs").success());
+    unpack_archive(&packed, dir.path());
     dir
+}
+
+pub fn unpack_archive(archive: &Path, into: &Path) {
+    let mut tar = Command::new("tar");
+    let unpacked = tar.arg("-xzf").arg(archive).current_dir(into).status();
+    assert!(unpacked.expect("tar runs").success());
+}
+
+/// Writes a file below `dir`, and creates its directories.
+pub fn write_file(dir: &Path, file: &str, content: impl AsRef<[u8]>) {
+    let path = dir.join(file);
+    fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
+    fs::write(path, content).expect("a file");
 }
 
 /// Path of the `rnacos` binary that was built with the running test.
@@ -38,16 +52,72 @@ pub fn binary_path() -> PathBuf {
     std::env::var_os("CARGO_BIN_EXE_rnacos").map_or_else(beside, PathBuf::from)
 }
 
+/// The `rnacos` binary in this working directory. The environment of this machine does not influence it.
+pub fn rnacos_command(dir: &Path) -> Command {
+    let mut command = Command::new(binary_path());
+    command.env_clear().current_dir(dir);
+    command
+}
+
+/// Like [`rnacos_command`], with the settings in the file `env`, as the operator of a node runs it.
+pub fn operator_command(dir: &Path) -> Command {
+    let mut command = rnacos_command(dir);
+    command.args(["-e", "env"]);
+    command
+}
+
+/// Like [`rnacos_command`], as a user of the server at this address runs it.
+pub fn client_command(dir: &Path, server: SocketAddr, token: &str, arguments: &str) -> Command {
+    let mut command = rnacos_command(dir);
+    command.env("RNACOS_URL", format!("http://{server}"));
+    command.env("RNACOS_TOKEN", token).args(arguments.split(' '));
+    command
+}
+
 /// Runs a command without input, and returns its output. See [`wait_for_output`] for the timeout.
 #[track_caller]
 pub fn run_and_capture_output(command: &mut Command) -> Output {
-    let command = command.stdin(Stdio::null()).stdout(Stdio::piped());
+    run_with_stdin(command, Stdio::null())
+}
+
+#[track_caller]
+pub fn run_with_stdin(command: &mut Command, stdin: Stdio) -> Output {
+    let command = command.stdin(stdin).stdout(Stdio::piped());
     wait_for_output(command.stderr(Stdio::piped()).spawn().expect("it starts"))
+}
+
+/// Runs a command that reads `input` from a pipe, and returns its [`combined_output`]: `Ok` if it succeeded.
+#[track_caller]
+pub fn run_with_input(command: &mut Command, input: &str) -> Result<String, String> {
+    let (reader, mut writer) = std::io::pipe().expect("a pipe");
+    let input = input.to_owned();
+    // The write fails if the command does not read all its input.
+    std::thread::spawn(move || writer.write_all(input.as_bytes()));
+    let output = run_with_stdin(command, reader.into());
+    let text = combined_output(&output);
+    if output.status.success() {
+        Ok(text)
+    } else {
+        Err(text)
+    }
+}
+
+/// Runs a command that must succeed, and returns its standard output.
+#[track_caller]
+pub fn run_successfully(command: &mut Command) -> String {
+    let output = run_and_capture_output(command);
+    assert!(output.status.success(), "{command:?}: {output:?}");
+    String::from_utf8(output.stdout).expect("text")
+}
+
+/// Standard output followed by standard error.
+pub fn combined_output(output: &Output) -> String {
+    String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()
 }
 
 /// Waits until a process exits. If that takes longer than [`TEST_TIMEOUT`], it is killed and the test fails.
 #[track_caller]
-pub fn wait_for_output(process: Child) -> Output {
+pub fn wait_for_output(process: std::process::Child) -> Output {
     let id = Pid::from_child(&process);
     let (ended, end) = mpsc::channel();
     std::thread::spawn(move || ended.send(process.wait_with_output()));
@@ -58,129 +128,142 @@ pub fn wait_for_output(process: Child) -> Output {
     output.expect("its output")
 }
 
+/// Writes the file `env` for a server on free ports. The lines in `more` are added, and replace the defaults. Returns
+/// the HTTP and gRPC ports.
+pub fn write_settings(dir: &Path, more: &str) -> (u16, u16) {
+    let (http, grpc) = (ports::next_free_port(), ports::next_free_port());
+    let defaults = format!(
+        "RNACOS_SDK_HOST=127.0.0.1 RNACOS_HTTP_PORT={http} RNACOS_GRPC_PORT={grpc} \
+         RNACOS_HTTP_CONSOLE_PORT=0 RNACOS_DATA_DIR=db"
+    );
+    let is_kept = |line: &&str| line.split('=').next().is_some_and(|name| !more.contains(name));
+    let lines = Vec::from_iter(defaults.split(' ').filter(is_kept).chain([more]));
+    write_file(dir, "env", lines.join("\n"));
+    (http, grpc)
+}
+
+/// A server process, which is killed on drop.
 pub struct Node {
-    http: SocketAddr,
-    process: Child,
-}
-
-pub struct ProcessResponse {
-    pub status: u16,
-    pub body: String,
-    pub content_md5: Option<String>,
-    /// Status line and headers.
-    head: String,
-}
-
-impl ProcessResponse {
-    /// Returns the value of a header. `name` must be lowercase.
-    pub fn header(&self, name: &str) -> Option<&str> {
-        self.head.lines().find_map(|line| {
-            let (found, value) = line.split_once(": ")?;
-            found.eq_ignore_ascii_case(name).then_some(value)
-        })
-    }
+    pub http: SocketAddr,
+    process: Mutex<Child>,
 }
 
 impl Node {
-    /// Starts `rnacos -e ENV_FILE` in this directory.
+    /// Starts `rnacos -e ENV_FILE` in this directory. Its log goes to the file `log` there.
     pub fn start(dir: &Path, env_file: &str, http: u16) -> Node {
-        let mut command = Command::new(binary_path());
-        // Settings of this machine must not influence the server, and its log must not go to the terminal.
-        let command = command.env_clear().args(["-e", env_file]).current_dir(dir);
-        let process = command.stderr(Stdio::null()).spawn().expect("it starts");
+        let mut command = rnacos_command(dir);
+        command.args(["-e", env_file]);
+        Node::start_with_command(command, http, &dir.join("log"))
+    }
+
+    /// Starts a prepared command. Its log replaces the content of a file.
+    pub fn start_with_command(command: Command, http: u16, log: &Path) -> Node {
+        File::create(log).expect("a log");
         Node {
             http: SocketAddr::from((Ipv4Addr::LOCALHOST, http)),
-            process,
+            process: Mutex::new(Child::spawn(command, log).expect("it starts")),
         }
     }
 
-    /// Starts a prepared command. Its log goes to a file.
-    pub fn start_with_command(mut program: Command, http: u16, log: &Path) -> Node {
-        let log = File::create(log).expect("a log");
-        let process = program.stderr(log).spawn().expect("it starts");
-        Node {
-            http: SocketAddr::from((Ipv4Addr::LOCALHOST, http)),
-            process,
-        }
+    /// Starts a server with the settings of [`write_settings`].
+    pub fn start_with_settings(dir: &Path, more: &str) -> Node {
+        Node::start(dir, "env", write_settings(dir, more).0)
     }
 
-    /// Starts a server with an empty data directory on a free port.
+    /// Starts a server whose gRPC port is not in its settings, and waits until it is ready.
     pub fn start_fresh(dir: &Path) -> Node {
-        let http = ports::next_free_port();
-        let settings = format!(
-            "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT=0\nRNACOS_HTTP_CONSOLE_PORT=0\nRNACOS_DATA_DIR=db\n"
-        );
-        std::fs::write(dir.join("env"), settings).expect("a file");
-        Node::start(dir, "env", http)
+        Node::start_with_settings(dir, "RNACOS_GRPC_PORT=0\n").ready()
     }
 
     pub fn http_address(&self) -> SocketAddr {
         self.http
     }
 
+    fn process(&self) -> MutexGuard<'_, Child> {
+        self.process.lock().expect("no panic")
+    }
+
     /// Waits until the server reports that it has caught up with a leader.
     pub fn wait_until_ready(&self) {
-        wait_until_blocking(&format!("{} is ready", self.http), || {
-            let response = self.try_send_request("", "GET", "/nacos/v2/console/health/readiness");
-            response.is_some_and(|response| response.status == 200)
+        let readiness = request(self.http, "GET", "/nacos/v2/console/health/readiness");
+        let probe = || async {
+            let response = readiness.clone().try_send().await;
+            let body = response.map_or_else(|error| Err(error.to_string()), HttpResponse::into_result);
+            Ok(body.map(drop))
+        };
+        block_on(self.process().wait_until_ready(TEST_TIMEOUT, probe)).expect("a ready server");
+    }
+
+    /// See [`Node::wait_until_ready`].
+    pub fn ready(self) -> Node {
+        self.wait_until_ready();
+        self
+    }
+
+    /// Waits until a new server has reached the highest feature level that it knows.
+    pub fn wait_for_feature_level(&self) {
+        wait_until_blocking("the highest feature level", || {
+            let page = self.send_request("GET", "/metrics");
+            page.metric::<u32>("rnacos_feature_level") == page.metric::<u32>("rnacos_feature_level_known")
         });
     }
 
-    pub fn send_request(&self, method: &str, target: &str) -> ProcessResponse {
+    /// Waits for a complete log line with this text, after the first `skipped` lines. Returns all lines up to it.
+    pub fn wait_for_log(&self, skipped: usize, part: &str) -> Vec<String> {
+        wait_until_blocking(part, || {
+            let is_running = self.process().ensure_running();
+            let log = self.process().output();
+            let lines = Vec::from_iter(log.split_inclusive('\n').map(str::to_owned));
+            let is_wanted = |line: &String| line.contains(part) && line.ends_with('\n');
+            match lines.iter().skip(skipped).position(is_wanted) {
+                Some(found) => Ok(lines[..=skipped + found].to_vec()),
+                None => is_running.map(|()| Err(log)).expect(part),
+            }
+        })
+    }
+
+    fn login_response(&self, credentials: &str) -> Value {
+        let response = self.send_request("POST", &format!("/nacos/v1/auth/login?{credentials}"));
+        serde_json::from_str(&response.body).unwrap_or_default()
+    }
+
+    /// Logs in, and returns the token. `credentials` are the parameters `username` and `password`.
+    pub fn try_log_in(&self, credentials: &str) -> Option<String> {
+        let response = self.login_response(credentials);
+        response["accessToken"].as_str().map(str::to_owned)
+    }
+
+    /// Waits until the administrator from the settings can log in, and returns the token.
+    pub fn admin_token(&self, password: &str) -> String {
+        wait_until_blocking("the administrator can log in", || {
+            let response = self.login_response(&format!("username=nacos&password={password}"));
+            let token = response["accessToken"].as_str().map(str::to_owned);
+            token.filter(|_| response["globalAdmin"] == true)
+        })
+    }
+
+    pub fn send_request(&self, method: &str, target: &str) -> HttpResponse {
         self.send_request_with_token("", method, target)
     }
 
     /// Like [`Node::send_request`], with a user token or an API token. An empty token is not sent.
-    pub fn send_request_with_token(&self, token: &str, method: &str, target: &str) -> ProcessResponse {
-        self.try_send_request(token, method, target)
-            .unwrap_or_else(|| panic!("{method} {target}: no answer"))
-    }
-
-    pub fn try_send_request(&self, token: &str, method: &str, target: &str) -> Option<ProcessResponse> {
-        let mut socket = TcpStream::connect(self.http).ok()?;
-        socket.set_read_timeout(Some(TEST_TIMEOUT)).ok()?;
-        let login = match token {
-            "" => String::new(),
-            token => format!("authorization: Bearer {token}\r\n"),
-        };
-        let request = format!(
-            "{method} {target} HTTP/1.1\r\nhost: x\r\nconnection: close\r\nlong-pulling-timeout: 20000\r\n{login}\
-             content-length: 0\r\n\r\n"
-        );
-        socket.write_all(request.as_bytes()).ok()?;
-        let mut response = Vec::new();
-        socket.read_to_end(&mut response).ok()?;
-        // Decode lossily, because some response bodies are binary archives.
-        let response = String::from_utf8_lossy(&response);
-        let (head, body) = response.split_once("\r\n\r\n")?;
-        let mut response = ProcessResponse {
-            status: head.split(' ').nth(1)?.parse().ok()?,
-            body: body.to_owned(),
-            content_md5: None,
-            head: head.to_owned(),
-        };
-        response.content_md5 = response.header("content-md5").map(str::to_owned);
-        Some(response)
+    pub fn send_request_with_token(&self, token: &str, method: &str, target: &str) -> HttpResponse {
+        let request = request(self.http, method, target).header("long-pulling-timeout", 20_000);
+        match token {
+            "" => request.send_blocking(),
+            token => request.bearer(token).send_blocking(),
+        }
     }
 
     /// Sends SIGKILL.
     pub fn kill(&self) {
-        kill_process(Pid::from_child(&self.process), Signal::KILL).expect("it runs");
+        self.process().signal(Signal::KILL).expect("it runs");
     }
 
     /// Sends SIGTERM. The server must exit successfully.
-    pub fn stop(mut self) {
-        kill_process(Pid::from_child(&self.process), Signal::TERM).expect("it runs");
-        let status = wait_until_blocking("the server ends", || self.process.try_wait().expect("a status"));
-        assert!(status.success(), "{status}");
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        // The process has already exited, unless the test failed.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+    pub fn stop(self) {
+        let status = self.process().terminate(TEST_TIMEOUT).expect("it runs");
+        assert!(status.is_some_and(|status| status.success()), "{status:?}");
     }
 }
 

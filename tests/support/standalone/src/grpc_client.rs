@@ -3,13 +3,16 @@
 //! complete server (over sockets).
 
 use std::future::poll_fn;
+use std::io::Read as _;
 
 use crate::wait::{wait_until, with_timeout};
 use bytes::Bytes;
-use h2::client::SendRequest;
+use flate2::read::GzDecoder;
+use h2::client::{ResponseFuture, SendRequest};
 use h2::{RecvStream, SendStream};
 use http::Request;
-use proto::grpc::{FrameDecoder, PREFIX_BYTES};
+use loadtest::frames::{self, STREAM_PATH, UNARY_PATH};
+use proto::grpc::FrameDecoder;
 use proto::nacos::remote::{
     ConnectionSetupRequest, HealthCheckRequest, ServerCheckRequest, ServerCheckResponse,
 };
@@ -169,28 +172,9 @@ impl Client {
         headers: &[(&'static str, &str)],
         frame: Bytes,
     ) -> Result<CallOutcome, h2::Error> {
-        let (response, body) = self.send_headers("/Request/request", headers).await?;
+        let (response, body) = self.send_headers(UNARY_PATH, headers).await?;
         send_all(body, frame, true).await?;
-        let (head, mut body) = response.await?.into_parts();
-        if let Some(status) = head.headers.get("grpc-status") {
-            let message = head.headers.get("grpc-message");
-            return Ok(CallOutcome::Status(
-                header_to_string(status),
-                message.map(header_to_string).unwrap_or_default(),
-            ));
-        }
-        let mut decoder = FrameDecoder::default();
-        while let Some(chunk) = body.data().await {
-            let chunk = chunk?;
-            body.flow_control().release_capacity(chunk.len())?;
-            decoder.push(chunk);
-        }
-        let trailers = body.trailers().await?.expect("trailers");
-        assert_eq!(trailers["grpc-status"], "0");
-        let frame = decoder.next_frame().expect("a frame").expect("a response");
-        Ok(CallOutcome::Response(
-            Payload::decode(frame.message).expect("a payload"),
-        ))
+        MessageReader::open(response, headers).await?.outcome().await
     }
 
     /// Sends the headers of a request.
@@ -198,7 +182,7 @@ impl Client {
         &mut self,
         path: &str,
         headers: &[(&'static str, &str)],
-    ) -> Result<(h2::client::ResponseFuture, SendStream<Bytes>), h2::Error> {
+    ) -> Result<(ResponseFuture, SendStream<Bytes>), h2::Error> {
         let mut request =
             Request::post(format!("http://server{path}")).header("content-type", "application/grpc");
         for (name, value) in headers {
@@ -216,16 +200,20 @@ impl Client {
     }
 
     pub async fn try_open_stream(&mut self) -> Result<Stream, String> {
-        let started = self.send_headers("/BiRequestStream/requestBiStream", &[]).await;
+        self.try_open_stream_with_headers(&[]).await
+    }
+
+    pub async fn try_open_stream_with_headers(
+        &mut self,
+        headers: &[(&'static str, &str)],
+    ) -> Result<Stream, String> {
+        let started = self.send_headers(STREAM_PATH, headers).await;
         let (response, out) = started.map_err(|error| error.to_string())?;
-        let (head, body) = response.await.map_err(|error| error.to_string())?.into_parts();
-        match head.headers.get("grpc-status") {
+        let pushes = MessageReader::open(response, headers).await;
+        let pushes = pushes.map_err(|error| error.to_string())?;
+        match pushes.head.get("grpc-status") {
             Some(status) => Err(header_to_string(status)),
-            None => Ok(Stream {
-                out,
-                body,
-                decoder: FrameDecoder::default(),
-            }),
+            None => Ok(Stream { out, pushes }),
         }
     }
 
@@ -238,11 +226,73 @@ impl Client {
     }
 }
 
+/// Reads the messages of a unary response or of the bidirectional stream.
+pub struct MessageReader {
+    head: http::HeaderMap,
+    body: RecvStream,
+    decoder: FrameDecoder,
+    is_gzip_negotiated: bool,
+    /// Size of the last message, if it was compressed.
+    pub compressed_bytes: Option<usize>,
+}
+
+impl MessageReader {
+    /// Waits for the headers of the response to a request with the headers `sent`.
+    pub async fn open(response: ResponseFuture, sent: &[(&str, &str)]) -> Result<MessageReader, h2::Error> {
+        let (head, body) = response.await?.into_parts();
+        let is_offered = sent.iter().any(|(name, _)| *name == "grpc-accept-encoding");
+        let encoding = head.headers.get("grpc-encoding");
+        Ok(MessageReader {
+            is_gzip_negotiated: is_offered && encoding.is_some_and(|name| name == "gzip"),
+            head: head.headers,
+            body,
+            decoder: FrameDecoder::default(),
+            compressed_bytes: None,
+        })
+    }
+
+    /// Reads the response to a unary call.
+    pub async fn outcome(&mut self) -> Result<CallOutcome, h2::Error> {
+        if let Some(status) = self.head.get("grpc-status") {
+            let message = self.head.get("grpc-message").map(header_to_string);
+            return Ok(CallOutcome::Status(
+                header_to_string(status),
+                message.unwrap_or_default(),
+            ));
+        }
+        let response = self.next("0").await?.expect("a response");
+        assert!(self.next("0").await?.is_none(), "a second response");
+        Ok(CallOutcome::Response(response))
+    }
+
+    /// Returns the next message, or `None` if the stream ends, which it must do with the status `end`.
+    async fn next(&mut self, end: &str) -> Result<Option<Payload>, h2::Error> {
+        let mut frame = loop {
+            if let Some(frame) = self.decoder.next_frame().expect("frames") {
+                break frame;
+            }
+            let Some(chunk) = self.body.data().await.transpose()? else {
+                assert_eq!(self.body.trailers().await?.expect("trailers")["grpc-status"], end);
+                return Ok(None);
+            };
+            self.body.flow_control().release_capacity(chunk.len())?;
+            self.decoder.push(chunk);
+        };
+        self.compressed_bytes = frame.compressed.then_some(frame.message.len());
+        if frame.compressed {
+            assert!(self.is_gzip_negotiated, "a compressed message needs the header");
+            let (mut gzip, mut message) = (GzDecoder::new(&*frame.message), Vec::new());
+            gzip.read_to_end(&mut message).expect("gzip");
+            frame.message = message.into();
+        }
+        Ok(Some(Payload::decode(frame.message).expect("a payload")))
+    }
+}
+
 /// The bidirectional stream of a client.
 pub struct Stream {
     pub out: SendStream<Bytes>,
-    pub body: RecvStream,
-    decoder: FrameDecoder,
+    pub pushes: MessageReader,
 }
 
 impl Stream {
@@ -275,20 +325,8 @@ impl Stream {
     }
 
     pub async fn try_next(&mut self) -> Result<Option<Payload>, h2::Error> {
-        loop {
-            if let Some(frame) = self.decoder.next_frame().expect("frames") {
-                return Ok(Some(Payload::decode(frame.message).expect("a payload")));
-            }
-            let Some(chunk) = self.body.data().await else {
-                let trailers = self.body.trailers().await?;
-                // The status must not be OK: the Python SDK reconnects only after an error.
-                assert_eq!(trailers.expect("trailers")["grpc-status"], "14");
-                return Ok(None);
-            };
-            let chunk = chunk?;
-            self.body.flow_control().release_capacity(chunk.len())?;
-            self.decoder.push(chunk);
-        }
+        // The status must not be OK: the Python SDK reconnects only after an error.
+        self.pushes.next("14").await
     }
 
     /// Acknowledges a push with an arbitrary response type.
@@ -317,29 +355,12 @@ pub fn setup_request() -> ConnectionSetupRequest<'static> {
 
 /// Encodes a payload with an arbitrary type and body as a frame.
 pub fn encode_payload_frame(type_name: &str, body: &[u8]) -> Bytes {
-    fn encode_field(tag: u8, bytes: &[u8]) -> Vec<u8> {
-        let mut out = vec![tag];
-        let mut rest = bytes.len();
-        while rest >= 0x80 {
-            out.push((rest & 0x7f) as u8 | 0x80);
-            rest >>= 7;
-        }
-        out.push(rest as u8);
-        out.extend_from_slice(bytes);
-        out
-    }
-    let metadata = encode_field(0x12, &encode_field(0x1a, type_name.as_bytes()));
-    let body = encode_field(0x1a, &encode_field(0x12, body));
-    encode_grpc_frame(&[metadata, body].concat(), false)
+    frames::encode_message(type_name, body, false).into()
 }
 
 /// Encodes arbitrary bytes as one gRPC message.
 pub fn encode_grpc_frame(message: &[u8], compressed: bool) -> Bytes {
-    let mut frame = Vec::with_capacity(PREFIX_BYTES + message.len());
-    frame.push(u8::from(compressed));
-    frame.extend_from_slice(&u32::try_from(message.len()).expect("short").to_be_bytes());
-    frame.extend_from_slice(message);
-    frame.into()
+    frames::encode_grpc_frame(message, compressed).into()
 }
 
 async fn send_all(mut stream: SendStream<Bytes>, mut bytes: Bytes, end: bool) -> Result<(), h2::Error> {

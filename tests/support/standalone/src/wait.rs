@@ -107,3 +107,11 @@ pub fn wait_until_blocking<C: WaitCondition>(what: &str, mut check: impl FnMut()
         std::thread::sleep(POLL_INTERVAL);
     }
 }
+
+/// Runs `work` on its own thread and runtime, so that it does not matter whether the caller has a runtime.
+pub fn block_on<T: Send>(work: impl Future<Output = T> + Send) -> T {
+    let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let run = || runtime().expect("a runtime").block_on(work);
+    let done = std::thread::scope(|scope| scope.spawn(run).join());
+    done.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
