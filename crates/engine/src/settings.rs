@@ -379,6 +379,13 @@ pub fn read(
         reasons.extend(nacos::compat::volume_refusal(&settings.storage.dir, &read_file));
     }
     settings.cluster.start_refusal = (!reasons.is_empty()).then(|| reasons.join("\n"));
+    if sources.is_nacos_mode()
+        && reasons.is_empty()
+        && settings.storage.initial_data.is_none()
+        && !sources.existing_data().has_data
+    {
+        sources.warn_once(nacos::compat::EMPTY_START_WARNING.to_owned());
+    }
     let mut warnings = sources.warnings();
     warnings.extend(settings.unauthenticated_access_warning());
     let mut printed = sources.render_effective_settings();

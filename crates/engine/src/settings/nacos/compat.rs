@@ -38,6 +38,16 @@ const TOKEN_KEYS: &[&str] = &[
     "nacos.core.auth.plugin.nacos.token.secret.key",
     "nacos.core.auth.default.token.secret.key",
 ];
+/// Properties that contain or locate further properties, which are not read.
+const UNREAD_SOURCES: &[&str] = &[
+    "spring.application.json",
+    "spring.config.location",
+    "spring.config.additional-location",
+    "spring.config.import",
+];
+/// Logged if a new node in this mode has no initial data. The settings of Nacos may be built into its image.
+pub(in crate::settings) const EMPTY_START_WARNING: &str = "no database is configured, so a new cluster starts empty. To import one, stop the server, empty the data \
+     directory, and set RNACOS_INIT_DATA (docs/guides/migrate-from-docker-compose.md)";
 
 /// Reasons why a server must not start.
 #[derive(Debug, Default)]
@@ -83,9 +93,13 @@ pub(in crate::settings) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>)
             sources.adopt(setting, &value, &origin);
         }
     }
-    let is_taken = sources
-        .value("RNACOS_HTTP_PORT")
-        .is_some_and(|port| port == "8080");
+    let is_taken = [
+        ("RNACOS_HTTP_PORT", "8080"),
+        ("RNACOS_HTTP_PORT", "7080"),
+        ("RNACOS_GRPC_PORT", "8080"),
+    ]
+    .iter()
+    .any(|(name, port)| sources.value(name).is_some_and(|it| it == *port));
     sources.adopt(
         "RNACOS_HTTP_CONSOLE_PORT",
         if is_taken { "0" } else { "8080" },
@@ -124,6 +138,14 @@ fn auth_refusal(sources: &Sources, nacos: &Properties) -> Option<String> {
     {
         return Some(format!(
             "the authentication type {value} ({origin}) cannot be adopted: see docs/guides/ldap.md and docs/guides/sso.md"
+        ));
+    }
+    if let Some(Property { origin, .. }) = nacos.get(UNREAD_SOURCES)
+        && !sources.is_explicit("RNACOS_ENABLE_OPEN_API_AUTH")
+    {
+        return Some(format!(
+            "{origin} may enable authentication or name a database, but is not read: set \
+             RNACOS_ENABLE_OPEN_API_AUTH=true or false, and RNACOS_INIT_DATA for a database"
         ));
     }
     let key = nacos

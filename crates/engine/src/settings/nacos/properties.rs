@@ -64,8 +64,10 @@ impl Properties {
             ..Properties::default()
         };
         all.add_options(sources, "JAVA_OPT_EXT", "--");
+        all.add_options(sources, "_JAVA_OPTIONS", "-D");
         all.add_variables(sources, SCRIPT_VARIABLES);
         all.add_options(sources, "JAVA_OPT", "-D");
+        all.add_options(sources, "JDK_JAVA_OPTIONS", "-D");
         all.add_options(sources, "JAVA_TOOL_OPTIONS", "-D");
         all.add_variables(sources, sources.variable_names().map(|name| (name, name)));
         let [_, is_replaced] = FILES.map(|file| all.add_file(&all.home.join(file), read_file));
@@ -112,10 +114,11 @@ impl Properties {
     fn add_file(&mut self, path: &Path, read_file: ReadFile<'_>) -> bool {
         let parse = |file: Vec<u8>| {
             let file = crate::settings::env_file::from_utf16(&file);
+            let file = without_comments(file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&file));
             // The library's message may quote a password.
-            java_properties::read(file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&file)).map_err(
-                |error| io::Error::other(format!("line {} is invalid", error.line_number().unwrap_or(1))),
-            )
+            java_properties::read(&file[..]).map_err(|error| {
+                io::Error::other(format!("line {} is invalid", error.line_number().unwrap_or(1)))
+            })
         };
         match read_file(path).and_then(parse) {
             Ok(pairs) => {
@@ -196,6 +199,18 @@ impl Properties {
         }
         result + text
     }
+}
+
+/// Blanks comment lines. Unlike Java, the library decodes escapes in them, and fails on `# C:\users`.
+fn without_comments(file: &[u8]) -> Vec<u8> {
+    let mut is_continued = false;
+    let lines = file.split(|byte| *byte == b'\n').map(|line| {
+        let text = line.trim_ascii();
+        let is_comment = !is_continued && matches!(text, [b'#' | b'!', ..]) && !text.contains(&b'\r');
+        is_continued = !is_comment && text.ends_with(b"\\");
+        if is_comment { &[] } else { line }
+    });
+    Vec::from_iter(lines).join(&b'\n')
 }
 
 fn split_placeholder(text: &str) -> Option<(&str, &str, &str)> {

@@ -25,13 +25,18 @@ fn load(variables: &str, files: &[(&str, &str)]) -> LoadedSettings {
 fn each_source_overrides_the_previous_ones() {
     let file = [(
         "application.properties",
-        "nacos.core.auth.enabled=${A:${B:false}}\nnacos.console.port=${NACOS_CONSOLE_PORT:81}",
+        "# C:\\users\\\nnacos.core.auth.enabled=${A:${B:false}}\nnacos.console.port=${NACOS_CONSOLE_PORT:81}",
     )];
     let mut variables = String::new();
     for (added, expected) in [
         ("JAVA_OPT_EXT=-Dnacos.core.auth.enabled=true", Guarded::Never),
         ("B=true", Guarded::Always),
         ("NACOS_CORE_AUTH_ENABLED=false", Guarded::Never),
+        (
+            "JAVA_TOOL_OPTIONS=-Dnacos.core.auth.enabled=true",
+            Guarded::Always,
+        ),
+        ("JDK_JAVA_OPTIONS=-Dnacos.core.auth.enabled=false", Guarded::Never),
         ("JAVA_OPT=-Dnacos.core.auth.enabled=true", Guarded::Always),
         ("NACOS_AUTH_ENABLE=false", Guarded::Never),
         ("JAVA_OPT_EXT=--nacos.core.auth.enabled=true", Guarded::Always),
@@ -55,6 +60,21 @@ fn each_source_overrides_the_previous_ones() {
             .printed
             .contains("application.properties have no effect without RNACOS_NACOS_COMPAT")
     );
+}
+
+#[test]
+fn default_console_port_yields_to_the_other_ports() {
+    for variable in ["SERVER_PORT=8080", "SERVER_PORT=7080", "RNACOS_GRPC_PORT=8080"] {
+        assert_eq!(load(variable, &[]).settings.network.console, None, "{variable}");
+    }
+}
+
+#[test]
+fn first_start_without_a_database_is_reported() {
+    let is_reported = |variables, files: &[_]| load(variables, files).printed.contains("starts empty");
+    assert!(is_reported("", &[VOLUME]));
+    assert!(!is_reported("RNACOS_INIT_DATA=none", &[VOLUME]));
+    assert!(!is_reported("", &[VOLUME, ("FORMAT", "")]));
 }
 
 #[test]
@@ -106,6 +126,11 @@ fn unsafe_starts_are_refused_until_the_named_setting_is_added() {
             "NACOS_AUTH_TOKEN=a JAVA_OPT_EXT=-Dnacos.core.auth.enabled=false",
             &[VOLUME],
             "NACOS_AUTH_ENABLE=true",
+        ),
+        (
+            "JAVA_OPT_EXT=--spring.config.location=/a.properties",
+            &[VOLUME],
+            "RNACOS_ENABLE_OPEN_API_AUTH=true",
         ),
         ("", &[VOLUME, derby], "RNACOS_INIT_DATA=none"),
         (
