@@ -25,6 +25,8 @@ pub(crate) const BOOTSTRAP_PEER_WAIT: Duration = Duration::from_secs(5);
 
 /// Timeout for joining a cluster. The other nodes may also be starting.
 pub(crate) const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
+/// The reply of a member that admits no node yet. It restarts the join timeout, because the initial import has none.
+pub(super) const MEMBER_IS_LOADING: &str = "the member is still loading or importing its data; see its log";
 
 /// Timeout for one join attempt: connection, handshake, and the leader's commit of the change.
 const JOIN_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -329,7 +331,7 @@ async fn request_join(
         ..Identity::for_cli_command()
     };
     let credentials = Credentials::new(token.clone(), CallerKind::Joiner, identity);
-    let deadline = clock::now() + JOIN_TIMEOUT;
+    let mut deadline = clock::now() + JOIN_TIMEOUT;
     let mut address = join_address.to_owned();
     let mut next_log = clock::now();
     let mut hints = 0;
@@ -355,6 +357,9 @@ async fn request_join(
         startup.set_status(&format!(
             "this node has not joined the cluster through {join_address} yet: {obstacle}"
         ));
+        if obstacle == MEMBER_IS_LOADING {
+            deadline = clock::now() + JOIN_TIMEOUT;
+        }
         if clock::now() >= deadline {
             bail!(
                 "node {} failed to join through {join_address} within {} s: {obstacle}. Check that a member is \

@@ -170,12 +170,18 @@ impl PeerHandler {
     }
 
     async fn handle_call(&self, from: &PeerIdentity, call: Call) -> CallReply {
-        let Some(running) = self.running.get().filter(|_| !self.is_premature_join(&call)) else {
+        let Some(running) = self.running.get() else {
             return CallReply::rejection(
                 CallRejectionReason::Unavailable,
                 "the node is starting: try again",
             );
         };
+        if self.is_premature_join(&call) {
+            return CallReply::rejection(
+                CallRejectionReason::Unavailable,
+                super::formation::MEMBER_IS_LOADING,
+            );
+        }
         let AttachedRaftCore { handle, reader, .. } = running;
         match call {
             Call::Status => self.status(handle),

@@ -3,11 +3,11 @@
 //! The bootstrapping node creates a marker file before the cluster exists, and deletes it after the import. In between,
 //! it serves no client and admits no member, so nobody can see or change partial data, and a restart repeats the import.
 
+use std::fmt::Display;
 use std::fs::{self, File};
 use std::io;
 use std::time::Duration;
 
-use anyhow::Context as _;
 use storage::platform::sync_directory;
 
 use super::wiring::ServiceBuildContext;
@@ -43,14 +43,16 @@ pub(super) async fn import_if_pending(
         }
         return Ok(());
     }
-    let advice = "the initial import is incomplete. Correct its source, empty the data directory, which has the configs \
-                  and users imported so far, and start again. Or set RNACOS_INIT_DATA=none to start with them";
-    let data = settings
-        .storage
-        .initial_data
-        .as_ref()
-        .context("RNACOS_INIT_DATA is not set")
-        .context(advice)?;
+    let incomplete = |cause: &dyn Display| {
+        anyhow::anyhow!(
+            "the initial import is incomplete: {cause}\nCorrect its source, empty {}, and start again. Or set \
+             RNACOS_INIT_DATA=none to start with the configs and users imported so far",
+            dir.display()
+        )
+    };
+    let Some(data) = &settings.storage.initial_data else {
+        return Err(incomplete(&"RNACOS_INIT_DATA is not set"));
+    };
     from.ports
         .startup
         .set_status("this node is importing its initial data; see its log");
@@ -70,6 +72,6 @@ pub(super) async fn import_if_pending(
         .migration
         .imports
         .import_initial_data(data, settings.access.first_administrator.as_ref());
-    Box::pin(imported).await.context(advice)?;
+    Box::pin(imported).await.map_err(|error| incomplete(&error))?;
     Ok(run_blocking(move || fs::remove_file(marker).and_then(|()| sync_directory(&dir))).await??)
 }

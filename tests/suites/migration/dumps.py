@@ -86,10 +86,9 @@ def scale(options: argparse.Namespace, folder: Path) -> None:
                 subprocess.Popen(command, env=server.environment, stdout=subprocess.DEVNULL).pid, 0
             )
             seconds.append(time.monotonic() - started)
-        print(
-            f"{dump.stat().st_size / 1e6:.0f} MB: {seconds[-1]:.1f} s, {usage.ru_maxrss * 1024 / 1e6:.0f} MB of memory"
-        )
-        assert status == 0 and usage.ru_maxrss * 1024 < 300e6
+        size, memory, cpu = dump.stat().st_size / 1e6, usage.ru_maxrss * 1024 / 1e6, usage.ru_utime + usage.ru_stime
+        print(f"{size:.0f} MB: {seconds[-1]:.1f} s; the command used {cpu:.1f} s of CPU and {memory:.0f} MB of memory")
+        assert status == 0 and memory < 300
     assert seconds[1] <= 12 * seconds[0]
 
 
@@ -110,7 +109,8 @@ def kills(options: argparse.Namespace, folder: Path) -> None:
                 with ThreadPoolExecutor(len(nodes)) as pool:
                     reads = [pool.submit(read_until, node, deadline) for node in nodes]
                     time.sleep(max(0, deadline - time.monotonic()))
-                    nodes[0].must_run()
+                    for node in nodes:
+                        node.must_run()
                     nodes[0].kill()
                 if all([read.result() for read in reads]):
                     break
@@ -118,8 +118,28 @@ def kills(options: argparse.Namespace, folder: Path) -> None:
                 nodes[0].start()
             else:
                 raise AssertionError("the import never completed")
+            # A repeated import must neither lose nor duplicate history.
+            for it in range(0, 5_000, 10):
+                history = nodes[1].json("GET", "/v1/cs/history", search="accurate", dataId=f"c{it}", group="g")
+                assert history["totalCount"] == 3, history
         assert interrupted
         print(f"seed {seed}: {interrupted} kills during the import")
+
+
+def slow_import(options: argparse.Namespace, folder: Path) -> None:
+    """A joining node waits for an initial import that takes longer than the join timeout of 60 s."""
+    os.mkfifo(folder / "dump")
+    first, second = (testkit.Node(options.server, folder / str(number), number) for number in (1, 2))
+    first.settings["RNACOS_INIT_DATA"] = str(folder / "dump")
+    first.join(first)
+    second.join(first)
+    with (folder / "dump").open("r+b", buffering=0) as dump, first.start(), second.start():
+        dump.write(b"\n\nINSERT INTO config_info (data_id, group_id, content) VALUES ('c4999', 'g', 'v');\n")
+        assert not read_until(second, time.monotonic() + 75)
+        dump.close()
+        second.wait_ready()
+        assert second.request("GET", "/v1/cs/configs", dataId="c4999", group="g") == "v"
+    print("a node has waited 75 s for the initial import, and joined")
 
 
 def read_until(node: testkit.Node, deadline: float) -> bool:
@@ -133,7 +153,7 @@ def read_until(node: testkit.Node, deadline: float) -> bool:
 
 
 def main() -> None:
-    parts = {it.__name__: it for it in (compare, scale, kills)}
+    parts = {it.__name__: it for it in (compare, scale, kills, slow_import)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--server", type=Path, required=True)
     parser.add_argument("--only", choices=parts)

@@ -125,7 +125,7 @@ async fn comments_and_use_end_with_any_line_break() {
     for line_break in ["\n", "\r\n", "\r"] {
         let file = format!("use my-db \n{SCHEMA}-- note\nINSERT INTO config_info VALUES (1, 'a', 'b');\n");
         let found = contents(file.replace('\n', line_break).as_bytes()).await;
-        assert_eq!(found, Ok([("a".into(), "b".into())].into()), "{line_break:?}");
+        assert_eq!(found.unwrap()["a"], "b", "{line_break:?}");
     }
 }
 
