@@ -6,6 +6,7 @@ has connected. Over a cut link nothing arrives and no connection is closed, as i
 
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from testkit import Case, Node, TcpRelay
@@ -18,17 +19,22 @@ class Relays:
     def __init__(self, case: Case, nodes: list[Node]) -> None:
         self.nodes = nodes
         self.cut: set[frozenset[Node]] = set()
+        self.lookups = case.enter_context(ThreadPoolExecutor(1))
         for node in nodes:
             relay = case.enter_context(TcpRelay(node.host, node.grpc_port, partial(self.gate, node)))
             node.peer_address = relay.address
 
+    def source_node(self, port: int) -> Node | None:
+        """The node that has a connection with this local port."""
+        sockets = {name for name, (local, _) in connections().items() if local == port}
+        return next((it for it in self.nodes if it.is_running and sockets & open_files(it.child.pid)), None)
+
     def gate(self, node: Node, client_port: int) -> Callable[[bytes], None]:
-        # Peers give up on a connection after a second, so this must be fast.
-        sockets = {name for name, (local, _) in connections().items() if local == client_port}
-        source = next((it for it in self.nodes if it.is_running and sockets & open_files(it.child.pid)), node)
+        # Peers give up on a connection after a second, so it waits for the lookup only if its link may be cut.
+        source = self.lookups.submit(self.source_node, client_port)
 
         def wait_until_healed(_: bytes) -> None:
-            while frozenset([node, source]) in self.cut:
+            while any(node in link and source.result() in link - {node} for link in self.cut):
                 time.sleep(0.1)
 
         return wait_until_healed
