@@ -142,6 +142,11 @@ drill() {
   kubectl delete pod -l app=rnacos
   runbook 'Serve reads without a quorum'
   eventually answers hello "$nacos/cs/configs?dataId=first&group=g"
+  application_reads() {
+    echo '{"id": 3, "op": "get", "client": "shop", "dataId": "first", "group": "g", "timeoutMs": 3000}' >&7
+    grep '"ok":"hello"' application
+  }
+  eventually application_reads
   kubectl wait pod/rnacos-0 --for='jsonpath={.status.containerStatuses[0].started}=true'
   runbook 'Recover from quorum loss'
   for step in 2 3; do survivor=rnacos-0 runbook 'Recover from quorum loss' $step; done
