@@ -137,12 +137,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             return Err(ExchangeError::Unsent(io::ErrorKind::NotConnected.into()));
         }
         self.usable = false;
-        self.inbound.clear();
         self.stream
             .write_all(request)
             .await
             .map_err(ExchangeError::Unanswered)?;
-        let (frame, reusable) = self.read_response().await?;
+        self.receive(request).await
+    }
+
+    /// Reads the response to a request that has already been sent.
+    pub async fn receive(&mut self, request: &[u8]) -> Result<HttpResponse<'_>, ExchangeError> {
+        self.inbound.clear();
+        let (frame, reusable) = self.read_response(request.starts_with(b"HEAD ")).await?;
         self.usable = reusable;
         let head = std::str::from_utf8(&self.inbound[..frame.head_end])
             .map_err(|_| ExchangeError::Malformed("headers are not valid UTF-8"))?;
@@ -157,7 +162,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         })
     }
 
-    async fn read_response(&mut self) -> Result<(ResponseLayout, bool), ExchangeError> {
+    async fn read_response(&mut self, is_head: bool) -> Result<(ResponseLayout, bool), ExchangeError> {
         let head_end = self.read_head().await?;
         let head = std::str::from_utf8(&self.inbound[..head_end])
             .map_err(|_| ExchangeError::Malformed("headers are not valid UTF-8"))?;
@@ -173,7 +178,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             None => None,
         };
         let start = head_end + 4;
-        let body = if status == 204 || status == 304 {
+        let body = if is_head || status == 204 || status == 304 {
             BodyLocation::Plain { start, end: start }
         } else if chunked {
             self.read_chunks(start).await?;
@@ -430,6 +435,14 @@ mod tests {
             .await
             .expect_err("not HTTP");
         assert!(matches!(error, ExchangeError::Malformed(_)), "{error}");
+    }
+
+    #[tokio::test]
+    async fn response_to_head_has_no_body() {
+        let server = start_mock_server(b"HTTP/1.1 200 OK\r\nContent-Length: 40\r\n\r\n", 9).await;
+        let mut connection = Connection::open(server).await.expect("connects");
+        let response = connection.exchange(b"HEAD / HTTP/1.1\r\n\r\n").await;
+        assert_eq!(response.expect("a response").body, b"");
     }
 
     #[test]

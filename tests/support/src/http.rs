@@ -133,7 +133,7 @@ async fn try_exchange(
     // The server may respond and close the connection before it has received the entire request.
     drop(with_timeout("the request is read", socket.write_all(request)).await);
     let mut connection = Connection::new(socket);
-    let response = with_timeout("a response", connection.exchange(&[])).await?;
+    let response = with_timeout("a response", connection.receive(request)).await?;
     Ok(HttpResponse {
         status: response.status,
         head: response.head.to_owned(),
