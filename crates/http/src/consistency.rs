@@ -26,13 +26,30 @@ pub(super) fn precondition<'a>(
     if needs_linearizable_read(call) {
         return Some(Box::pin(services.configs.catch_up()));
     }
-    call.request
-        .headers
-        .get(FAILOVER_HEADER)
-        .filter(|value| *value == "true")?;
+    // A heartbeat is counted first; its handler asks for the failover.
+    if !allows_failover(call) || is_heartbeat(call) {
+        return None;
+    }
     // The client's last read may have reached another node, so only a linearizable one cannot go back in time.
     let reads_log = (route.method, route.required_data) == (Verb::Get, RequiredData::Log);
     Some(Box::pin(services.cluster.check_current(reads_log)))
+}
+
+/// True if a proxy sends the request to another node after a 503.
+pub(crate) fn allows_failover(call: &Call<'_>) -> bool {
+    let header = call.request.headers.get(FAILOVER_HEADER);
+    header.is_some_and(|value| value == "true")
+}
+
+/// True for the heartbeat of an instance, in any API version.
+pub(crate) fn is_heartbeat(call: &Call<'_>) -> bool {
+    match call.route.method {
+        Verb::Put => call.route.path.ends_with("/instance/beat"),
+        Verb::Post => {
+            call.route.path == "/v3/client/ns/instance" && call.params.flag("heartBeat") == Ok(Some(true))
+        }
+        Verb::Get | Verb::Delete | Verb::Patch => false,
+    }
 }
 
 /// Rejects reads of the replicated state on a lagging node, unless the client accepts stale data.

@@ -117,6 +117,24 @@ async fn isolated_node_serves_registrations_heartbeats_and_queries() {
             assert_eq!((status, &response["code"]), (200, &10_200.into()), "{ip}");
         }
     }
+
+    // A proxy offers a heartbeat to every node. Without a majority, each must count it.
+    let through_proxy = |method, target: &str| {
+        let request = cluster
+            .node(3)
+            .request(method, &format!("/nacos/v1/ns/instance/{target}"));
+        request.header("X-Rnacos-Failover", true)
+    };
+    wait_until("the node is not current", async || {
+        (through_proxy("GET", "list?serviceName=s0").await.status == 503).then_some(())
+    })
+    .await;
+    let beat = [("beat", r#"{"ip":"10.0.0.4","port":80}"#), ("serviceName", "s0")];
+    assert_eq!(through_proxy("PUT", "beat").query(&beat).await.status, 503);
+    assert_eq!(
+        instance_ips(http[2], 0).await.unwrap(),
+        ["10.0.0.1", "10.0.0.3", "10.0.0.4"]
+    );
     cluster.stop().await;
 }
 

@@ -10,11 +10,12 @@ use serde_json::value::RawValue;
 use super::admission::check_no_forwarding_loop;
 use super::metadata;
 use super::params::{flag_with_aliases, instance_port, parse_number};
+use crate::consistency::allows_failover;
 use crate::form::Params;
 use crate::handler_output::HandlerOutput;
 use crate::reply::{self, JSON, Reply};
 use crate::routes::{Call, Route, route_table};
-use domain::model::Endpoint;
+use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Instance, Metadata};
 use engine::error::{Error, Result};
 use rnacos_service::Services;
@@ -46,15 +47,33 @@ fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
             .persistent_heartbeat(&service, &endpoint)?;
         return Ok(HandlerOutput::Ready(heartbeat_reply(services, Some(interval_ms))));
     }
-    // This SDK sends each heartbeat to a random node, and to the next one after an error. If some heartbeats ended on an
-    // isolated node, the instance would time out on the others. The heartbeat still counts on this node.
+    let (counted, services) = (
+        count_heartbeat(&call, service, endpoint, full),
+        Arc::clone(services),
+    );
+    Ok(HandlerOutput::deferred(async move {
+        Ok(heartbeat_reply(&services, counted.await?))
+    }))
+}
+
+/// Counts a heartbeat, and returns the heartbeat interval of a known instance.
+///
+/// An instance times out on every node that its heartbeats do not reach. So a node that may not reach the others counts
+/// the heartbeat and then fails, if that makes the sender try the next node.
+pub(super) fn count_heartbeat(
+    call: &Call<'_>,
+    service: ServiceKey,
+    endpoint: Endpoint,
+    full: Option<Instance>,
+) -> impl Future<Output = Result<Option<u64>>> + Send + use<> {
+    let (services, allows_failover) = (Arc::clone(call.services), allows_failover(call));
+    // This SDK sends each heartbeat to a random node, and to the next one after an error.
     let should_pass_on = services.cluster.is_registry_isolated()
         && call
             .request
             .header("user-agent")
             .is_some_and(|agent| agent.starts_with("Nacos-Java-Client:v1."));
-    let services = Arc::clone(services);
-    Ok(HandlerOutput::deferred(async move {
+    async move {
         let interval_ms = services
             .naming
             .registry
@@ -63,8 +82,11 @@ fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
         if should_pass_on && interval_ms.is_some() {
             return Err(use_another_node_error());
         }
-        Ok(heartbeat_reply(&services, interval_ms))
-    }))
+        if allows_failover {
+            Box::pin(services.cluster.check_current(false)).await?;
+        }
+        Ok(interval_ms)
+    }
 }
 
 /// Whether the request is a heartbeat of a registered instance.

@@ -6,6 +6,7 @@ use http::StatusCode;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
+use super::heartbeat::count_heartbeat;
 use super::instance;
 use super::json::{
     HealthJson, InstanceJson, InstanceWithHealthJson, MetadataJson, health_checker_json, selector_json,
@@ -57,20 +58,16 @@ fn register_or_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     }
     let service = call.service_key()?;
     let endpoint = instance_address(&call.params)?.endpoint()?;
-    let (services, dialect) = (Arc::clone(call.services), call.route.dialect);
+    let (counted, dialect) = (
+        count_heartbeat(&call, service, endpoint, None),
+        call.route.dialect,
+    );
     Ok(HandlerOutput::deferred(async move {
-        Ok(
-            match services
-                .naming
-                .registry
-                .heartbeat(service, endpoint, None)
-                .await?
-            {
-                Some(_) => dialect.success_reply("ok"),
-                // Nacos returns status 200 for an unknown instance. The client then registers the instance.
-                None => with_result_code(StatusCode::OK, 21_003, "instance not found", Value::Null),
-            },
-        )
+        Ok(match counted.await? {
+            Some(_) => dialect.success_reply("ok"),
+            // Nacos returns status 200 for an unknown instance. The client then registers the instance.
+            None => with_result_code(StatusCode::OK, 21_003, "instance not found", Value::Null),
+        })
     }))
 }
 

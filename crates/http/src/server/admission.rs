@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use http::header::{CONNECTION, HeaderValue};
 
+use crate::consistency::is_heartbeat;
 use crate::dialect::error_reply;
 use crate::guard;
 use crate::naming::heartbeat;
@@ -99,12 +100,9 @@ fn classify_exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {
         return Some(ExemptRequest::Probe);
     }
     let is_upkeep = match method {
+        _ if is_heartbeat(call) => heartbeat::is_for_registered_instance(call),
         Verb::Delete => path.ends_with("/ns/instance") || path.ends_with("/mcp/endpoints"),
-        Verb::Put if path.ends_with("/instance/beat") => heartbeat::is_for_registered_instance(call),
         Verb::Put => path.ends_with("/endpoints/heartbeat"),
-        Verb::Post if path == "/v3/client/ns/instance" => {
-            call.params.flag("heartBeat") == Ok(Some(true)) && heartbeat::is_for_registered_instance(call)
-        }
         Verb::Post | Verb::Get | Verb::Patch => false,
     };
     is_upkeep.then_some(ExemptRequest::Lifecycle)
