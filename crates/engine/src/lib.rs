@@ -9,6 +9,7 @@ pub mod capacity;
 pub mod clock;
 pub mod cluster;
 pub mod consensus;
+mod counted_mutex;
 pub mod discovery;
 pub mod error;
 pub mod listener;

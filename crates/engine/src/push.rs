@@ -60,4 +60,4 @@ pub use renotify::RenotifySchedule;
 pub use subscription_storm::{STORM_CHANGE_DELAY, STORM_DELAY_MAX};
 pub use udp::{UdpClientInfo, UdpNotification, UdpPush, UdpTarget};
 pub use unknown_services::UNKNOWN_SERVICE_DELAY_MAX;
-pub use watch::ClientConfigWatches;
+pub use watch::{ClientConfigWatches, WatchBatch};

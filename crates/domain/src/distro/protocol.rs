@@ -101,10 +101,17 @@ struct Peer {
 }
 
 impl Peer {
+    fn receives_changes(&self) -> bool {
+        self.origin.is_some() && !self.is_fetching
+    }
+
+    fn unsent_changes(&self, registry: &Registry) -> u64 {
+        registry.newest_revision().0.saturating_sub(self.sent.0)
+    }
+
     /// True if there are unsent changes for the peer and it can accept them.
     fn can_send_changes(&self, registry: &Registry) -> bool {
-        let takes = self.origin.is_some() && !self.is_fetching && self.in_flight < BATCHES_IN_FLIGHT_MAX;
-        takes && self.sent < registry.newest_revision()
+        self.receives_changes() && self.in_flight < BATCHES_IN_FLIGHT_MAX && self.unsent_changes(registry) > 0
     }
 
     /// Restarts replication from the revision that the peer reports, if it refers to this boot of this node.
@@ -450,6 +457,20 @@ impl Distro {
     pub fn needs_poll(&self, registry: &Registry) -> bool {
         let to_say = |peer: &Peer| !peer.bucket_requests.is_empty() || peer.can_send_changes(registry);
         self.is_loading() || self.peers.values().any(to_say)
+    }
+
+    /// True if a peer can accept a full batch of changes, so that waiting for more changes gains nothing.
+    pub fn has_full_batch(&self, registry: &Registry) -> bool {
+        self.peers.values().any(|peer| {
+            peer.can_send_changes(registry) && peer.unsent_changes(registry) >= BATCH_CHANGES_MAX as u64
+        })
+    }
+
+    /// Number of changes that were sent to no peer yet. A single slow peer does not raise it while another keeps up.
+    pub fn unsent_changes(&self, registry: &Registry) -> u64 {
+        let receivers = self.peers.values().filter(|peer| peer.receives_changes());
+        let unsent = receivers.map(|peer| peer.unsent_changes(registry));
+        unsent.min().unwrap_or_default()
     }
 
     /// Sends a peer the service buckets that it requested, within a budget of `room` instance records. Returns the

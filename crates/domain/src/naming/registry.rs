@@ -43,6 +43,8 @@ pub enum RegistryEvent {
         /// New logical timestamp of the service (`lastRefTime` in Nacos).
         stamp: Timestamp,
     },
+    /// The timestamp of an unchanged service was raised to one that a peer has served.
+    TimestampRaised(ServiceKey, Timestamp),
     /// A service has gained its first instance.
     Appeared(ServiceKey),
     /// A service has lost its last instance.

@@ -340,8 +340,10 @@ impl Registry {
     /// Raises the timestamp of a service to at least the timestamp that a peer has served.
     pub fn raise_to_peer_timestamp(&mut self, now_ms: u64, service: &ServiceKey, stamp: Timestamp) {
         self.clocks.lists.observe(now_ms, stamp);
-        if let Some(service) = self.services.get_mut(service) {
-            service.stamp = service.stamp.max(stamp);
+        if let Some(service) = self.services.get_mut(service).filter(|it| it.stamp < stamp) {
+            service.stamp = stamp;
+            self.events
+                .push(RegistryEvent::TimestampRaised(service.key.clone(), stamp));
         }
     }
 

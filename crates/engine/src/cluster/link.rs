@@ -177,6 +177,20 @@ impl Link {
         }))
     }
 
+    /// A link whose frames stay in its queue.
+    #[cfg(test)]
+    pub(crate) fn unconnected(kind: LinkKind, peer: NodeId) -> Link {
+        Link::new(LinkId(0), kind, peer, 0)
+    }
+
+    #[cfg(test)]
+    pub(crate) fn take_queued_frames(&self) -> Vec<Bytes> {
+        let mut frames = Vec::new();
+        let taken = self.0.queue.take_batch(&mut frames, usize::MAX);
+        self.0.queue.release_capacity(taken);
+        frames
+    }
+
     /// The ID of the link, unique within this process.
     pub fn id(&self) -> LinkId {
         self.0.id

@@ -128,14 +128,34 @@ impl Drop for PendingForward<'_> {
     }
 }
 
+/// Where an operation is executed.
+pub(super) enum Routing {
+    Executed(OperationResult),
+    Forward {
+        operation: InstanceOperation,
+        /// The responsible node.
+        to: u64,
+        /// This node's logical time.
+        now: Timestamp,
+        /// The highest timestamp that this node knows for the instance.
+        highest: Timestamp,
+    },
+}
+
 impl Discovery {
     /// Executes an operation on the responsible node, or locally if that node does not respond within two seconds.
     ///
     /// # Cancel safety
     /// If the future is dropped, the operation may still be executed; its result is discarded.
     pub async fn handle_operation(&self, operation: InstanceOperation) -> OperationResult {
-        let Some((to, asked, above)) = self.route_operation(&operation) else {
-            return self.execute(operation);
+        let (operation, to, asked, above) = match self.execute_or_route(operation) {
+            Routing::Executed(result) => return result,
+            Routing::Forward {
+                operation,
+                to,
+                now,
+                highest,
+            } => (operation, to, now, highest),
         };
         let Some(mut in_flight) = self.forwards.send(to, asked, above, &operation) else {
             return self.execute(operation);

@@ -14,13 +14,14 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::forward::{InstanceOperation, OperationKind, OperationResult, Reply, Request};
 use super::naming_loader::{NamingDataLoader, NamingLoadState};
-use super::network::{FORWARD_TIMEOUT, PendingForwards};
+use super::network::{FORWARD_TIMEOUT, PendingForwards, Routing};
 use super::record_file::{RecordFileWriter, SavedRecords, newest_record_timestamp};
-use super::response_cache::ResponseCache;
+use super::response_cache::{CacheBuckets, ResponseCache};
 use super::watermark::{PreviousRun, SavedRegistryClock, TimestampWatermark};
 use crate::capacity::{Capacity, LOCAL_RECORD_CAPACITY_MIN};
 use crate::clock;
 use crate::cluster::{Link, LinkKind, Links};
+use crate::counted_mutex::CountedMutex;
 use crate::error::{Error, Result};
 use domain::distro::{
     CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, REREGISTRATION_WAIT_MS, responsible_member,
@@ -90,7 +91,9 @@ pub enum Readiness {
 
 /// The running registry of this node. There is one per server.
 pub struct Discovery {
-    shared: Mutex<DiscoveryState>,
+    pub(super) shared: CountedMutex<DiscoveryState>,
+    /// The part of the response cache that can be read without the registry lock.
+    pub(super) cached_responses: Arc<CacheBuckets>,
     started: Instant,
     /// Wakes the task that runs timers and sends messages.
     changed: Notify,
@@ -195,7 +198,7 @@ impl DiscoveryState {
         self.swept_ms = now_ms;
         for _ in 0..due.min(SWEEP_BUCKETS_MAX) {
             self.registry.sweep_empty_services_in_bucket(now_ms, self.sweeps);
-            self.response_cache.sweep(self.sweeps);
+            self.response_cache.sweep(&self.registry, self.sweeps);
             self.sweeps = (self.sweeps + 1) % BUCKET_COUNT;
             if self.sweeps == 0 {
                 self.registry.shrink_to_fit();
@@ -273,14 +276,16 @@ impl Discovery {
         if expects_clients || !last_known.is_empty() {
             distro.set_reregistration_deadline(CLOCK_START_MS + REREGISTRATION_WAIT_MS);
         }
+        let response_cache = ResponseCache::new(Arc::clone(&parts.capacity));
         Ok(Arc::new(Discovery {
-            shared: Mutex::new(DiscoveryState {
+            cached_responses: Arc::clone(&response_cache.by_service),
+            shared: CountedMutex::new(DiscoveryState {
                 registry,
                 distro,
                 links: BTreeMap::new(),
                 members,
                 off_duty: BTreeSet::new(),
-                response_cache: ResponseCache::new(Arc::clone(&parts.capacity)),
+                response_cache,
                 row_load_state: NamingLoadState::Loaded,
                 swept_ms: CLOCK_START_MS,
                 last_known,
@@ -450,23 +455,25 @@ impl Discovery {
         self.since_last_tick_ms(self.now_ms()) > bound_ms
     }
 
-    /// Returns the node that must execute an operation, this node's logical time, and the highest timestamp that this
-    /// node knows for the instance. `None` if this node is responsible.
-    pub(super) fn route_operation(
-        &self,
-        operation: &InstanceOperation,
-    ) -> Option<(u64, Timestamp, Timestamp)> {
-        let shared = self.lock();
+    /// Executes an operation if this node is responsible for it.
+    pub(super) fn execute_or_route(&self, operation: InstanceOperation) -> Routing {
+        let mut shared = self.lock();
+        let (to, now_ms) = (shared.responsible_node(&operation.service), self.now_ms());
+        if to == self.node {
+            return Routing::Executed(self.execute_at_time(
+                &mut shared,
+                now_ms,
+                operation,
+                Timestamp::default(),
+            ));
+        }
         let registry = &shared.registry;
-        let to = shared.responsible_node(&operation.service);
-        (to != self.node).then(|| {
-            let now = registry.logical_times(self.now_ms()).records;
-            (
-                to,
-                now,
-                registry.highest_timestamp(&operation.service, &operation.endpoint),
-            )
-        })
+        Routing::Forward {
+            to,
+            now: registry.logical_times(now_ms).records,
+            highest: registry.highest_timestamp(&operation.service, &operation.endpoint),
+            operation,
+        }
     }
 
     /// The member that handles the HTTP writes of a service.
@@ -575,7 +582,10 @@ impl Discovery {
         let mut writing: Option<JoinHandle<()>> = None;
         loop {
             tokio::select! {
-                () = self.changed.notified() => sleep_until(turned + SEND_BATCH_DELAY).await,
+                () = self.changed.notified() => match self.has_full_batch() {
+                    true => tokio::task::yield_now().await,
+                    false => sleep_until(turned + SEND_BATCH_DELAY).await,
+                },
                 () = sleep(if self.is_idle() { IDLE_TICK } else { TICK }) => {}
             }
             self.run_tick();
@@ -589,6 +599,17 @@ impl Discovery {
                 writing = Some(tokio::task::spawn_blocking(move || this.renew_watermark(known)));
             }
         }
+    }
+
+    fn has_full_batch(&self) -> bool {
+        let shared = self.lock();
+        shared.distro.has_full_batch(&shared.registry)
+    }
+
+    /// Number of changes that replication has sent to no peer yet.
+    pub fn unsent_changes(&self) -> u64 {
+        let shared = self.lock();
+        shared.distro.unsent_changes(&shared.registry)
     }
 
     /// True if no timer is needed: this node knows no instances and no other nodes. The first instance wakes the task.
@@ -686,7 +707,7 @@ impl Discovery {
         shared.row_load_state = NamingLoadState::NotLoaded;
         shared.distro = Distro::new(me, shared.members.iter().copied(), now_ms);
         shared.links.clear();
-        shared.response_cache = ResponseCache::new(Arc::clone(&self.capacity));
+        shared.response_cache.clear();
         shared.last_known = SavedRecords::new();
         shared.records_restored = false;
         shared
@@ -730,16 +751,16 @@ impl Discovery {
 
     /// Publishes the registry's change events, and wakes the task that replicates changes to peers.
     pub(super) fn publish_events(&self, shared: &mut DiscoveryState) {
-        let events = shared.registry.take_events();
+        let mut events = shared.registry.take_events();
+        events.retain(|event| {
+            shared.response_cache.on_event(event);
+            // Clients see no change.
+            !matches!(event, RegistryEvent::TimestampRaised(..))
+        });
         if events.is_empty() {
             return;
         }
         self.unsaved.notify_one();
-        for event in &events {
-            if let RegistryEvent::Vanished { service, .. } = event {
-                shared.response_cache.remove_service(service);
-            }
-        }
         (self.on_events)(events);
         // Record the first registration on disk, so that after a restart the node waits for clients to register again
         // instead of immediately reporting services as empty.
@@ -756,9 +777,9 @@ impl Discovery {
         }
     }
 
-    /// A poisoned lock is ignored: only failed assertions can panic while it is held.
+    /// A caller that changes the registry must call [`Discovery::publish_events`] before it releases the lock.
     pub(super) fn lock(&self) -> MutexGuard<'_, DiscoveryState> {
-        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shared.lock()
     }
 
     pub(super) fn lock_record_writer(&self) -> MutexGuard<'_, RecordFileWriter> {

@@ -2,7 +2,8 @@
 //! and then shared by all readers.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use proto::nacos::naming as wire;
@@ -13,8 +14,8 @@ use crate::capacity::Capacity;
 use crate::shared_json::SharedJson;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, Filter, HEARTBEAT_INTERVAL_MS, Instance, InstanceView, Registry, ServiceSnapshot,
-    Timestamp, View, bucket_index, preserved,
+    BUCKET_COUNT, Filter, HEARTBEAT_INTERVAL_MS, Instance, InstanceView, Registry, RegistryEvent,
+    ServiceSnapshot, Timestamp, View, bucket_index, preserved,
 };
 
 /// How long clients may cache a response, in milliseconds: `cacheMillis`.
@@ -72,10 +73,11 @@ impl ResponseFormat {
 /// Cache of rendered responses.
 ///
 /// The cache is accessed under the registry lock, so slow work is done elsewhere: on a cache miss, the caller gets a
-/// `RenderJob`, renders it without the lock, and then caches the result.
+/// `RenderJob`, renders it without the lock, and then caches the result. Hits do not need that lock; see
+/// [`CacheBuckets::find_current`].
 #[derive(Debug, Default)]
 pub(super) struct ResponseCache {
-    by_service: CacheBuckets,
+    pub(super) by_service: Arc<CacheBuckets>,
     /// The bucket at which the next eviction scan begins.
     next_bucket: usize,
     /// Size of all cached responses and the instance snapshots from which they are rendered.
@@ -83,42 +85,58 @@ pub(super) struct ResponseCache {
     /// Limits `bytes`. Above the limit the least recently used responses are evicted; the next reader renders them
     /// again.
     capacity: Arc<Capacity>,
-    /// Number of responses served so far. It acts as a logical clock for the age of cached responses.
-    read_sequence: u64,
     /// Services whose responses are close to or above the size limit of some SDKs.
     pub(super) oversized: OversizedServices,
 }
 
+type Bucket = HashMap<ServiceKey, ServiceResponses, RandomSeedHashBuilder>;
+
 /// One cache map per registry hash bucket, so that no operation has to scan or copy the responses of all services.
+/// Entries are added, updated and removed only under the registry lock, which is taken before that of a bucket.
 #[derive(Debug)]
-struct CacheBuckets(Vec<HashMap<ServiceKey, ServiceResponses, RandomSeedHashBuilder>>);
+pub(super) struct CacheBuckets {
+    buckets: [Mutex<Bucket>; BUCKET_COUNT],
+    /// Number of lookups under the registry lock. It acts as a logical clock for the age of cached responses.
+    read_sequence: AtomicU64,
+}
 
 impl Default for CacheBuckets {
     fn default() -> CacheBuckets {
-        CacheBuckets(
-            std::iter::repeat_with(HashMap::default)
-                .take(BUCKET_COUNT)
-                .collect(),
-        )
+        CacheBuckets {
+            buckets: std::array::from_fn(|_| Mutex::default()),
+            read_sequence: AtomicU64::new(0),
+        }
     }
 }
 
 impl CacheBuckets {
-    fn bucket(&mut self, number: usize) -> &mut HashMap<ServiceKey, ServiceResponses, RandomSeedHashBuilder> {
+    /// The cached response to a query and the timestamp of the service's last change, if the response is current.
+    /// Does not need the registry lock.
+    pub(super) fn find_current(
+        &self,
+        service: &ServiceKey,
+        filter: &Filter,
+        format: ResponseFormat,
+    ) -> Option<(Timestamp, SharedJson)> {
+        let mut bucket = self.bucket_for_service(service);
+        let shown = bucket.get_mut(service)?;
+        let (content_timestamp, stamp) = (shown.content_timestamp, shown.stamp);
+        let ready = shown
+            .find_cached(filter, format)
+            .filter(|ready| ready.stamp == stamp)?;
+        (ready.idle, ready.last_read) = (0, self.read_sequence.load(Relaxed));
+        Some((content_timestamp, ready.json.clone()))
+    }
+
+    fn bucket(&self, number: usize) -> MutexGuard<'_, Bucket> {
         // Cannot panic: there is one map for each bucket.
-        &mut self.0[number % BUCKET_COUNT]
+        let bucket = &self.buckets[number % BUCKET_COUNT];
+        bucket.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The map of the bucket that contains a service.
-    fn bucket_for_service(
-        &mut self,
-        service: &ServiceKey,
-    ) -> &mut HashMap<ServiceKey, ServiceResponses, RandomSeedHashBuilder> {
+    fn bucket_for_service(&self, service: &ServiceKey) -> MutexGuard<'_, Bucket> {
         self.bucket(bucket_index(service))
-    }
-
-    fn get_mut(&mut self, service: &ServiceKey) -> Option<&mut ServiceResponses> {
-        self.bucket_for_service(service).get_mut(service)
     }
 }
 
@@ -127,6 +145,8 @@ impl CacheBuckets {
 struct ServiceResponses {
     /// Logical timestamp of the cached service state.
     content_timestamp: Timestamp,
+    /// The current timestamp of the service. A response with a lower one must not be served as it is.
+    stamp: Timestamp,
     /// Instance snapshot for rendering responses with other filters; only cached for a large service.
     snapshot: Option<Arc<ServiceSnapshot>>,
     ready: Vec<CachedResponse>,
@@ -141,7 +161,7 @@ struct CachedResponse {
     json: SharedJson,
     /// Number of cache sweeps since the response was last read.
     idle: u8,
-    /// Value of [`ResponseCache::read_sequence`] at the last read.
+    /// Value of [`CacheBuckets::read_sequence`] at the last read.
     last_read: u64,
 }
 
@@ -207,9 +227,10 @@ impl RenderJob {
 }
 
 impl ServiceResponses {
-    fn empty_at_timestamp(content_timestamp: Timestamp) -> ServiceResponses {
+    fn new(content_timestamp: Timestamp, stamp: Timestamp) -> ServiceResponses {
         ServiceResponses {
             content_timestamp,
+            stamp,
             snapshot: None,
             ready: Vec::new(),
         }
@@ -225,7 +246,7 @@ impl ServiceResponses {
                 .sum::<usize>()
     }
 
-    /// Value of [`ResponseCache::read_sequence`] at the last read.
+    /// Value of [`CacheBuckets::read_sequence`] at the last read.
     fn last_used(&self) -> u64 {
         self.ready
             .iter()
@@ -285,10 +306,14 @@ impl ResponseCache {
             };
             return ResponseLookup::Ready(render(service, filter, format, &view).into());
         };
-        self.read_sequence += 1;
-        let given = self.read_sequence;
-        let shown = self.by_service.get_mut(service);
-        let mut shown = shown.filter(|shown| shown.content_timestamp == content_timestamp);
+        let given = self.by_service.read_sequence.fetch_add(1, Relaxed) + 1;
+        let mut bucket = self.by_service.bucket_for_service(service);
+        let mut shown = bucket
+            .get_mut(service)
+            .filter(|shown| shown.content_timestamp == content_timestamp);
+        if let Some(shown) = &mut shown {
+            shown.stamp = stamp;
+        }
         let mut before = None;
         if let Some(ready) = shown.as_mut().and_then(|shown| shown.find_cached(filter, format)) {
             (ready.idle, ready.last_read) = (0, given);
@@ -298,10 +323,13 @@ impl ResponseCache {
             before = Some(RenderSource::PreviousResponse(ready.json.clone()));
         }
         let whole = shown.and_then(|shown| shown.snapshot.clone());
+        drop(bucket);
         let from = match (before, whole) {
             (Some(before), _) => before,
             (None, Some(whole)) => RenderSource::Snapshot(whole),
-            (None, None) => RenderSource::Snapshot(self.all_instances(registry, content_timestamp, service)),
+            (None, None) => {
+                RenderSource::Snapshot(self.all_instances(registry, (content_timestamp, stamp), service))
+            }
         };
         ResponseLookup::Job(Box::new(RenderJob {
             service: service.clone(),
@@ -317,12 +345,12 @@ impl ResponseCache {
     fn all_instances(
         &mut self,
         registry: &Registry,
-        content: Timestamp,
+        timestamps: (Timestamp, Timestamp),
         service: &ServiceKey,
     ) -> Arc<ServiceSnapshot> {
         let whole = Arc::new(registry.service_snapshot(service).unwrap_or_default());
         if whole.len() >= LARGE_SERVICE_INSTANCES_MIN {
-            self.update_entry(service, content, |shown| {
+            self.update_entry(service, timestamps, |shown| {
                 shown.snapshot = Some(Arc::clone(&whole))
             });
         }
@@ -330,8 +358,9 @@ impl ResponseCache {
     }
 
     /// Returns the cached response for a render job, if a concurrent request has rendered it in the meantime.
-    pub(super) fn find_concurrently_rendered(&mut self, job: &RenderJob) -> Option<SharedJson> {
-        let shown = self.by_service.get_mut(&job.service);
+    pub(super) fn find_concurrently_rendered(&self, job: &RenderJob) -> Option<SharedJson> {
+        let mut bucket = self.by_service.bucket_for_service(&job.service);
+        let shown = bucket.get_mut(&job.service);
         let shown = shown.filter(|shown| shown.content_timestamp == job.content_timestamp)?;
         let ready = shown.find_cached(&job.filter, job.format)?;
         (ready.stamp >= job.stamp).then(|| ready.json.clone())
@@ -353,39 +382,38 @@ impl ResponseCache {
             json.size_bytes(),
             filter == Filter::default(),
         );
-        if registry
-            .service_timestamps(&service)
-            .map(|(content_timestamp, _)| content_timestamp)
-            != Some(content_timestamp)
-        {
+        let timestamps = registry.service_timestamps(&service);
+        let Some(timestamps) = timestamps.filter(|(current, _)| *current == content_timestamp) else {
             return;
-        }
+        };
         let response = CachedResponse {
             filter,
             format,
             stamp,
             json: json.clone(),
             idle: 0,
-            last_read: self.read_sequence,
+            last_read: self.by_service.read_sequence.load(Relaxed),
         };
-        self.update_entry(&service, content_timestamp, |shown| shown.insert(response));
+        self.update_entry(&service, timestamps, |shown| shown.insert(response));
     }
 
     /// Updates the cache entry of a service. Data that reflects an earlier state is dropped first.
     fn update_entry(
         &mut self,
         service: &ServiceKey,
-        content: Timestamp,
+        (content, stamp): (Timestamp, Timestamp),
         change: impl FnOnce(&mut ServiceResponses),
     ) {
         while self.bytes > self.capacity.response_cache_bytes_max() {
             self.evict_oldest();
         }
-        let shown = self.by_service.bucket_for_service(service).entry(service.clone());
-        let shown = shown.or_insert_with(|| ServiceResponses::empty_at_timestamp(content));
+        let mut bucket = self.by_service.bucket_for_service(service);
+        let shown = bucket
+            .entry(service.clone())
+            .or_insert_with(|| ServiceResponses::new(content, stamp));
         self.bytes -= shown.size_bytes();
         if shown.content_timestamp != content {
-            *shown = ServiceResponses::empty_at_timestamp(content);
+            *shown = ServiceResponses::new(content, stamp);
         }
         change(shown);
         self.bytes += shown.size_bytes();
@@ -397,8 +425,12 @@ impl ResponseCache {
         let mut buckets = self.next_bucket..self.next_bucket;
         let mut ages: Vec<(u64, usize)> = Vec::new();
         while buckets.len() < BUCKET_COUNT && ages.len() < EVICTION_SCAN_SERVICES {
-            let stored = self.by_service.bucket(buckets.end).values();
-            ages.extend(stored.map(|shown| (shown.last_used(), shown.size_bytes())));
+            let stored = self.by_service.bucket(buckets.end);
+            ages.extend(
+                stored
+                    .values()
+                    .map(|shown| (shown.last_used(), shown.size_bytes())),
+            );
             buckets.end += 1;
         }
         self.next_bucket = buckets.end % BUCKET_COUNT;
@@ -411,37 +443,52 @@ impl ResponseCache {
         let is_old =
             |shown: &ServiceResponses| last_dropped.is_some_and(|(given, _)| shown.last_used() <= given);
         for bucket in buckets {
-            let dropped = self
-                .by_service
-                .bucket(bucket)
-                .extract_if(|_, shown| is_old(shown));
+            let mut stored = self.by_service.bucket(bucket);
+            let dropped = stored.extract_if(|_, shown| is_old(shown));
             self.bytes -= dropped.map(|(_, shown)| shown.size_bytes()).sum::<usize>();
         }
     }
 
     /// Evicts the responses in one bucket that no client has read recently. Polling clients read every ten seconds;
-    /// pushed responses are not requested again.
-    pub(super) fn sweep(&mut self, bucket: usize) {
-        let stored = self.by_service.bucket(bucket);
-        stored.retain(|_, shown| {
+    /// pushed responses are not requested again. Also evicts those of services that the registry has removed.
+    pub(super) fn sweep(&mut self, registry: &Registry, bucket: usize) {
+        let mut stored = self.by_service.bucket(bucket);
+        stored.retain(|service, shown| {
             self.bytes -= shown.size_bytes();
             shown.ready.retain_mut(|ready| {
                 ready.idle += 1;
                 ready.idle < IDLE_SWEEPS_BEFORE_EVICTION
             });
             shown.ready.shrink_to_fit();
-            let keep = !shown.ready.is_empty();
+            let keep = !shown.ready.is_empty() && registry.has_service(service);
             self.bytes += if keep { shown.size_bytes() } else { 0 };
             keep
         });
-        stored.shrink_to(stored.len() * 2);
+        let capacity = stored.len() * 2;
+        stored.shrink_to(capacity);
     }
 
-    /// Evicts the responses of a service that has become empty.
-    pub(super) fn remove_service(&mut self, service: &ServiceKey) {
-        if let Some(shown) = self.by_service.bucket_for_service(service).remove(service) {
-            self.bytes -= shown.size_bytes();
+    /// Follows a change of the registry. Must be called before the registry lock is released.
+    pub(super) fn on_event(&mut self, event: &RegistryEvent) {
+        match event {
+            RegistryEvent::Changed { service, .. } | RegistryEvent::Vanished { service, .. } => {
+                let removed = self.by_service.bucket_for_service(service).remove(service);
+                self.bytes -= removed.map_or(0, |shown| shown.size_bytes());
+            }
+            RegistryEvent::TimestampRaised(service, stamp) => {
+                if let Some(shown) = self.by_service.bucket_for_service(service).get_mut(service) {
+                    shown.stamp = *stamp;
+                }
+            }
+            RegistryEvent::Appeared(_) | RegistryEvent::Replaced(_) | RegistryEvent::HiddenByTombstone(_) => {
+            }
         }
+    }
+
+    /// Evicts everything, because the registry was restarted.
+    pub(super) fn clear(&mut self) {
+        (0..BUCKET_COUNT).for_each(|bucket| self.by_service.bucket(bucket).clear());
+        (self.bytes, self.oversized) = (0, OversizedServices::default());
     }
 
     /// Total size of the cache, in bytes.
@@ -738,7 +785,12 @@ mod tests {
         let half = responses.size_bytes() / 2;
         responses.evict_oldest();
         responses.evict_oldest();
-        let kept = services.map(|service| responses.by_service.get_mut(&service).is_some());
+        let kept = services.map(|service| {
+            responses
+                .by_service
+                .bucket_for_service(&service)
+                .contains_key(&service)
+        });
         assert_eq!((kept, responses.size_bytes()), ([true, false, false, true], half));
     }
 
@@ -755,7 +807,7 @@ mod tests {
                 idle: 0,
                 last_read: given as u64,
             };
-            responses.update_entry(&service, Timestamp::default(), |shown| shown.insert(response));
+            responses.update_entry(&service, Default::default(), |shown| shown.insert(response));
         }
         let each = responses.size_bytes() / count;
         responses.evict_oldest();
@@ -767,7 +819,7 @@ mod tests {
         while responses.size_bytes() > 0 {
             responses.evict_oldest();
         }
-        assert!(responses.by_service.0.iter().all(HashMap::is_empty));
+        assert!((0..BUCKET_COUNT).all(|bucket| responses.by_service.bucket(bucket).is_empty()));
     }
 
     #[test]
@@ -789,7 +841,7 @@ mod tests {
         register(&mut registry, 9_999);
         let changed = looked(render_job(&mut responses, &registry, "b"));
         assert_eq!(changed.len(), LARGE_SERVICE_INSTANCES_MIN + 1);
-        responses.sweep(bucket_index(&service_key()));
+        responses.sweep(&registry, bucket_index(&service_key()));
         assert_eq!(responses.size_bytes(), 0, "nobody asked for what was made of it");
     }
 }

@@ -1,6 +1,6 @@
-//! Instance list responses for queries and subscribers. Only the lookup of a response, or of its source data, needs the
-//! registry lock. Rendering takes milliseconds for a large service and is done without the lock, so that it delays only
-//! its own reader.
+//! Instance list responses for queries and subscribers. Only a cache miss needs the registry lock, to copy the
+//! instances. Rendering takes milliseconds for a large service and is done without the lock, so that it delays only its
+//! own reader.
 
 use std::sync::PoisonError;
 
@@ -58,6 +58,9 @@ impl Discovery {
         filter: &Filter,
         form: ResponseFormat,
     ) -> SharedJson {
+        if let Some((_, json)) = self.cached_responses.find_current(service, filter, form) {
+            return json;
+        }
         let found = self.lock().find_response(self.now_ms(), service, filter, form);
         self.get_or_render(found)
     }
@@ -92,6 +95,12 @@ impl Discovery {
         form: ResponseFormat,
         known: Timestamp,
     ) -> Option<(Timestamp, SharedJson)> {
+        if known != Timestamp::default()
+            && !seeded::is_enabled(Bug::PushedEmpty)
+            && let Some((state, json)) = self.cached_responses.find_current(service, filter, form)
+        {
+            return (state != known).then_some((state, json));
+        }
         let (state, found) = {
             let mut shared = self.lock();
             let state = shared.content_timestamp(service);

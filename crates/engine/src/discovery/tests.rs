@@ -12,6 +12,8 @@ use storage::{Watermark, WatermarkFile};
 
 use domain::naming::{Filter, Instance, RecordBody, RegistryEvent, ReplicatedNamingValue, StoredInstance};
 
+mod scaling;
+
 fn service_key() -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", "s")
 }
@@ -36,16 +38,20 @@ fn open_discovery(dir: &std::path::Path) -> Arc<Discovery> {
 }
 
 fn open_with_naming_data(dir: &std::path::Path, rows: ReadNamingDataFn) -> Arc<Discovery> {
+    let discovery = open_member(dir, 1, rows);
+    discovery.set_members([1].into());
+    discovery
+}
+
+fn open_member(dir: &std::path::Path, node: u64, rows: ReadNamingDataFn) -> Arc<Discovery> {
     let parts = DiscoveryParams {
         capacity: Arc::default(),
-        node: 1,
+        node,
         data_dir: dir.to_owned(),
         on_events: Box::new(|_| {}),
         rows,
     };
-    let discovery = Discovery::open(parts).expect("a folder");
-    discovery.set_members([1].into());
-    discovery
+    Discovery::open(parts).expect("a folder")
 }
 
 fn response_timestamp(response: &[u8]) -> u64 {

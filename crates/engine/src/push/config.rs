@@ -2,7 +2,7 @@
 
 use std::collections::hash_map::Entry as MapEntry;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard};
 
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
@@ -14,6 +14,7 @@ use super::new_clients::{ClientWithoutListeners, RecentConfigChanges};
 use super::watch::ClientConfigWatches;
 use crate::capacity::Capacity;
 use crate::clock;
+use crate::counted_mutex::CountedMutex;
 use crate::metrics::ConfigPushMetrics;
 use domain::config::{ClientConfigVersion, ClientLabels, ConfigVersionMd5s, GrayRule};
 use domain::model::address;
@@ -35,7 +36,7 @@ pub struct TooManyWatches;
 /// Tracks the configs that this node's clients listen to, and wakes these clients on changes.
 #[derive(Debug, Default)]
 pub struct ConfigPush {
-    shared: Mutex<ConfigListeners>,
+    shared: CountedMutex<ConfigListeners>,
     /// Wakes the task that notifies listeners.
     changed: Notify,
     /// Sequence number of the latest config change, for clients that have not registered their listeners yet.
@@ -273,8 +274,11 @@ impl ConfigPush {
         let mut watch = self.register_client("", ip, tag, None);
         let mut keys = keys.peekable();
         while keys.peek().is_some() {
-            // On an error, dropping `watch` removes what was registered so far.
-            watch.add_batch(keys.by_ref().take(WATCHES_PER_LOCK))?;
+            let mut batch = watch.batch();
+            for (key, seen) in keys.by_ref().take(WATCHES_PER_LOCK) {
+                // On an error, dropping `watch` removes what was registered so far.
+                batch.add(key, seen)?;
+            }
         }
         Ok(watch)
     }
@@ -382,9 +386,13 @@ impl ConfigPush {
         )
     }
 
-    /// A poisoned lock is ignored: only failed assertions can panic while it is held.
     pub(super) fn lock(&self) -> MutexGuard<'_, ConfigListeners> {
-        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shared.lock()
+    }
+
+    /// How often the listeners of all clients have been locked.
+    pub fn lock_acquisitions(&self) -> u64 {
+        self.shared.acquisitions()
     }
 }
 
@@ -511,7 +519,7 @@ mod tests {
             let capacity = Capacity::new(memory_bytes, connections_max_for_memory(memory_bytes), usize::MAX);
             let mut watch = ConfigPush::new(Arc::new(capacity)).register_client("", "1", None, None);
             let mut long = config_key(&"d".repeat(1 << 20));
-            std::iter::from_fn(|| watch.add(&mut long, ClientConfigVersion::Absent).ok()).count()
+            std::iter::from_fn(|| watch.batch().add(&mut long, ClientConfigVersion::Absent).ok()).count()
         };
         assert_eq!((taken_with(1 << 30), taken_with(4 << 30)), (32, 96));
     }

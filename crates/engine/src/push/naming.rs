@@ -7,7 +7,7 @@
 //! ```
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, MutexGuard, Weak};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -22,6 +22,7 @@ use super::subscription_storm::{STORM_CHANGE_DELAY, SubscriptionStormDetector};
 use super::unknown_services::PostponedPushes;
 use crate::capacity::Capacity;
 use crate::clock;
+use crate::counted_mutex::CountedMutex;
 use crate::metrics::NamingPushMetrics as Counters;
 use domain::model::ServiceKey;
 use domain::naming::{Filter, RegistryEvent};
@@ -71,7 +72,8 @@ pub struct NamingWatcher {
 /// Tracks the services that this node's clients subscribe to, and wakes these clients on changes.
 #[derive(Debug, Default)]
 pub struct NamingPush {
-    shared: Mutex<ServiceSubscriptions>,
+    shared: CountedMutex<ServiceSubscriptions>,
+    storm: SubscriptionStormDetector,
     /// Wakes the task that notifies subscribers.
     changed: Notify,
     /// Metrics of service pushes.
@@ -87,14 +89,15 @@ struct ServiceSubscriptions {
     watchers: HashMap<Arc<str>, Arc<NamingWatcher>>,
     /// Changed services that have subscribers.
     pacing: PushPacer<ServiceKey>,
-    storm: SubscriptionStormDetector,
+    /// When the push task took the changes that it is still dispatching.
+    dispatching_since: Option<Instant>,
     postponed: PostponedPushes<Weak<NamingWatcher>>,
 }
 
 impl ServiceSubscriptions {
     /// When the push task has work next.
-    fn next_deadline(&self) -> Option<Instant> {
-        let postponed = self.postponed.deadline(self.storm.empty_at());
+    fn next_deadline(&self, storm: &SubscriptionStormDetector) -> Option<Instant> {
+        let postponed = self.postponed.deadline(storm.empty_at());
         self.pacing.next_deadline().into_iter().chain(postponed).min()
     }
 }
@@ -114,7 +117,7 @@ impl NamingPush {
         let now = clock::now();
         let mut shared = self.lock();
         let before = shared.pacing.next_deadline();
-        let delay = shared
+        let delay = self
             .storm
             .storm_end(now)
             .map_or(Duration::ZERO, |_| STORM_CHANGE_DELAY);
@@ -132,7 +135,9 @@ impl NamingPush {
                 }
                 RegistryEvent::Appeared(service) => self.fuzzy.on_existence_change(service, true),
                 RegistryEvent::Vanished { service, .. } => self.fuzzy.on_existence_change(service, false),
-                RegistryEvent::Changed { .. } | RegistryEvent::Replaced(_) => {}
+                RegistryEvent::Changed { .. }
+                | RegistryEvent::Replaced(_)
+                | RegistryEvent::TimestampRaised(..) => {}
             }
         }
         let is_sooner = shared.pacing.next_deadline() != before;
@@ -159,7 +164,7 @@ impl NamingPush {
 
     async fn run_service_push_loop(&self, bytes_of: impl Fn(&ServiceKey, &Filter, &str) -> usize + Send) {
         loop {
-            let wakes_at = self.lock().next_deadline();
+            let wakes_at = self.lock().next_deadline(&self.storm);
             tokio::select! {
                 () = self.changed.notified() => {}
                 () = sleep_until(wakes_at.unwrap_or_else(clock::now)), if wakes_at.is_some() => {}
@@ -171,11 +176,7 @@ impl NamingPush {
 
     async fn dispatch_postponed(&self) {
         let now = clock::now();
-        let due = {
-            let mut shared = self.lock();
-            let subsided_at = shared.storm.empty_at();
-            shared.postponed.take_due(subsided_at, now)
-        };
+        let due = self.lock().postponed.take_due(self.storm.empty_at(), now);
         let mut marked = 0;
         for (service, watchers) in due {
             for watcher in watchers.iter().filter_map(Weak::upgrade) {
@@ -188,7 +189,11 @@ impl NamingPush {
     }
 
     async fn dispatch_changes(&self, bytes_of: &(impl Fn(&ServiceKey, &Filter, &str) -> usize + Send)) {
-        let due = self.lock().pacing.take_due(clock::now());
+        let due = {
+            let (mut shared, now) = (self.lock(), clock::now());
+            shared.dispatching_since = Some(now);
+            shared.pacing.take_due(now)
+        };
         let mut marked = 0;
         for (service, since) in due {
             let (mut rendered, mut bytes) = (Vec::<(Arc<Filter>, Box<str>)>::new(), 0);
@@ -206,6 +211,16 @@ impl NamingPush {
             let until = clock::now() + coalescing_window(subscribers, bytes);
             self.lock().pacing.record_sent(service, until);
         }
+        self.lock().dispatching_since = None;
+    }
+
+    /// How long the oldest due change has been waiting for the push task. Slow subscribers do not affect this.
+    pub fn backlog_age(&self) -> Duration {
+        let shared = self.lock();
+        let since = shared.dispatching_since.or(shared.pacing.next_deadline());
+        since.map_or(Duration::ZERO, |since| {
+            clock::now().saturating_duration_since(since)
+        })
     }
 
     /// Flags a service as changed for all its subscribers and returns their number. As for config listeners, only a few
@@ -245,8 +260,7 @@ impl NamingPush {
 
     /// Returns the time until which pushes should be batched; `None` unless there is a subscription storm.
     pub fn batch_deadline(&self) -> Option<Instant> {
-        let now = clock::now();
-        self.lock().storm.storm_end(now)
+        self.storm.storm_end(clock::now())
     }
 
     /// Registers a client without subscriptions.
@@ -311,9 +325,8 @@ impl NamingPush {
         )
     }
 
-    /// A poisoned lock is ignored: only failed assertions can panic while it is held.
     fn lock(&self) -> MutexGuard<'_, ServiceSubscriptions> {
-        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shared.lock()
     }
 }
 
@@ -350,7 +363,7 @@ impl ClientSubscriptions {
         if !shared.listeners.has_capacity(self.id) {
             return Err(TooManySubscriptions);
         }
-        shared.storm.record_subscription(clock::now());
+        self.push.storm.record_subscription(clock::now());
         Ok(shared.listeners.watch(self.id, service, filter))
     }
 
@@ -359,10 +372,10 @@ impl ClientSubscriptions {
     pub fn postpone_first_push(&self, service: &ServiceKey) -> bool {
         let now = clock::now();
         let mut shared = self.push.lock();
-        let before = shared.next_deadline();
-        let is_postponed = shared.storm.storm_end(now).is_some()
+        let before = shared.next_deadline(&self.push.storm);
+        let is_postponed = self.push.storm.storm_end(now).is_some()
             && shared.postponed.add(service, Arc::downgrade(&self.watcher), now);
-        let is_sooner = shared.next_deadline() != before;
+        let is_sooner = shared.next_deadline(&self.push.storm) != before;
         drop(shared);
         if is_sooner {
             self.push.changed.notify_one();

@@ -1,8 +1,8 @@
 //! The config listeners of one long poll or gRPC connection.
 
-use std::sync::Arc;
+use std::sync::{Arc, MutexGuard};
 
-use super::config::{ConfigPush, TooManyWatches, WATCHES_PER_LOCK};
+use super::config::{ConfigListeners, ConfigPush, TooManyWatches, WATCHES_PER_LOCK};
 use super::config_watcher::ConfigWatcher;
 use super::listeners::{Slot, WatcherId};
 use domain::config::ClientConfigVersion;
@@ -38,47 +38,13 @@ impl ClientConfigWatches {
         &self.watcher
     }
 
-    /// Adds a watch. After this returns, no change of the config is missed. `key` is replaced by an equal one that
-    /// shares memory with those of other clients. A config may be watched several times.
-    ///
-    /// # Errors
-    /// There are too many watches on this node or by this client.
-    pub fn add(&mut self, key: &mut ConfigKey, seen: ClientConfigVersion) -> Result<Slot, TooManyWatches> {
-        let mut shared = self.push.lock();
-        if !shared.listeners.has_capacity(self.id) {
-            return Err(TooManyWatches);
+    /// Locks the listeners of all clients for a batch of changes, which must be small.
+    pub fn batch(&mut self) -> WatchBatch<'_> {
+        WatchBatch {
+            shared: self.push.lock(),
+            id: self.id,
+            slots_end: &mut self.slots_end,
         }
-        let (slot, name) = shared.listeners.watch(self.id, key, seen);
-        *key = name;
-        self.slots_end = self.slots_end.max(slot.0 + 1);
-        Ok(slot)
-    }
-
-    /// Adds several watches in one lock acquisition, so the batch must be small. They get the next consecutive slot
-    /// numbers.
-    pub(super) fn add_batch<'a>(
-        &mut self,
-        keys: impl Iterator<Item = (&'a mut ConfigKey, ClientConfigVersion)>,
-    ) -> Result<(), TooManyWatches> {
-        let mut shared = self.push.lock();
-        if !shared.listeners.has_capacity(self.id) {
-            return Err(TooManyWatches);
-        }
-        for (key, seen) in keys {
-            let (slot, name) = shared.listeners.watch(self.id, key, seen);
-            assert!(
-                slot == Slot(self.slots_end),
-                "the watch IDs of a new config listener must be consecutive from 0"
-            );
-            *key = name;
-            self.slots_end += 1;
-        }
-        Ok(())
-    }
-
-    /// Stores the MD5 of the config content that the client has.
-    pub fn set_client_version(&self, slot: Slot, seen: ClientConfigVersion) {
-        self.push.lock().listeners.set_watch_data(self.id, slot, seen);
     }
 
     /// The config MD5 that the client last reported; `None` if there is no such watch.
@@ -89,6 +55,38 @@ impl ClientConfigWatches {
     /// Removes a watch.
     pub fn remove(&self, slot: Slot) {
         self.push.lock().listeners.unwatch(self.id, slot);
+    }
+}
+
+/// Changes the watches of a client in one lock acquisition.
+#[derive(Debug)]
+pub struct WatchBatch<'a> {
+    shared: MutexGuard<'a, ConfigListeners>,
+    id: WatcherId,
+    slots_end: &'a mut usize,
+}
+
+impl WatchBatch<'_> {
+    /// Adds a watch. After this returns, no change of the config is missed. `key` is replaced by an equal one that
+    /// shares memory with those of other clients. A config may be watched several times.
+    ///
+    /// # Errors
+    /// There are too many watches on this node or by this client.
+    pub fn add(&mut self, key: &mut ConfigKey, seen: ClientConfigVersion) -> Result<Slot, TooManyWatches> {
+        if !self.shared.listeners.has_capacity(self.id) {
+            return Err(TooManyWatches);
+        }
+        let (slot, name) = self.shared.listeners.watch(self.id, key, seen);
+        *key = name;
+        *self.slots_end = (*self.slots_end).max(slot.0 + 1);
+        Ok(slot)
+    }
+
+    /// Stores the MD5 of the config content that the client has. Returns true if it has reported another one before.
+    pub fn set_client_version(&mut self, slot: Slot, seen: ClientConfigVersion) -> bool {
+        let is_changed = self.shared.listeners.watch_data(self.id, slot) != Some(&seen);
+        self.shared.listeners.set_watch_data(self.id, slot, seen);
+        is_changed
     }
 }
 

@@ -351,62 +351,64 @@ impl ConfigWatch {
 }
 
 impl ConfigWatchState {
-    /// Adds or updates a watch with the version that the client has. `asked` is a read point taken before the
-    /// client's request.
+    /// Adds or updates watches with the versions that the client has. `asked` is a read point taken before the
+    /// client's request. The listeners of all clients are locked once, so the batch must be small.
     ///
     /// # Errors
-    /// There are too many watches.
-    fn upsert_watch(
+    /// There are too many watches; those added so far stay.
+    fn upsert_watches(
         &mut self,
         truth: &impl ConfigStateSource,
-        entry: &mut ListenedConfig,
+        entries: &mut [ListenedConfig],
         asked: ReadPoint,
     ) -> std::result::Result<(), TooManyWatches> {
-        self.withheld.remove(&entry.key);
-        let is_full = self.len() >= WATCHED_CONFIGS_MAX;
-        if *self.spelling != entry.spelling {
-            self.spelling = Arc::new(entry.spelling.clone());
-        }
-        let is_news = match self.by_key.get(&entry.key).copied() {
-            Some(slot) => {
-                let said_before = self.watch.client_version(slot);
-                self.watch.set_client_version(slot, entry.seen);
-                self.watch.watcher().set_fetched_md5(slot, None);
-                if let Some(Some(watched)) = self.watched.get_mut(slot.0) {
-                    watched.spelling = Arc::clone(&self.spelling);
-                    watched.was_notified = false;
-                    watched.is_refresh_pending = false;
+        let (watcher, mut updated) = (Arc::clone(self.watch.watcher()), Vec::new());
+        let mut batch = self.watch.batch();
+        let result = entries.iter_mut().try_for_each(|entry| {
+            self.withheld.remove(&entry.key);
+            if *self.spelling != entry.spelling {
+                self.spelling = Arc::new(entry.spelling.clone());
+            }
+            let slot = match self.by_key.get_key_value(&entry.key) {
+                Some((key, &slot)) => {
                     // Share one allocation of the config key among all watches of the config.
-                    entry.key = watched.key.clone();
+                    entry.key = key.clone();
+                    watcher.set_fetched_md5(slot, None);
+                    updated.extend(batch.set_client_version(slot, entry.seen).then(|| entry.clone()));
+                    slot
                 }
-                said_before != Some(entry.seen) && !self.client_is_current(truth, entry)
+                None if self.by_key.len() + self.withheld.len() >= WATCHED_CONFIGS_MAX => {
+                    return Err(TooManyWatches);
+                }
+                None => {
+                    let slot = batch.add(&mut entry.key, entry.seen)?;
+                    self.by_key.insert(entry.key.clone(), slot);
+                    self.read_point = self.read_point.max(Some(asked));
+                    slot
+                }
+            };
+            if self.watched.capacity() <= slot.0 {
+                // Grow in small steps: doubling would leave up to half of the memory unused.
+                self.watched.reserve_exact(slot.0 / 4 + 4);
             }
-            None if is_full => return Err(TooManyWatches),
-            None => {
-                let slot = self.watch.add(&mut entry.key, entry.seen)?;
-                self.by_key.insert(entry.key.clone(), slot);
-                if self.watched.capacity() <= slot.0 {
-                    // Grow in small steps: doubling would leave up to half of the memory unused.
-                    self.watched.reserve_exact(slot.0 / 4 + 4);
-                }
-                if self.watched.len() <= slot.0 {
-                    self.watched.resize_with(slot.0 + 1, || None);
-                }
-                if let Some(watched) = self.watched.get_mut(slot.0) {
-                    *watched = Some(WatchedConfig {
-                        key: entry.key.clone(),
-                        spelling: Arc::clone(&self.spelling),
-                        was_notified: false,
-                        is_refresh_pending: false,
-                    });
-                }
-                true
+            if self.watched.len() <= slot.0 {
+                self.watched.resize_with(slot.0 + 1, || None);
             }
-        };
-        if is_news {
+            if let Some(watched) = self.watched.get_mut(slot.0) {
+                *watched = Some(WatchedConfig {
+                    key: entry.key.clone(),
+                    spelling: Arc::clone(&self.spelling),
+                    was_notified: false,
+                    is_refresh_pending: false,
+                });
+            }
+            Ok(())
+        });
+        drop(batch);
+        if updated.iter().any(|entry| !self.client_is_current(truth, entry)) {
             self.read_point = self.read_point.max(Some(asked));
         }
-        Ok(())
+        result
     }
 
     fn watched_mut(&mut self, key: &ConfigKey) -> Option<&mut WatchedConfig> {
@@ -490,7 +492,9 @@ async fn listen(
     let asked = truth.current_read_point();
     let mut anything_differs = false;
     for step in entries.chunks_mut(KEYS_PER_YIELD) {
-        register_watch_batch(truth, watch, step, asked)
+        watch
+            .lock_state()
+            .upsert_watches(truth, step, asked)
             .map_err(|full| Error::Overloaded(full.to_string()))?;
         anything_differs |= !changed_entries(truth, watch, step, false).is_empty();
         tokio::task::consume_budget().await;
@@ -511,19 +515,6 @@ async fn listen(
         tokio::task::consume_budget().await;
     }
     Ok(changed)
-}
-
-/// Registers a batch of configs under one lock, so the batch must be small.
-fn register_watch_batch(
-    truth: &impl ConfigStateSource,
-    watch: &ConfigWatch,
-    entries: &mut [ListenedConfig],
-    asked: ReadPoint,
-) -> std::result::Result<(), TooManyWatches> {
-    let mut inner = watch.lock_state();
-    entries
-        .iter_mut()
-        .try_for_each(|entry| inner.upsert_watch(truth, entry, asked))
 }
 
 /// The configs that differ from what the client has. With `marks_notified`, they are marked as reported to the client.

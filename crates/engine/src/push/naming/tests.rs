@@ -89,6 +89,26 @@ async fn change_is_pushed_immediately_to_subscribers_only() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn subscribers_do_not_lock_the_subscriptions_to_push() {
+    let push = NamingPush::new(Arc::default());
+    let watch = subscribe_client(&push, "a", &["x"]);
+    let before = push.shared.acquisitions();
+    assert_eq!(watch.naming_push().batch_deadline(), None);
+    assert_eq!(push.shared.acquisitions(), before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn backlog_is_the_age_of_the_oldest_due_change() {
+    let push = NamingPush::new(Arc::default());
+    let _watch = subscribe_client(&push, "a", &["x"]);
+    push.on_events(vec![service_changed_event("x")]);
+    tokio::time::sleep(700 * MS).await;
+    assert_eq!(push.backlog_age(), 700 * MS);
+    push.dispatch_changes(&|_, _, _| 0).await;
+    assert_eq!(push.backlog_age(), Duration::ZERO);
+}
+
+#[tokio::test(start_paused = true)]
 async fn change_burst_is_coalesced_and_last_change_is_pushed() {
     let push = start_pusher(100_000);
     let watches: Vec<_> = (0..100)

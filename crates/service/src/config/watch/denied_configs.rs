@@ -108,7 +108,10 @@ impl ConfigWatchState {
         };
         let DeniedConfig { seen, spelling } = withheld;
         let mut entry = ListenedConfig { key, seen, spelling };
-        if self.upsert_watch(truth, &mut entry, asked).is_err() {
+        if self
+            .upsert_watches(truth, std::slice::from_mut(&mut entry), asked)
+            .is_err()
+        {
             // This node has too many watches. The next permission check retries.
             let ListenedConfig { key, seen, spelling } = entry;
             self.withheld.insert(key, DeniedConfig { seen, spelling });

@@ -60,6 +60,22 @@ fn ok_with_data_ids(names: &[&str]) -> Result<Vec<String>> {
     Ok(names.iter().map(|name| (*name).to_owned()).collect())
 }
 
+#[tokio::test(start_paused = true)]
+async fn listening_locks_the_listeners_once_per_batch() {
+    let node = ScriptedNode::new(&[]);
+    let watch = open_test_watch(&node, "1");
+    let names = Vec::from_iter((0..4 * KEYS_PER_YIELD).map(|number| number.to_string()));
+    let has = Vec::from_iter(names.iter().map(|name| (name.as_str(), "")));
+    for round in ["new", "known"] {
+        let before = node.push.lock_acquisitions();
+        assert_eq!(
+            send_listen_request(&node, &watch, &has).await,
+            ok_with_data_ids(&[])
+        );
+        assert_eq!(node.push.lock_acquisitions() - before, 4, "{round}");
+    }
+}
+
 /// A client that records what it receives and acknowledges as the test directs.
 #[derive(Default)]
 struct FakeClient {
