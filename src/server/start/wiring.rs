@@ -421,8 +421,11 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
 fn start_client_tasks(services: &Services, stopping: &Shutdown) {
     let clients = Arc::clone(&services.clients);
     stopping.spawn_until_shutdown(async move { clients.log_busiest_clients().await });
-    let clients = Arc::clone(&services.clients);
-    stopping.spawn_until_shutdown(async move { clients.monitor_load().await });
+    let (clients, subscribers) = (
+        Arc::clone(&services.clients),
+        Arc::clone(&services.naming.subscribers),
+    );
+    stopping.spawn_until_shutdown(async move { clients.monitor_load(|| subscribers.backlog()).await });
     let clients = Arc::clone(&services.clients);
     stopping.spawn_until_shutdown(async move { clients.large_contents.run_eviction_loop().await });
     let proxied = Arc::clone(&services.naming.proxied);

@@ -5,6 +5,8 @@
 //!
 //! The timer only waits behind the 256 tasks in the local queue of one worker. Additional tasks wait in the global
 //! queue of the runtime, for an unbounded time, so the length of that queue counts too.
+//!
+//! Pushes and replication each run in one task, which can saturate while most workers are idle. Their backlog counts too.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -32,10 +34,54 @@ const QUEUEING_THRESHOLD: (Duration, usize) = (Duration::from_millis(8), 32);
 /// as idle. They are low, because a node with only a fraction of a CPU is saturated long before its workers look busy.
 const BUSY_UTILIZATION: f64 = 0.5;
 const IDLE_UTILIZATION: f64 = 0.2;
+/// Overload thresholds for the [`Backlog`]. Each is about a second of work.
+const PUSH_BACKLOG_MAX: Duration = Duration::from_secs(1);
+const REPLICATION_BACKLOG_MAX: u64 = 100_000;
+
+/// Work that waits for a single task.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Backlog {
+    /// How long the oldest due service push has been waiting.
+    pub push_age: Duration,
+    /// Number of instance changes that were sent to no peer yet.
+    pub unsent_changes: u64,
+}
+
+/// One measurement of the node.
+#[derive(Clone, Copy, Debug, Default)]
+struct LoadSample {
+    timer_lag: Duration,
+    queued_per_worker: usize,
+    /// Mean utilization of the workers.
+    utilization: f64,
+    workers: usize,
+    backlog: Backlog,
+    is_near_capacity: bool,
+}
+
+impl LoadSample {
+    fn level(self) -> LoadLevel {
+        let waits = |(lag, queued): (Duration, usize)| {
+            (self.timer_lag > lag || self.queued_per_worker >= queued) && self.utilization >= BUSY_UTILIZATION
+        };
+        // A saturated task occupies one worker's worth of time, however many there are.
+        let is_behind = |fraction: u32| {
+            self.utilization * self.workers as f64 >= BUSY_UTILIZATION
+                && (self.backlog.push_age * fraction > PUSH_BACKLOG_MAX
+                    || self.backlog.unsent_changes * u64::from(fraction) > REPLICATION_BACKLOG_MAX)
+        };
+        match () {
+            () if waits(OVERLOAD_THRESHOLD) || is_behind(1) || self.is_near_capacity => LoadLevel::Overloaded,
+            () if waits(QUEUEING_THRESHOLD) || is_behind(2) => LoadLevel::NearCapacity,
+            () if self.utilization < IDLE_UTILIZATION => LoadLevel::Idle,
+            () => LoadLevel::Busy,
+        }
+    }
+}
 
 impl Clients {
     /// Samples the load of this node, and applies changes to the client rate limits. Runs until its task is cancelled.
-    pub async fn monitor_load(&self) {
+    pub async fn monitor_load(&self, backlog: impl Fn() -> Backlog) {
         let (mut measured, mut worked, mut busy) = (clock::now(), busy_time_per_worker(), 0.0);
         loop {
             let had_pressure = self.admission.is_overloaded();
@@ -51,15 +97,16 @@ impl Clients {
             let part = worked_now.saturating_sub(worked).div_duration_f64(now - measured);
             busy = 0.6 * busy + 0.4 * part.min(2.0);
             (measured, worked) = (now, worked_now);
-            let (late, queued) = (now.saturating_duration_since(due), queued_tasks_per_worker());
-            let waits =
-                |from: (Duration, usize)| (late > from.0 || queued >= from.1) && busy >= BUSY_UTILIZATION;
-            self.admission.record_load(match () {
-                () if waits(OVERLOAD_THRESHOLD) || self.is_near_capacity() => LoadLevel::Overloaded,
-                () if waits(QUEUEING_THRESHOLD) => LoadLevel::NearCapacity,
-                () if busy < IDLE_UTILIZATION => LoadLevel::Idle,
-                () => LoadLevel::Busy,
-            });
+            let runtime = Handle::current().metrics();
+            let sample = LoadSample {
+                timer_lag: now.saturating_duration_since(due),
+                queued_per_worker: runtime.global_queue_depth() / runtime.num_workers(),
+                utilization: busy,
+                workers: runtime.num_workers(),
+                backlog: backlog(),
+                is_near_capacity: self.is_near_capacity(),
+            };
+            self.admission.record_load(sample.level());
             self.limits.reload_if_changed();
         }
     }
@@ -71,11 +118,6 @@ impl Clients {
     }
 }
 
-fn queued_tasks_per_worker() -> usize {
-    let runtime = Handle::current().metrics();
-    runtime.global_queue_depth() / runtime.num_workers()
-}
-
 /// Mean busy time per worker since startup.
 fn busy_time_per_worker() -> Duration {
     let runtime = Handle::current().metrics();
@@ -84,4 +126,39 @@ fn busy_time_per_worker() -> Duration {
         .map(|worker| runtime.worker_total_busy_duration(worker))
         .sum();
     all.div_f64(runtime.num_workers() as f64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn saturated_task_is_overload_with_any_number_of_workers() {
+        for workers in [1, 2, 16, 64] {
+            let level = |busy_workers: f64, push_ms, unsent_changes| {
+                let sample = LoadSample {
+                    utilization: busy_workers / workers as f64,
+                    workers,
+                    backlog: Backlog {
+                        push_age: Duration::from_millis(push_ms),
+                        unsent_changes,
+                    },
+                    ..LoadSample::default()
+                };
+                sample.level()
+            };
+            assert_eq!(level(1.0, 1_001, 0), LoadLevel::Overloaded);
+            assert_eq!(level(1.0, 0, 100_001), LoadLevel::Overloaded);
+            assert_eq!(level(1.0, 600, 0), LoadLevel::NearCapacity);
+            assert!(matches!(
+                level(1.0, 400, 1_000),
+                LoadLevel::Busy | LoadLevel::Idle
+            ));
+            assert_eq!(
+                level(0.1, 5_000, 500_000),
+                LoadLevel::Idle,
+                "clients are not the cause"
+            );
+        }
+    }
 }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::ServiceRegistry;
 use super::lost_services::UnavailableServices;
 use crate::base::dependencies::SharedDependencies;
+use crate::clients::load_monitor::Backlog;
 use crate::metrics::Metrics;
 use crate::peer_queries::{PeerQuerier, PeerQuery};
 use domain::model::ServiceKey;
@@ -95,6 +96,14 @@ pub struct Subscribers {
 }
 
 impl Subscribers {
+    /// The work that waits for the push task and for replication.
+    pub fn backlog(&self) -> Backlog {
+        Backlog {
+            push_age: self.naming_push.backlog_age(),
+            unsent_changes: self.registry.discovery.unsent_changes(),
+        }
+    }
+
     /// Creates the subscriber service. `registry` must report its changes to `naming_push`, `udp_push` and `lost`.
     pub fn new(
         shared: &SharedDependencies,
