@@ -6,6 +6,8 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use tokio::sync::Notify;
+
 use super::message_queue::MessageQueue;
 use super::push::PushTracker;
 use domain::config::ClientLabels;
@@ -39,6 +41,8 @@ pub struct Client {
     pub(super) has_withheld_pushes: AtomicBool,
     /// The end of the last request to move to another node, in milliseconds since the connection was opened.
     pub(super) move_request_end_ms: AtomicU64,
+    /// Wakes the requests that are waiting when the client is asked to move.
+    pub(super) move_requested: Notify,
     /// True if the client is queued for a permission recheck in [`Connections::to_review`].
     needs_review: AtomicBool,
     extensions: Mutex<Option<Extensions>>,
@@ -103,6 +107,7 @@ impl Client {
             credentials: ConnectionCredentials::default(),
             has_withheld_pushes: AtomicBool::new(false),
             move_request_end_ms: AtomicU64::new(0),
+            move_requested: Notify::new(),
             needs_review: AtomicBool::new(false),
             extensions: Mutex::new(Some(Extensions::new())),
         }

@@ -42,6 +42,7 @@ impl Client {
     pub fn request_reconnect(&self, to: Option<&RedirectTarget>) -> bool {
         self.move_request_end_ms
             .store(self.connection.age_ms() + MOVE_REQUEST_MS, Relaxed);
+        self.move_requested.notify_waiters();
         super::handlers::on_reconnect_requested(self);
         let sent = self.push_unacknowledged(|id| ConnectResetRequest {
             request_id: Some(id),

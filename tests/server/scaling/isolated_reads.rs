@@ -1,9 +1,14 @@
 //! Reads on a node that has lost contact with the others.
 
+use std::time::{Duration, Instant};
+
 use rnacos::server::Tuning;
+use serde_json::json;
 
 use super::writers::request_nacos_api;
 use support::cluster::Cluster;
+use support::grpc_node::Client;
+use support::wait::wait_until;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn linearizable_reads_are_rejected_without_majority() {
@@ -36,5 +41,41 @@ async fn linearizable_reads_are_rejected_without_majority() {
         "/v3/client/cs/config?dataId=c&groupName=g",
     ];
     futures_util::future::join_all(targets.map(&check)).await;
+    cluster.stop().await;
+}
+
+/// The Python SDK stops listening for good if it moves while a listen request is in flight.
+#[tokio::test(flavor = "multi_thread")]
+async fn listen_request_stops_waiting_for_a_leader_when_its_client_is_asked_to_move() {
+    let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
+    let mut client = Client::connect_to_address(cluster.node(1).grpc_address()).await;
+    cluster.take_node(2).stop().await;
+    cluster.take_node(3).stop().await;
+
+    let node = cluster.node(1);
+    let outdated = json!({"dataId": "c", "group": "g", "md5": "0123456789abcdef0123456789abcdef"});
+    let body = json!({"listen": true, "configListenContexts": [outdated]}).to_string();
+    let listen = client.send_raw_request("ConfigBatchListenRequest", body.as_bytes());
+    let started = Instant::now();
+    let ask_to_move = async {
+        wait_until("the request waits", async || {
+            (node.metric("rnacos_config_watches").await == 1).then_some(())
+        })
+        .await;
+        assert_eq!(
+            node.get("/nacos/v2/core/loader/reloadCurrent?count=0")
+                .await
+                .status,
+            200
+        );
+        started.elapsed()
+    };
+    let (listened, asked_after) = tokio::join!(listen, ask_to_move);
+    let message = listened.body["message"].to_string();
+    // On a slow machine, the request can time out first.
+    assert!(
+        message.contains("retry on another node") || asked_after > Duration::from_secs(2),
+        "{message}"
+    );
     cluster.stop().await;
 }

@@ -28,6 +28,7 @@ use rnacos_service::Services;
 use rnacos_service::access::permission_recheck::PermissionRecheckCounts;
 use rnacos_service::access::secrets::SecretAccess;
 use rnacos_service::access::{Access, AccessRequirement};
+use rnacos_service::base::readiness::use_another_node_error;
 use rnacos_service::clients::Clients;
 use rnacos_service::config::ServedVersion;
 use rnacos_service::config::listen::ListenedConfig;
@@ -72,6 +73,7 @@ async fn find_changed_configs(
         }
         return Ok(Vec::new());
     }
+    let move_requested = call.client.move_requested.notified();
     // Check for a pending redirect here too: the Python SDK repeats its listen request every 5 s instead of sending
     // health checks.
     call.reject_if_redirected()?;
@@ -94,11 +96,12 @@ async fn find_changed_configs(
         }
     }
     admitted?;
-    let services = call.services();
-    Ok(services
-        .configs
-        .listen(&listening.watch, allowed, client_tag(call))
-        .await?)
+    tokio::select! {
+        biased;
+        changed = call.services().configs.listen(&listening.watch, allowed, client_tag(call)) => Ok(changed?),
+        // The Python SDK stops listening for good if it closes a connection on which this request is still waiting.
+        () = move_requested => Err(use_another_node_error().into()),
+    }
 }
 
 /// The permission required to be notified of a config.
