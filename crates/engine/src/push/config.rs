@@ -531,6 +531,7 @@ mod tests {
         let add = |watch: &mut ClientConfigWatches, number: usize| {
             let name = format!("{}{number}-{:p}", "d".repeat(64 << 10), *watch.watcher());
             watch
+                .batch()
                 .add(&mut config_key(&name), ClientConfigVersion::Absent)
                 .is_ok()
         };
