@@ -305,8 +305,8 @@ fn no_references_outside_project() {
             continue;
         };
         for (number, line) in text.lines().enumerate() {
-            // The migration guides mention this directory of the Nacos image.
-            let line = line.replace("/home/nacos", "");
+            // These are paths in containers: of the Nacos image, and of a pod's first process.
+            let line = line.replace("/home/nacos", "").replace("/proc/1/root", "");
             let absolute = ["/work/", "/root/", "/home/"]
                 .iter()
                 .any(|path| line.contains(path));
