@@ -10,7 +10,7 @@ use std::time::Duration;
 use storage::WatermarkFile;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, timeout_at};
 
 use super::forward::{InstanceOperation, OperationKind, OperationResult, Reply, Request};
 use super::naming_loader::{NamingDataLoader, NamingLoadState};
@@ -97,6 +97,8 @@ pub struct Discovery {
     started: Instant,
     /// Wakes the task that runs timers and sends messages.
     changed: Notify,
+    /// Ends its [`SEND_BATCH_DELAY`] early.
+    batch_filled: Notify,
     /// Wakes the task that saves this node's instance records to disk.
     pub(super) unsaved: Notify,
     on_events: RegistryEventCallback,
@@ -294,6 +296,7 @@ impl Discovery {
             }),
             started: clock::now(),
             changed: Notify::new(),
+            batch_filled: Notify::new(),
             unsaved: Notify::new(),
             on_events: parts.on_events,
             rows: parts.rows,
@@ -582,10 +585,9 @@ impl Discovery {
         let mut writing: Option<JoinHandle<()>> = None;
         loop {
             tokio::select! {
-                () = self.changed.notified() => match self.has_full_batch() {
-                    true => tokio::task::yield_now().await,
-                    false => sleep_until(turned + SEND_BATCH_DELAY).await,
-                },
+                () = self.changed.notified() => {
+                    let _is_full = timeout_at(turned + SEND_BATCH_DELAY, self.batch_filled.notified()).await;
+                }
                 () = sleep(if self.is_idle() { IDLE_TICK } else { TICK }) => {}
             }
             self.run_tick();
@@ -599,11 +601,6 @@ impl Discovery {
                 writing = Some(tokio::task::spawn_blocking(move || this.renew_watermark(known)));
             }
         }
-    }
-
-    fn has_full_batch(&self) -> bool {
-        let shared = self.lock();
-        shared.distro.has_full_batch(&shared.registry)
     }
 
     /// Number of changes that replication has sent to no peer yet.
@@ -774,6 +771,9 @@ impl Discovery {
     pub(super) fn wake_if_unsent_changes(&self, shared: &DiscoveryState) {
         if !shared.links.is_empty() && shared.distro.needs_poll(&shared.registry) {
             self.wake();
+            if shared.distro.has_full_batch(&shared.registry) {
+                self.batch_filled.notify_one();
+            }
         }
     }
 

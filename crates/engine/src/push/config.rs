@@ -275,9 +275,10 @@ impl ConfigPush {
         let mut keys = keys.peekable();
         while keys.peek().is_some() {
             let mut batch = watch.batch();
+            // On an error, dropping `watch` removes what was registered so far.
+            batch.check_capacity()?;
             for (key, seen) in keys.by_ref().take(WATCHES_PER_LOCK) {
-                // On an error, dropping `watch` removes what was registered so far.
-                batch.add(key, seen)?;
+                batch.add_without_limit(key, seen);
             }
         }
         Ok(watch)

@@ -73,13 +73,23 @@ impl WatchBatch<'_> {
     /// # Errors
     /// There are too many watches on this node or by this client.
     pub fn add(&mut self, key: &mut ConfigKey, seen: ClientConfigVersion) -> Result<Slot, TooManyWatches> {
-        if !self.shared.listeners.has_capacity(self.id) {
-            return Err(TooManyWatches);
-        }
+        self.check_capacity()?;
+        Ok(self.add_without_limit(key, seen))
+    }
+
+    pub(super) fn check_capacity(&self) -> Result<(), TooManyWatches> {
+        self.shared
+            .listeners
+            .has_capacity(self.id)
+            .then_some(())
+            .ok_or(TooManyWatches)
+    }
+
+    pub(super) fn add_without_limit(&mut self, key: &mut ConfigKey, seen: ClientConfigVersion) -> Slot {
         let (slot, name) = self.shared.listeners.watch(self.id, key, seen);
         *key = name;
         *self.slots_end = (*self.slots_end).max(slot.0 + 1);
-        Ok(slot)
+        slot
     }
 
     /// Stores the MD5 of the config content that the client has. Returns true if it has reported another one before.
