@@ -263,16 +263,7 @@ impl Discovery {
         let mut distro = Distro::new(me, [], CLOCK_START_MS);
         let instances = parts.data_dir.join("instances");
         let (keeper, last_known) = RecordFileWriter::open(instances, me, downtime_ms, CLOCK_START_MS);
-        // New operations must get higher timestamps than those assigned before the restart, even if the wall clock was
-        // set back in the meantime.
-        let clocks = RegistryClocks {
-            lists: TimestampClock::new(floor, CLOCK_START_MS),
-            records: TimestampClock::new(
-                records_floor.max(newest_record_timestamp(&last_known)),
-                CLOCK_START_MS,
-            ),
-        };
-        let mut registry = Registry::new(me, clocks);
+        let mut registry = Registry::new(me, clocks_after_restart(floor, records_floor, &last_known));
         registry.set_memory_limit(parts.capacity.registry_bytes_max());
         registry.replace_replicated_values(CLOCK_START_MS, (parts.rows)()?);
         if expects_clients || !last_known.is_empty() {
@@ -788,6 +779,15 @@ impl Discovery {
 
     fn lock_watermark(&self) -> MutexGuard<'_, TimestampWatermark> {
         self.watermark.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// New operations must get higher timestamps than those assigned before the restart, even if the wall clock was set back
+/// in the meantime.
+fn clocks_after_restart(lists_floor: u64, records_floor: u64, saved: &SavedRecords) -> RegistryClocks {
+    RegistryClocks {
+        lists: TimestampClock::new(lists_floor, CLOCK_START_MS),
+        records: TimestampClock::new(records_floor.max(newest_record_timestamp(saved)), CLOCK_START_MS),
     }
 }
 
