@@ -147,7 +147,8 @@ class RoundTrip:
         try:
             return self.run(database, kill_nacos)
         except RuntimeError:
-            lines = (self.cluster.folder / "commands.log").read_text().splitlines()
+            log = self.cluster.folder / "commands.log"
+            lines = log.read_text().splitlines() if log.exists() else []
             commands = "\n".join(line for line in lines if "constant-" not in line and line[:1] not in ' {}"')
             print(commands[-20_000:], *self.timeline, sep="\n")
             raise

@@ -71,6 +71,8 @@ class Workload(threading.Thread):
         self.random, self.namespace, self.sides = random.Random(seed), namespace, sides
         self.items: list[Item] = []
         self.values = iter(range(2, 10_000))
+        # When instances were last registered, by side and name.
+        self.registered: dict[tuple[str, str], float] = {}
         self.stopped = threading.Event()
         # While no sync is running, a write to the stale side is certain to be a conflict. The lock guards the flag.
         self.lock, self.is_separated = threading.Lock(), False
@@ -95,6 +97,14 @@ class Workload(threading.Thread):
             return True
 
         wait(f"writing {item.name} to {side}", is_written, within=120)
+        if value is None and (side, item.name) in self.registered:
+            # A node of a Nacos cluster acknowledges and ignores a deregistration until it has applied the registration.
+            remaining_s = self.registered.pop((side, item.name)) + LIST_DELAY_S - time.monotonic()
+            if remaining_s > 0 and item.last_side == side:
+                time.sleep(remaining_s)
+                wait(f"writing {item.name} to {side}", is_written, within=120)
+        elif item.port and not exists and side == "Nacos":
+            self.registered[side, item.name] = time.monotonic()
         item.history.append((side, value, self.elapsed_s()))
         return value
 
