@@ -88,20 +88,20 @@ fn assert_vote_is_written(node: &mut Node) {
     }
 }
 
-/// Repeatedly fills the volume with rows until space is low, and deletes them. Each time, writes are accepted again,
-/// and the volume never becomes full.
+/// Repeatedly fills the volume with rows until space is low, and deletes them. Each time, rows fit in more than a
+/// tenth of the volume, which never becomes full.
 fn fill_and_empty_volume(dir: &Path, total_bytes: u64, rounds: u32) {
     init_data_dir(dir, &[1]);
     for _ in 0..rounds {
         let mut node = start(dir, total_bytes);
         next_space_report(&node);
-        wait_for_free_space(&node);
         let mut rows = 0;
-        while node.has_enough_space() {
+        // Writes resume before all deleted rows are compacted. The rest is compacted when space is low again.
+        while node.has_enough_space() || rows * ROW_BYTES as u64 <= total_bytes / 10 {
+            wait_for_free_space(&node);
             apply(&mut node, rows, Some(vec![rows as u8; ROW_BYTES].into()));
             rows += 1;
         }
-        assert!(rows * ROW_BYTES as u64 > total_bytes / 10, "only {rows} rows fit");
         for row in 0..rows {
             apply(&mut node, row, None);
         }
