@@ -315,9 +315,9 @@ async fn check_cluster_token_mismatch(
 
 async fn check_join_address_unreachable(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     let mut node = ground.create_node("node", 2)?;
-    let nobody = format!("127.0.0.1:{}", ports::free_port_pair()?);
-    node.spec.join = Some(nobody.clone());
-    expect_unavailable(&mut node, &["RNACOS_RAFT_JOIN_ADDR", &nobody]).await
+    let unused_address = format!("127.0.0.1:{}", ports::free_port_pair()?);
+    node.spec.join = Some(unused_address.clone());
+    expect_unavailable(&mut node, &["RNACOS_RAFT_JOIN_ADDR", &unused_address]).await
 }
 
 async fn check_conflicting_settings(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {

@@ -210,8 +210,8 @@ async fn only_listed_namespaces_are_served_with_auth() {
 
 #[tokio::test]
 async fn dns_port_stays_closed_while_waiting_for_cluster() {
-    let (nobody, port) = (format!("127.0.0.1:{}", next_free_port()), DnsPort::find_free());
-    let node = Node::with_empty_data_dir(2).with_join_address(nobody);
+    let (unused_address, port) = (format!("127.0.0.1:{}", next_free_port()), DnsPort::find_free());
+    let node = Node::with_empty_data_dir(2).with_join_address(unused_address);
     let settings = [port.setting()];
     let is_closed = async {
         wait_until("the node has begun to join", async || {

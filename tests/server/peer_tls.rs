@@ -82,7 +82,7 @@ async fn certificates_are_rolled_out_node_by_node() {
         .try_start_with(&tls_settings(&files, "require"))
         .await
         .err();
-    let rejection = format!("{:#}", rejection.expect("it joins nobody in clear text"));
+    let rejection = format!("{:#}", rejection.expect("joining in clear text fails"));
     assert!(rejection.contains("does not accept TLS"), "{rejection}");
     let with = Node::joining(2, &without)
         .try_start_with(&tls_settings(&files, "prefer"))

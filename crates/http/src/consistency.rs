@@ -26,7 +26,7 @@ pub(super) fn precondition<'a>(
     if needs_linearizable_read(call) {
         return Some(Box::pin(services.configs.catch_up()));
     }
-    // A heartbeat is counted first; its handler asks for the failover.
+    // The handler of a heartbeat asks for the failover, after it has counted the heartbeat.
     if !allows_failover(call) || is_heartbeat(call) {
         return None;
     }

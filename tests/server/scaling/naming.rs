@@ -135,6 +135,8 @@ async fn isolated_node_serves_registrations_heartbeats_and_queries() {
         instance_ips(http[2], 0).await.unwrap(),
         ["10.0.0.1", "10.0.0.3", "10.0.0.4"]
     );
+    let persistent = through_proxy("PUT", "beat?serviceName=s0&ip=10.0.0.5&port=80&ephemeral=false");
+    assert_eq!(persistent.await.status, 503);
     cluster.stop().await;
 }
 

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::config_watcher::ConfigWatcher;
 use super::fuzzy::FuzzyPush;
-use super::listeners::WatchIndex;
+use super::listeners::{Slot, WatchIndex};
 use super::new_clients::{ClientWithoutListeners, RecentConfigChanges};
 use super::watch::ClientConfigWatches;
 use crate::capacity::Capacity;
@@ -272,13 +272,16 @@ impl ConfigPush {
         keys: impl Iterator<Item = (&'a mut ConfigKey, ClientConfigVersion)>,
     ) -> Result<ClientConfigWatches, TooManyWatches> {
         let mut watch = self.register_client("", ip, tag, None);
-        let mut keys = keys.peekable();
+        let mut keys = (0..).zip(keys).peekable();
         while keys.peek().is_some() {
             let mut batch = watch.batch();
             // On an error, dropping `watch` removes what was registered so far.
             batch.check_capacity()?;
-            for (key, seen) in keys.by_ref().take(WATCHES_PER_LOCK) {
-                batch.add_without_limit(key, seen);
+            for (position, (key, seen)) in keys.by_ref().take(WATCHES_PER_LOCK) {
+                assert!(
+                    batch.add_without_limit(key, seen) == Slot(position),
+                    "the watch IDs of a new config listener must be consecutive from 0"
+                );
             }
         }
         Ok(watch)
@@ -412,7 +415,6 @@ mod tests {
     use raft::Index;
 
     use super::super::dirty_set::ItemSelection;
-    use super::super::listeners::Slot;
     use super::*;
     use crate::capacity::{WATCH_BYTES_MIN, connections_max_for_memory};
     use domain::model::{Md5, NamespaceId};

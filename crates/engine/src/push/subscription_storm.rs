@@ -39,7 +39,7 @@ impl Default for SubscriptionStormDetector {
 }
 
 impl SubscriptionStormDetector {
-    /// Of concurrent calls, only one may be counted.
+    /// The caller holds the lock of the subscriptions, because concurrent calls would lose counts.
     pub(super) fn record_subscription(&self, now: Instant) {
         let level = self.bucket_level(now) + DRAIN_INTERVAL;
         let empty_at = now + level.min(STORM_THRESHOLD + STORM_DELAY_MAX);

@@ -41,11 +41,15 @@ fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     let (endpoint, full) = parse_heartbeat(params, services.naming.registry.metadata_length_max())?;
     check_no_forwarding_loop(services, call.request, &service)?;
     if flag_with_aliases(params, &["ephemeral"]) == Some(false) {
-        let interval_ms = services
-            .naming
-            .registry
-            .persistent_heartbeat(&service, &endpoint)?;
-        return Ok(HandlerOutput::Ready(heartbeat_reply(services, Some(interval_ms))));
+        let (services, allows_failover) = (Arc::clone(services), allows_failover(&call));
+        return Ok(HandlerOutput::deferred(async move {
+            if allows_failover {
+                services.cluster.check_current(false).await?;
+            }
+            let registry = &services.naming.registry;
+            let interval_ms = registry.persistent_heartbeat(&service, &endpoint)?;
+            Ok(heartbeat_reply(&services, Some(interval_ms)))
+        }));
     }
     let (counted, services) = (
         count_heartbeat(&call, service, endpoint, full),
