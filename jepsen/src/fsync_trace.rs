@@ -208,6 +208,7 @@ fn load_plan(cluster: &Cluster, clients: usize) -> LoadPlan {
         seed: clients as u64,
         pids: Vec::new(),
         sync_metric: String::new(),
+        tokens: Vec::new(),
     }
 }
 

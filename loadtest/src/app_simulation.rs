@@ -26,6 +26,7 @@ use crate::run::resolve_addresses;
 pub(crate) const APPLICATION_START_PHASE: &str = "arrive";
 pub(crate) const IDLE_PHASE: &str = "idle";
 pub(crate) const CHANGE_PHASE: &str = "change";
+pub(crate) const SLOW_CHANGE_PHASE: &str = "change slowly";
 const NODE_LOSS_PHASE: &str = "lose a node";
 
 /// Interval at which convergence is checked.
@@ -62,7 +63,7 @@ pub struct SimulationPlan {
 pub enum OptionalPhase {
     /// Applications only send health checks.
     Idle,
-    /// Applications update their instances at a fixed rate.
+    /// Applications update their instances at a fixed rate, and then at a fifth of it.
     Change,
     /// A node is killed.
     NodeLoss,
@@ -82,7 +83,7 @@ pub struct SimulationResults {
 /// Results of a phase.
 #[derive(Debug, Clone, Serialize)]
 pub struct PhaseResults {
-    /// Name of the load test phase: `arrive`, `idle`, `change` or `lose a node`.
+    /// Name of the load test phase: `arrive`, `idle`, `change`, `change slowly` or `lose a node`.
     pub name: &'static str,
     /// Duration in seconds.
     pub seconds: f64,
@@ -142,17 +143,21 @@ pub async fn run(
         )?);
     }
 
-    if should_run(OptionalPhase::Change, &phases) {
-        let measure = PhaseMeasurement::begin(&company, &plan.pids)?;
-        let (started, mut rng) = (Instant::now(), SeededRng::new(1));
-        for number in 0..(plan.phase.as_secs_f64() * plan.changes_per_second) as u32 {
-            sleep_until(started + Duration::from_secs_f64(f64::from(number) / plan.changes_per_second)).await;
+    let mut rng = SeededRng::new(1);
+    // The second rate leaves CPU time spare, so that its latency is that of the server and not of a queue.
+    for (name, rate) in [
+        (CHANGE_PHASE, plan.changes_per_second),
+        (SLOW_CHANGE_PHASE, plan.changes_per_second / 5.0),
+    ] {
+        if !should_run(OptionalPhase::Change, &phases) {
+            break;
+        }
+        let (measure, started) = (PhaseMeasurement::begin(&company, &plan.pids)?, Instant::now());
+        for number in 0..(plan.phase.as_secs_f64() * rate) as u32 {
+            sleep_until(started + Duration::from_secs_f64(f64::from(number) / rate)).await;
             company.change_instance(rng.next_below(plan.applications));
         }
-        phases.push(measure.end(
-            CHANGE_PHASE,
-            wait_for_convergence(&company, plan.change_timeout).await,
-        )?);
+        phases.push(measure.end(name, wait_for_convergence(&company, plan.change_timeout).await)?);
     }
 
     if let Some(kill) = kill.filter(|_| nodes.len() >= 3 && should_run(OptionalPhase::NodeLoss, &phases)) {
@@ -252,7 +257,7 @@ impl fmt::Display for SimulationResults {
             });
             write!(
                 f,
-                "\n  {:<12} {:>6.1} s: {right}, {} lists pushed, {} in responses",
+                "\n  {:<13} {:>6.1} s: {right}, {} lists pushed, {} in responses",
                 phase.name,
                 phase.seconds,
                 phase.pushed_lists,

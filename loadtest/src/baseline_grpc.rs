@@ -230,7 +230,7 @@ mod tests {
             check,
             size,
         };
-        let mut line = GrpcConnection::new(address, Workload::GrpcBeat);
+        let mut line = GrpcConnection::new(address, Workload::GrpcBeat, None);
         for work in [
             Workload::GrpcBeat,
             Workload::GrpcRead,

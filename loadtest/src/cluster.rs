@@ -191,6 +191,7 @@ impl Servers {
             seed,
             pids: Vec::new(),
             sync_metric: String::new(),
+            tokens: Vec::new(),
         })
         .await?;
         let (after, lasted) = (self.read_counters().await?, started.elapsed());

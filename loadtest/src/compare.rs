@@ -180,6 +180,7 @@ impl Comparison {
             seed: round as u64 + 1,
             pids: running.pids(),
             sync_metric: running.peer.sync_metric.clone(),
+            tokens: Vec::new(),
         }
     }
 

@@ -42,6 +42,15 @@ const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval at which a client checks whether it is registered.
 const REGISTER_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
+/// The headers that the Java SDK adds to each config request.
+const CONFIG_HEADERS: [(&str, &str); 5] = [
+    ("Client-AppName", "loadtest"),
+    ("Client-RequestTS", "1763802000123"),
+    ("Client-RequestToken", "0c4a1d9f3be27f6a85d0e1c2b3a49587"),
+    ("exConfigInfo", "true"),
+    ("charset", "UTF-8"),
+];
+
 /// Handler that is called with every push before it is acknowledged. It must not block.
 pub type PushHandler = Arc<dyn Fn(&Payload) + Send + Sync>;
 
@@ -86,6 +95,12 @@ impl ClientOptions {
         module: "naming",
         offers_gzip: true,
         skips_decompression: false,
+    };
+
+    /// The config client of the Java SDK.
+    pub const JAVA_CONFIG_CLIENT: Self = Self {
+        module: "config",
+        ..Self::JAVA_NAMING_CLIENT
     };
 }
 
@@ -139,6 +154,8 @@ pub struct SdkClient {
     requests: SendRequest<Bytes>,
     unary: Uri,
     connection_id: String,
+    own_ip: String,
+    token: Option<String>,
     options: ClientOptions,
     progress: Arc<ConnectionState>,
     tasks: [tokio::task::AbortHandle; 2],
@@ -236,7 +253,6 @@ impl SdkClient {
         options: ClientOptions,
         on_push: PushHandler,
     ) -> Result<Self, CallError> {
-        let own_ip = own_ip.to_string();
         let (requests, connection) = h2::client::Builder::new()
             .initial_window_size(FLOW_CONTROL_WINDOW_BYTES)
             .initial_connection_window_size(FLOW_CONTROL_WINDOW_BYTES)
@@ -254,6 +270,8 @@ impl SdkClient {
             requests,
             unary: request_uri(address, "/Request/request"),
             connection_id: String::new(),
+            own_ip: own_ip.to_string(),
+            token: None,
             options,
             progress,
             tasks: [driver.abort_handle(), driver.abort_handle()],
@@ -261,14 +279,17 @@ impl SdkClient {
         let response = sdk.send_request(&ServerCheckRequest::default()).await?;
         let check: ServerCheckResponse<'_> = parse_success(&response)?;
         sdk.connection_id = check.connection_id.into_owned();
-        sdk.send_connection_setup(
-            request_uri(address, "/BiRequestStream/requestBiStream"),
-            own_ip,
-            on_push,
-        )
-        .await?;
+        sdk.send_connection_setup(request_uri(address, "/BiRequestStream/requestBiStream"), on_push)
+            .await?;
         sdk.wait_until_registered().await?;
         Ok(sdk)
+    }
+
+    /// Sends this access token with every later request, except health checks.
+    #[must_use]
+    pub fn with_token(mut self, token: Option<String>) -> Self {
+        self.token = token;
+        self
     }
 
     /// Connection ID, as assigned by the server.
@@ -302,12 +323,7 @@ impl SdkClient {
         )
     }
 
-    async fn send_connection_setup(
-        &mut self,
-        stream: Uri,
-        own_ip: String,
-        on_push: PushHandler,
-    ) -> Result<(), CallError> {
+    async fn send_connection_setup(&mut self, stream: Uri, on_push: PushHandler) -> Result<(), CallError> {
         let (response, mut out) = self.start_request(stream).await?;
         let setup = ConnectionSetupRequest {
             client_version: self.options.version.into(),
@@ -319,7 +335,7 @@ impl SdkClient {
             .into(),
             ..Default::default()
         };
-        out.send_data(nacos::request_frame(&setup, &[], &own_ip), false)?;
+        out.send_data(nacos::request_frame(&setup, &[], &self.own_ip), false)?;
         let (manner, progress) = (self.options, Arc::clone(&self.progress));
         let pushes = tokio::spawn(async move {
             let _ = handle_pushes(response, out, manner, &progress, on_push).await;
@@ -341,9 +357,15 @@ impl SdkClient {
         }
     }
 
-    /// Sends a message as a unary call.
+    /// Sends a message as a unary call, with the headers of the Java SDK.
     pub async fn send_request<M: nacos::Message>(&mut self, message: &M) -> Result<Payload, CallError> {
-        self.call(nacos::request_frame(message, &[("AppName", "loadtest")], ""))
+        let token = self.token.as_deref().map(|token| ("accessToken", token));
+        let headers: Vec<_> = match M::TYPE {
+            HealthCheckRequest::TYPE | ServerCheckRequest::TYPE => Vec::new(),
+            name if name.starts_with("Config") => CONFIG_HEADERS.into_iter().chain(token).collect(),
+            _ => [("app", "loadtest")].into_iter().chain(token).collect(),
+        };
+        self.call(nacos::request_frame(message, &headers, &self.own_ip))
             .await
     }
 
@@ -389,6 +411,9 @@ impl SdkClient {
         let mut request = Request::post(uri)
             .header("content-type", "application/grpc")
             .header("te", "trailers");
+        if self.options.version == ClientOptions::JAVA_NAMING_CLIENT.version {
+            request = request.header("user-agent", "grpc-java-netty/1.64.2");
+        }
         if self.options.offers_gzip {
             request = request.header("grpc-accept-encoding", "gzip");
         }

@@ -17,6 +17,7 @@ use crate::run::{GROUP, OperationError, VerificationLevel, Workload, classify_ca
 pub(crate) struct GrpcConnection {
     address: SocketAddr,
     options: ClientOptions,
+    token: Option<String>,
     sdk: Option<SdkClient>,
 }
 
@@ -31,15 +32,16 @@ pub(crate) struct ExpectedResponse<'a> {
 
 impl GrpcConnection {
     /// Creates a client for a gRPC address, without connecting.
-    pub(crate) fn new(address: SocketAddr, work: Workload) -> Self {
+    pub(crate) fn new(address: SocketAddr, work: Workload, token: Option<String>) -> Self {
         let options = if work.is_naming() {
-            ClientOptions::GENERIC_NAMING_CLIENT
+            ClientOptions::JAVA_NAMING_CLIENT
         } else {
-            ClientOptions::GENERIC_CONFIG_CLIENT
+            ClientOptions::JAVA_CONFIG_CLIENT
         };
         Self {
             address,
             options,
+            token,
             sdk: None,
         }
     }
@@ -52,7 +54,8 @@ impl GrpcConnection {
     /// Returns the connection, and opens one if there is none.
     pub(crate) async fn get_or_connect(&mut self) -> Result<&mut SdkClient, OperationError> {
         if self.sdk.as_ref().is_none_or(|sdk| !sdk.is_usable()) {
-            self.sdk = Some(SdkClient::open_with_options(self.options, self.address, ignore_pushes()).await?);
+            let sdk = SdkClient::open_with_options(self.options, self.address, ignore_pushes()).await?;
+            self.sdk = Some(sdk.with_token(self.token.clone()));
         }
         self.sdk
             .as_mut()

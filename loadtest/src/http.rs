@@ -86,6 +86,7 @@ pub struct Connection<S = TcpStream> {
     /// Reassembled body of the last chunked response.
     joined: Vec<u8>,
     usable: bool,
+    token: Option<String>,
 }
 
 /// Offsets of the parts of a response in the buffer.
@@ -119,7 +120,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             inbound: Vec::with_capacity(INITIAL_RECEIVE_BUFFER_BYTES),
             joined: Vec::new(),
             usable: true,
+            token: None,
         }
+    }
+
+    /// Adds this access token to the query of every request, as SDKs do.
+    #[must_use]
+    pub fn with_token(self, token: Option<String>) -> Self {
+        Self { token, ..self }
     }
 
     /// True if another request can be sent on this connection.
@@ -137,8 +145,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             return Err(ExchangeError::Unsent(io::ErrorKind::NotConnected.into()));
         }
         self.usable = false;
+        let with_token = self.token.as_ref().and_then(|token| add_token(request, token));
         self.stream
-            .write_all(request)
+            .write_all(with_token.as_deref().unwrap_or(request))
             .await
             .map_err(ExchangeError::Unanswered)?;
         self.receive(request).await
@@ -278,6 +287,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
         Ok(())
     }
+}
+
+fn add_token(request: &[u8], token: &str) -> Option<Vec<u8>> {
+    let (target, rest) = request.split_at(find_bytes(request, b" HTTP/1.1\r\n")?);
+    let separator = if target.contains(&b'?') { b"&" } else { b"?" };
+    Some([target, separator, b"accessToken=", token.as_bytes(), rest].concat())
 }
 
 fn find_bytes(haystack: &[u8], needle: &[u8]) -> Option<usize> {

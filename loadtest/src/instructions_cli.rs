@@ -1,19 +1,17 @@
-//! The `instructions` subcommand: counts the instructions that a server executes for a publish.
+//! The `instructions` subcommand: counts the instructions that a server executes for an operation.
 //!
 //! Unlike CPU time, this number hardly depends on the machine and its load. It excludes the kernel. Each server runs
-//! twice under valgrind: once it only creates the configs, and once it also overwrites them. The difference between the
-//! two counts excludes startup and shutdown, but includes flushing and compacting the rows.
+//! twice under valgrind, with a short load and a long one. The difference between the two counts excludes startup,
+//! preparation and shutdown, but includes flushing and compacting the rows.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::content::ContentGenerator;
 use loadtest::node::NodeSpec;
 use loadtest::process::ScratchDir;
-use loadtest::run::LoadPlan;
-use loadtest::stored_configs;
+use loadtest::run::{LoadPlan, VerificationLevel, Workload};
 
 use crate::{print_line, single_node};
 
@@ -28,12 +26,15 @@ pub(super) struct InstructionsArguments {
     /// Server binaries. The first is the baseline for the others.
     #[arg(required = true)]
     servers: Vec<PathBuf>,
-    /// Number of configs.
-    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..))]
-    configs: u32,
-    /// Number of times each config is overwritten.
-    #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u32).range(1..))]
-    rounds: u32,
+    /// Operations to count.
+    #[arg(long, value_enum, value_delimiter = ',', default_values = ["write", "read"])]
+    work: Vec<Workload>,
+    /// Number of configs or instances.
+    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..))]
+    keys: u32,
+    /// Seconds of the long load.
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(2..))]
+    seconds: u64,
     /// Content size in bytes.
     #[arg(long, default_value_t = 1_024)]
     size: usize,
@@ -47,52 +48,65 @@ pub(super) struct InstructionsArguments {
 
 /// Measures the servers one after the other.
 pub(super) async fn run(arguments: InstructionsArguments) -> anyhow::Result<()> {
-    let publishes = u64::from(arguments.configs) * u64::from(arguments.rounds);
-    let (mut first, mut highest) = (None, 0);
-    for server in &arguments.servers {
-        let base = count_instructions(&arguments, server, 0).await?;
-        let all = count_instructions(&arguments, server, arguments.rounds).await?;
-        let each = all.saturating_sub(base) / publishes;
-        anyhow::ensure!(
-            each > 0,
-            "VOID: {publishes} publishes are too few to count instructions per publish"
-        );
-        let percent = (each * 100).div_ceil(*first.get_or_insert(each));
-        highest = highest.max(percent);
-        print_line(&format!(
-            "{}: {each} instructions per publish over {publishes} publishes, {percent} % of the baseline",
-            server.display()
-        ))?;
+    let mut highest = 0;
+    for work in &arguments.work {
+        let mut first = None;
+        for server in &arguments.servers {
+            let short = count_instructions(&arguments, server, *work, 1).await?;
+            let long = count_instructions(&arguments, server, *work, arguments.seconds).await?;
+            let operations = long.operations.saturating_sub(short.operations);
+            anyhow::ensure!(
+                operations >= 1_000,
+                "VOID: {operations} operations are too few; increase --seconds"
+            );
+            let each = long.instructions.saturating_sub(short.instructions) / operations;
+            let percent = (each * 100).div_ceil(*first.get_or_insert(each.max(1)));
+            highest = highest.max(percent);
+            let (server, work) = (server.display(), work.name());
+            print_line(&format!(
+                "{server}: {each} instructions per {work} over {operations} operations, {percent} % of the baseline"
+            ))?;
+        }
     }
     anyhow::ensure!(
         arguments.percent_max.is_none_or(|most| highest <= most),
-        "VIOLATED: a publish costs {highest} % of the instructions of the first server"
+        "VIOLATED: an operation costs {highest} % of the instructions of the first server"
     );
     Ok(())
 }
 
-/// Counts the instructions of a server that creates the configs, overwrites each `rounds` times, and stops.
+struct Counts {
+    instructions: u64,
+    operations: u64,
+}
+
+/// Counts the instructions of a server that starts, serves this load, and stops.
 async fn count_instructions(
     arguments: &InstructionsArguments,
     server: &Path,
-    rounds: u32,
-) -> anyhow::Result<u64> {
+    workload: Workload,
+    seconds: u64,
+) -> anyhow::Result<Counts> {
     let scratch = ScratchDir::new(arguments.scratch.as_deref(), "loadtest-instructions")?;
     let node = wrap_in_valgrind(single_node(server, &scratch)?);
-    let (address, mut child) = (node.address(), node.start_serving().await?);
-    let plan = LoadPlan::for_stored_configs(
-        &address.to_string(),
-        child.pid(),
-        arguments.size,
-        arguments.configs,
+    let (address, mut child) = (node.address().to_string(), node.start_serving().await?);
+    let results = loadtest::run::run(LoadPlan {
+        workload,
+        connections: 32,
+        duration: Duration::from_secs(seconds),
+        // Reading writes back would be counted too.
+        check: match workload.is_write() || workload.is_register() {
+            true => VerificationLevel::Length,
+            false => VerificationLevel::Content,
+        },
+        ..LoadPlan::for_stored_configs(&address, child.pid(), arguments.size, arguments.keys)
+    })
+    .await?;
+    anyhow::ensure!(
+        results.errors.total() == 0,
+        "requests failed: {:?}",
+        results.errors
     );
-    let (contents, keys) = (
-        ContentGenerator::new(plan.seed, plan.size),
-        Vec::from_iter(0..plan.keys),
-    );
-    for version in 0..=rounds {
-        stored_configs::publish(&plan, &[address], &contents, &keys, version).await?;
-    }
     let status = child.terminate(SHUTDOWN_TIMEOUT)?;
     anyhow::ensure!(
         status.is_some_and(|status| status.success()),
@@ -102,10 +116,13 @@ async fn count_instructions(
     let counts = std::fs::read_to_string(scratch.path().join(INSTRUCTION_COUNTS_FILE))
         .context("failed to read the valgrind output")?;
     let summary = counts.lines().find_map(|line| line.strip_prefix("summary:"));
-    Ok(summary
-        .context("the valgrind output contains no summary")?
-        .trim()
-        .parse()?)
+    Ok(Counts {
+        instructions: summary
+            .context("the valgrind output contains no summary")?
+            .trim()
+            .parse()?,
+        operations: results.operations,
+    })
 }
 
 /// Wraps a server in valgrind. valgrind runs one thread at a time; with its fair scheduler, no thread has to wait for

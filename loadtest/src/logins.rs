@@ -28,7 +28,7 @@ const CONNECTIONS: usize = 32;
 
 /// Number of users that log in to get tokens. The number is small, since each login takes 100 ms of CPU time for
 /// bcrypt.
-const USERS: usize = 100;
+pub(crate) const USERS: usize = 100;
 
 /// Number of rounds per server. The results are medians.
 const ROUNDS: usize = 7;
@@ -120,25 +120,30 @@ impl fmt::Display for LoginResults {
     }
 }
 
-/// Waits until the server has its administrator, and then enforces authentication.
-///
-/// # Errors
-/// Fails if the administrator does not exist within a few seconds.
-pub async fn enforce_authentication(address: SocketAddr, password: &str) -> anyhow::Result<()> {
+/// Waits until the server has its administrator, and returns a token of it.
+pub(crate) async fn wait_for_administrator(address: SocketAddr, password: &str) -> anyhow::Result<String> {
     const ADMIN_TIMEOUT: Duration = Duration::from_secs(20);
     const AUTH_DISABLED_PLACEHOLDER: &str = "AUTH_DISABLED";
     let started = Instant::now();
-    let admin = loop {
+    loop {
         let token = login(address, "nacos", password).await?;
         if token != AUTH_DISABLED_PLACEHOLDER {
-            break token;
+            return Ok(token);
         }
         anyhow::ensure!(
             started.elapsed() < ADMIN_TIMEOUT,
             "timed out waiting for the administrator to be created"
         );
         tokio::time::sleep(Duration::from_millis(50)).await;
-    };
+    }
+}
+
+/// Waits until the server has its administrator, and then enforces authentication.
+///
+/// # Errors
+/// Fails if the administrator does not exist within a few seconds.
+pub async fn enforce_authentication(address: SocketAddr, password: &str) -> anyhow::Result<()> {
+    let admin = wait_for_administrator(address, password).await?;
     let mut request = Vec::new();
     let form = encode_form(&[("required", "true"), ("force", "true"), ("accessToken", &admin)]);
     let target = "/nacos/v3/console/rnacos/access/required";
@@ -158,7 +163,7 @@ pub async fn measure_logins(plan: &AuthBenchmarkPlan) -> anyhow::Result<LoginRes
     publish(plan.with_auth.address, &admin).await?;
     publish(plan.without_auth.address, &admin).await?;
     let api = create_api_tokens(plan, &admin).await?;
-    let users = create_user_tokens(plan, &admin).await?;
+    let users = create_user_tokens(plan.with_auth.address, &admin, ("public:*:config/*", "r")).await?;
     let costs = vec![
         measure_token_cost(plan, "an API token", api).await?,
         measure_token_cost(plan, "a login token", users).await?,
@@ -171,7 +176,11 @@ pub async fn measure_logins(plan: &AuthBenchmarkPlan) -> anyhow::Result<LoginRes
 }
 
 /// Posts a form and returns the response body. Fails unless the status is 200.
-async fn post(connection: &mut Connection, target: &str, form: &[(&str, &str)]) -> anyhow::Result<String> {
+pub(crate) async fn post(
+    connection: &mut Connection,
+    target: &str,
+    form: &[(&str, &str)],
+) -> anyhow::Result<String> {
     let mut request = Vec::new();
     write_form(
         &mut request,
@@ -247,10 +256,14 @@ async fn create_api_tokens(plan: &AuthBenchmarkPlan, admin: &str) -> anyhow::Res
     Ok(tokens)
 }
 
-/// Creates users with one permission each, and returns their login tokens.
-async fn create_user_tokens(plan: &AuthBenchmarkPlan, admin: &str) -> anyhow::Result<Vec<String>> {
+/// Creates users whose role has one permission, and returns their login tokens.
+pub(crate) async fn create_user_tokens(
+    address: SocketAddr,
+    admin: &str,
+    (resource, action): (&str, &str),
+) -> anyhow::Result<Vec<String>> {
     const PASSWORD: &str = "correct horse";
-    let mut connection = Connection::open(plan.with_auth.address).await?;
+    let mut connection = Connection::open(address).await?;
     let mut tokens = Vec::new();
     for number in 0..USERS {
         let name = format!("u{number}");
@@ -262,20 +275,20 @@ async fn create_user_tokens(plan: &AuthBenchmarkPlan, admin: &str) -> anyhow::Re
         post(&mut connection, "/nacos/v1/auth/users", &user).await?;
         let role = [
             ("username", name.as_str()),
-            ("role", "readers"),
+            ("role", "applications"),
             ("accessToken", admin),
         ];
         post(&mut connection, "/nacos/v1/auth/roles", &role).await?;
         if number == 0 {
             let permission = [
-                ("role", "readers"),
-                ("resource", "public:*:config/*"),
-                ("action", "r"),
+                ("role", "applications"),
+                ("resource", resource),
+                ("action", action),
                 ("accessToken", admin),
             ];
             post(&mut connection, "/nacos/v1/auth/permissions", &permission).await?;
         }
-        tokens.push(login(plan.with_auth.address, &name, PASSWORD).await?);
+        tokens.push(login(address, &name, PASSWORD).await?);
     }
     Ok(tokens)
 }

@@ -67,7 +67,7 @@ enum Command {
     Footprint(FootprintArguments),
     /// Fill a node with a million configs, and check that the cost per write, page and config stays constant.
     Growth(growth_cli::GrowthArguments),
-    /// Count the instructions per publish with valgrind, and compare servers.
+    /// Count the instructions per operation with valgrind, and compare servers.
     Instructions(instructions_cli::InstructionsArguments),
     /// Sync with another registry, and measure the initial sync, propagation delays and resource usage.
     Follow(follow_cli::SyncArguments),
@@ -433,6 +433,7 @@ async fn run_load(arguments: RunArguments) -> anyhow::Result<()> {
             seed: arguments.seed,
             pids: served.pids.clone(),
             sync_metric: arguments.sync_metric.clone(),
+            tokens: Vec::new(),
         };
         let figures = run(plan).await?;
         wrong += figures.errors.total();

@@ -70,6 +70,8 @@ pub struct RunningServer {
     pub peer: ServerSpec,
     /// HTTP `host:port` of each node.
     pub addresses: Vec<String>,
+    /// Access tokens for a server that requires authentication.
+    pub tokens: Vec<String>,
     programs: Vec<Program>,
     children: Vec<Child>,
 }
@@ -106,6 +108,7 @@ impl RunningServer {
         let mut running = Self {
             peer: peer.clone(),
             addresses: Vec::new(),
+            tokens: Vec::new(),
             programs: Vec::new(),
             children: Vec::new(),
         };

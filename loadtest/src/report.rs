@@ -1,7 +1,8 @@
 //! Measures the published benchmarks, and writes them to the documentation.
 //!
-//! `servers` starts the compared servers. `operations`, `applications`, `push` and `memory` measure them in alternating
-//! rounds, and record one sample per round in `results`. `tables` renders the samples, and `pages` updates the files.
+//! `servers` starts the compared servers. `operations`, `applications`, `push`, `memory` and `replication` measure them
+//! in alternating rounds, and record one sample per round in `results`. `tables` renders the samples, and `pages`
+//! updates the files.
 
 mod applications;
 mod environment;
@@ -9,7 +10,9 @@ mod memory;
 mod operations;
 mod options;
 mod pages;
+mod production;
 mod push;
+mod replication;
 mod results;
 mod servers;
 mod tables;
@@ -79,6 +82,8 @@ async fn measure_section(
         Section::Applications => applications::measure(options, servers, Topology::SingleNode).await,
         Section::Push => push::measure(options, servers).await,
         Section::Memory => memory::measure(options, servers).await,
+        Section::Production => operations::measure(options, servers, Topology::Production).await,
+        Section::Replication => replication::measure(options).await,
         Section::ClusterOperations => operations::measure(options, servers, Topology::Cluster).await,
         Section::ClusterApplications => applications::measure(options, servers, Topology::Cluster).await,
     };

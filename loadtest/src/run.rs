@@ -64,9 +64,23 @@ pub struct LoadPlan {
     pub pids: Vec<u32>,
     /// Name of the server metric that counts fsyncs.
     pub sync_metric: String,
+    /// Access tokens, which the connections use in turn; empty for anonymous requests.
+    pub tokens: Vec<String>,
 }
 
 impl LoadPlan {
+    /// The access token of the connection with this number.
+    pub(crate) fn token(&self, number: usize) -> Option<String> {
+        self.tokens.get(number % self.tokens.len().max(1)).cloned()
+    }
+
+    /// Opens the HTTP connection with this number.
+    pub(crate) async fn connect(&self, address: SocketAddr, number: usize) -> anyhow::Result<Connection> {
+        let opened = Connection::open(address).await;
+        let connection = opened.with_context(|| format!("failed to connect to {address}"))?;
+        Ok(connection.with_token(self.token(number)))
+    }
+
     /// A plan without load: it only describes `keys` configs of `size` bytes on an rnacos node.
     #[must_use]
     pub fn for_stored_configs(address: &str, pid: u32, size: usize, keys: u32) -> Self {
@@ -84,6 +98,7 @@ impl LoadPlan {
             seed: 1,
             pids: vec![pid],
             sync_metric: FSYNC_COUNT_METRIC.to_owned(),
+            tokens: Vec::new(),
         }
     }
 }
@@ -303,7 +318,11 @@ impl Client {
         Self {
             number,
             connection: None,
-            grpc: GrpcConnection::new(grpc::grpc_address(shared.addresses[node]), shared.plan.workload),
+            grpc: GrpcConnection::new(
+                grpc::grpc_address(shared.addresses[node]),
+                shared.plan.workload,
+                shared.plan.token(number),
+            ),
             authority: shared.plan.addresses[node].clone(),
             address: shared.addresses[node],
             rng: SeededRng::new(shared.plan.seed ^ (number as u64) << 32),
@@ -426,11 +445,8 @@ impl Client {
             .as_ref()
             .is_none_or(|connection| !connection.is_usable())
         {
-            self.connection = Some(
-                Connection::open(self.address)
-                    .await
-                    .map_err(|e| OperationError::Broken(e.to_string()))?,
-            );
+            let opened = self.shared.plan.connect(self.address, self.number).await;
+            self.connection = Some(opened.map_err(|error| OperationError::Broken(format!("{error:#}")))?);
         }
         let Some(connection) = self.connection.as_mut() else {
             return Err(OperationError::Broken("not connected".into()));
@@ -608,19 +624,9 @@ pub(crate) fn get_request(request: &mut Vec<u8>, authority: &str, plan: &LoadPla
 impl LoadPlan {
     pub(crate) fn for_test(workload: Workload, connections: usize, keys: u32) -> Self {
         Self {
-            name: "test".into(),
-            addresses: vec!["127.0.0.1:1".into()],
             workload,
             connections,
-            duration: Duration::ZERO,
-            warm_up: Duration::ZERO,
-            size: 64,
-            keys,
-            rate: None,
-            check: VerificationLevel::Content,
-            seed: 1,
-            pids: Vec::new(),
-            sync_metric: "syncs".into(),
+            ..Self::for_stored_configs("127.0.0.1:1", 1, 64, keys)
         }
     }
 }

@@ -25,9 +25,7 @@ pub(crate) async fn publish_all(
     publish(plan, addresses, contents, &keys, 0).await?;
     let last = plan.keys.saturating_sub(SETUP_CONNECTIONS as u32)..plan.keys;
     for address in addresses {
-        let mut connection = Connection::open(*address)
-            .await
-            .with_context(|| format!("failed to connect to {address}"))?;
+        let mut connection = plan.connect(*address, 0).await?;
         for key in last.clone() {
             let found = wait_for_version(plan, contents, *address, &mut connection, key, 0).await?;
             anyhow::ensure!(
@@ -49,9 +47,7 @@ pub async fn publish(
 ) -> anyhow::Result<()> {
     let mut connections = Vec::new();
     for (number, address) in addresses.iter().cycle().take(SETUP_CONNECTIONS).enumerate() {
-        let connection = Connection::open(*address)
-            .await
-            .with_context(|| format!("failed to connect to {address}"))?;
+        let connection = plan.connect(*address, number).await?;
         connections.push((number, connection));
     }
     let publish = connections
@@ -95,9 +91,7 @@ pub(crate) async fn read_back(
     for address in addresses {
         let lost = (0..SETUP_CONNECTIONS).map(|helper| async move {
             let mut missing = Vec::new();
-            let mut connection = Connection::open(*address)
-                .await
-                .with_context(|| format!("failed to connect to {address}"))?;
+            let mut connection = plan.connect(*address, helper).await?;
             for (key, version) in acknowledged.iter().skip(helper).step_by(SETUP_CONNECTIONS) {
                 if !wait_for_version(plan, contents, *address, &mut connection, *key, *version).await? {
                     missing.push((*key, *version));

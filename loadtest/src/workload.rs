@@ -63,7 +63,8 @@ impl Workload {
     }
 
     /// Returns true if the workload publishes configs.
-    pub(crate) fn is_write(self) -> bool {
+    #[must_use]
+    pub fn is_write(self) -> bool {
         matches!(self, Self::Write | Self::GrpcWrite)
     }
 
@@ -73,7 +74,8 @@ impl Workload {
     }
 
     /// Returns true if the workload registers instances.
-    pub(crate) fn is_register(self) -> bool {
+    #[must_use]
+    pub fn is_register(self) -> bool {
         matches!(self, Self::Register | Self::GrpcRegister)
     }
 }

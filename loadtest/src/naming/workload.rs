@@ -292,7 +292,8 @@ pub(crate) async fn prefill_instances(
                 SdkClient::open_with_options(ClientOptions::GENERIC_NAMING_CLIENT, address, ignore_pushes()),
             )
             .await
-            .context("connection timed out")??;
+            .context("connection timed out")??
+            .with_token(plan.token(host as usize));
             for service in 0..services {
                 let name = layout.service_name(service);
                 let registered = register_over_grpc(&mut sdk, &name, service * INSTANCES_PER_SERVICE + host);
@@ -307,7 +308,7 @@ pub(crate) async fn prefill_instances(
     }
     let expected =
         (0..services).map(|service| (service, InstanceLayout::prefilled_instances(service).collect()));
-    let errors = wait_until_listed(&layout, addresses, expected.collect()).await?;
+    let errors = wait_until_listed(plan, addresses, expected.collect()).await?;
     anyhow::ensure!(
         errors.total() == 0,
         "instances registered before the run are not listed: {}",
@@ -341,21 +342,21 @@ pub(crate) async fn verify_registrations(
             instances.sort_unstable();
             (service, instances)
         });
-    wait_until_listed(&InstanceLayout::new(plan), addresses, picked.collect()).await
+    wait_until_listed(plan, addresses, picked.collect()).await
 }
 
 /// Waits until each node lists all these instances for each of these services.
 async fn wait_until_listed(
-    layout: &InstanceLayout,
+    plan: &LoadPlan,
     addresses: &[SocketAddr],
     expected: Vec<(u32, Vec<u32>)>,
 ) -> anyhow::Result<ErrorCounts> {
-    let mut errors = ErrorCounts::default();
+    let (layout, mut errors) = (&InstanceLayout::new(plan), ErrorCounts::default());
     for address in addresses {
         let expected = &expected;
         let missing = (0..SETUP_CONCURRENCY).map(|helper| async move {
             let (mut missing, mut request) = (Vec::new(), Vec::new());
-            let mut connection = Connection::open(*address).await?;
+            let mut connection = plan.connect(*address, helper).await?;
             for (service, instances) in expected.iter().skip(helper).step_by(SETUP_CONCURRENCY) {
                 let deadline = Instant::now() + CATCH_UP_TIMEOUT;
                 list_request(&mut request, &address.to_string(), &layout.service_name(*service));
@@ -432,7 +433,7 @@ async fn deregister_all(
     let layout = &InstanceLayout::new(plan);
     let of_part = parts.iter().enumerate().map(|(number, part)| async move {
         let address = addresses[number % addresses.len()];
-        let mut connection = Connection::open(address).await?;
+        let mut connection = plan.connect(address, number).await?;
         let mut request = Vec::new();
         for (_, service, instance) in part.acknowledged_registrations() {
             let name = layout.service_name(service);
@@ -468,7 +469,7 @@ async fn wait_until_deregistered(
         .filter_map(|part| part.acknowledged_registrations().last())
     {
         let deadline = Instant::now() + CATCH_UP_TIMEOUT;
-        let mut connection = Connection::open(addresses[0]).await?;
+        let mut connection = plan.connect(addresses[0], 0).await?;
         list_request(
             &mut request,
             &addresses[0].to_string(),
@@ -495,7 +496,7 @@ async fn send_for_each_instance(
     let (layout, write) = (&InstanceLayout::new(plan), &write);
     let helpers = (0..SETUP_CONCURRENCY).map(|helper| async move {
         let address = addresses[helper % addresses.len()];
-        let mut connection = Connection::open(address).await?;
+        let mut connection = plan.connect(address, helper).await?;
         let mut request = Vec::new();
         for number in (0..services * INSTANCES_PER_SERVICE)
             .skip(helper)

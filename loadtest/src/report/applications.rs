@@ -29,7 +29,7 @@ pub(super) async fn measure(
         .await?;
     }
     let (sizes, mut skipped) = match topology {
-        Topology::SingleNode => (vec![options.applications], vec![]),
+        Topology::SingleNode | Topology::Production => (vec![options.applications], vec![]),
         Topology::Cluster => (options.cluster_applications.clone(), vec![Server::RNacos]),
     };
     for size in sizes {
@@ -82,7 +82,7 @@ fn describe_parameters(options: &ReportOptions, topology: Topology) -> String {
     ]
     .map(|duration| duration.as_secs_f64());
     let limits = match topology {
-        Topology::SingleNode => {
+        Topology::SingleNode | Topology::Production => {
             format!("The timeout is {connect} s for startup, and {change} s after the last update.")
         }
         Topology::Cluster => {
@@ -137,6 +137,19 @@ fn phase_samples(phase: &PhaseResults) -> Vec<Sample<'static>> {
             ),
             (
                 "updates: push latency, p99",
+                "ms",
+                value(phase.delay_us.p99 as f64 / 1e3),
+            ),
+        ],
+        app_simulation::SLOW_CHANGE_PHASE => vec![
+            ("slow updates: CPU", "s", cpu),
+            (
+                "slow updates: push latency, p50",
+                "ms",
+                value(phase.delay_us.p50 as f64 / 1e3),
+            ),
+            (
+                "slow updates: push latency, p99",
                 "ms",
                 value(phase.delay_us.p99 as f64 / 1e3),
             ),

@@ -77,6 +77,7 @@ async fn measure_config_memory(
         ..operations::load_plan(server, Workload::Read, Duration::ZERO, 0)
     };
     let empty_mib = procfs::usage(&plan.pids)?.rss_bytes as f64 / f64::from(1 << 20);
+    let anonymous_mib = procfs::anonymous_rss_bytes(&plan.pids)? as f64 / f64::from(1 << 20);
     let full = footprint::publish_configs_and_measure(&plan, server.directory(0), options.settle).await?;
     anyhow::ensure!(
         full.unreadable == 0,
@@ -86,6 +87,11 @@ async fn measure_config_memory(
     let kib_each = (full.rss_mib - empty_mib) * 1_024.0 / f64::from(plan.keys);
     Ok(vec![
         ("empty node", "MiB", Some(empty_mib)),
+        (
+            "empty node, without the pages of the binary",
+            "MiB",
+            Some(anonymous_mib),
+        ),
         ("per config of 1 KiB", "KiB", Some(kib_each)),
     ])
 }

@@ -43,7 +43,7 @@ pub(super) async fn measure(
     let parameters = format!("Each measurement takes {} s.", options.seconds.as_secs_f64());
     let mut results = SectionResults::new(options.rounds, &parameters);
     let is_measured = |(work, _): &(Workload, &str)| {
-        topology == Topology::SingleNode || *work == Workload::Write || work.is_register()
+        topology != Topology::Cluster || *work == Workload::Write || work.is_register()
     };
     for (work, label) in OPERATIONS.into_iter().filter(is_measured) {
         if servers.is_configured(topology, Server::Nacos) {
@@ -83,12 +83,10 @@ pub(super) async fn measure(
                 round,
                 (label, "µs", measured.server_cpu_us_per_op),
             );
-            results.record(
-                "Operations per second",
-                server,
-                round,
-                (label, "", Some(measured.per_second)),
-            );
+            if topology != Topology::Production {
+                let sample = (label, "", Some(measured.per_second));
+                results.record("Operations per second", server, round, sample);
+            }
             if work.is_write() || work.is_register() {
                 wait_until_idle(&running.pids(), CLEANUP_TIMEOUT).await?;
             }
@@ -145,5 +143,6 @@ pub(super) fn load_plan(
         seed: (round * OPERATIONS.len()) as u64 + workload as u64,
         pids: server.pids(),
         sync_metric: server.peer.sync_metric.clone(),
+        tokens: server.tokens.clone(),
     }
 }

@@ -43,6 +43,9 @@ pub struct ReportOptions {
     /// Seconds to measure each operation in a round.
     #[arg(long, default_value = "1.5", value_parser = parse_seconds)]
     pub(super) seconds: Duration,
+    /// CPU limit of each node in cores, when one node is compared with three. Requires cgroups.
+    #[arg(long, default_value_t = 0.4)]
+    pub(super) share: f64,
     /// Maximum seconds of load to warm up Nacos, per operation.
     #[arg(long, default_value = "120", value_parser = parse_seconds)]
     pub(super) warm_up_max: Duration,

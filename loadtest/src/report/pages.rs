@@ -7,7 +7,7 @@ use clap::ValueEnum as _;
 
 use super::environment::{Environment, checksum};
 use super::results::{Results, Section, Server};
-use super::{applications, operations, progress, tables};
+use super::{applications, operations, progress, replication, tables};
 
 const PAGES: [&str; 3] = ["docs/reference/benchmarks.md", "README.md", "README.zh.md"];
 
@@ -78,7 +78,7 @@ fn render(results: &Results, [benchmarks, english, chinese]: [&str; 3]) -> anyho
 
 /// Returns the benchmark tables for the English and the Chinese README.
 fn readme_tables(results: &Results, environment: &Environment) -> [String; 2] {
-    let titles = Server::SHOWN_IN_DOCS.map(|server| environment.title(server));
+    let titles = Server::SHOWN_IN_README.map(|server| environment.title(server));
     let mut texts = ["One node", "单节点"].map(|title| tables::header(title, titles.to_vec()));
     for (section, source, labels) in README_ROWS {
         // The first row of an operation is its CPU time.
@@ -90,7 +90,7 @@ fn readme_tables(results: &Results, environment: &Environment) -> [String; 2] {
         let Some(row) = rows.find(|row| row.label == source) else {
             continue;
         };
-        let medians = Server::SHOWN_IN_DOCS.map(|server| {
+        let medians = Server::SHOWN_IN_README.map(|server| {
             row.summary(server).map_or(String::new(), |summary| {
                 tables::format_with_unit(summary.median, &row.unit)
             })
@@ -100,13 +100,27 @@ fn readme_tables(results: &Results, environment: &Environment) -> [String; 2] {
             *text += &tables::format_row(&label.replace("{}", count), medians.clone());
         }
     }
-    let [english, chinese] = texts;
+    let [mut english, mut chinese] = texts;
+    if let [Some(one), Some(three)] = replication::RATE_LABELS.map(|label| publish_rate(results, label)) {
+        english += &format!(
+            "\nWith the same CPU limit for each node, 32 clients publish {three} configs per second on three nodes, and {one} on one.\n"
+        );
+        chinese += &format!(
+            "\n每个节点的 CPU 限额相同时，32 个客户端每秒在三节点集群上发布 {three} 次配置，在单节点上发布 {one} 次。\n"
+        );
+    }
     [
         english,
         chinese
             .replace(" s |", " 秒 |")
             .replace(tables::TIMEOUT_LABEL, "超时"),
     ]
+}
+
+fn publish_rate(results: &Results, label: &str) -> Option<String> {
+    let mut rows = results.sections.get(&Section::Replication)?.rows.iter();
+    let row = rows.find(|row| row.label == label && row.table == replication::README_COLUMN)?;
+    Some(tables::format_with_unit(row.summary(Server::Rnacos)?.median, ""))
 }
 
 fn replace_between_markers(page: &str, name: &str, content: &str) -> anyhow::Result<String> {

@@ -25,6 +25,8 @@ pub(super) enum Section {
     Applications,
     Push,
     Memory,
+    Production,
+    Replication,
     ClusterOperations,
     ClusterApplications,
 }
@@ -37,6 +39,12 @@ pub(super) enum Server {
     Rnacos,
     #[value(skip)]
     Baseline,
+    /// rnacos with production settings, which requires authentication.
+    #[value(skip)]
+    Enforcing,
+    /// rnacos with production settings, which only records anonymous clients.
+    #[value(skip)]
+    Observing,
     RNacos,
     Nacos,
 }
@@ -103,7 +111,7 @@ impl Results {
             if let Some((_, note)) = measured
                 .notes
                 .iter()
-                .find(|(server, _)| *server == Server::Rnacos)
+                .find(|(server, _)| matches!(server, Server::Rnacos | Server::Enforcing | Server::Observing))
             {
                 anyhow::bail!("rnacos {note}; fix the cause, and run again with --sections {section}");
             }
@@ -175,7 +183,15 @@ impl SectionResults {
     }
 
     pub(super) fn compute_ratios(&self) -> Vec<Ratio> {
-        let of_row = |row: &Row| [Server::Baseline, Server::RNacos].map(|against| row.ratio(against));
+        let of_row = |row: &Row| {
+            [
+                Server::Baseline,
+                Server::Enforcing,
+                Server::Observing,
+                Server::RNacos,
+            ]
+            .map(|against| row.ratio(against))
+        };
         self.rows.iter().flat_map(of_row).flatten().collect()
     }
 }
@@ -211,8 +227,22 @@ impl Row {
 
 impl Server {
     /// The servers that appear in the published benchmarks.
-    pub(super) const SHOWN_IN_DOCS: [Self; 3] = [Self::Rnacos, Self::RNacos, Self::Nacos];
-    pub(super) const ALL: [Self; 4] = [Self::Rnacos, Self::Baseline, Self::RNacos, Self::Nacos];
+    pub(super) const SHOWN_IN_DOCS: [Self; 5] = [
+        Self::Rnacos,
+        Self::Enforcing,
+        Self::Observing,
+        Self::RNacos,
+        Self::Nacos,
+    ];
+    pub(super) const SHOWN_IN_README: [Self; 3] = [Self::Rnacos, Self::RNacos, Self::Nacos];
+    pub(super) const ALL: [Self; 6] = [
+        Self::Rnacos,
+        Self::Baseline,
+        Self::Enforcing,
+        Self::Observing,
+        Self::RNacos,
+        Self::Nacos,
+    ];
 }
 
 impl fmt::Display for Server {
@@ -220,6 +250,8 @@ impl fmt::Display for Server {
         f.write_str(match self {
             Self::Rnacos => "rnacos",
             Self::Baseline => "baseline",
+            Self::Enforcing => "production, `enforce`",
+            Self::Observing => "production, `observe`",
             Self::RNacos => "r-nacos",
             Self::Nacos => "Nacos",
         })

@@ -11,8 +11,8 @@ use anyhow::Context as _;
 use rustix::process::Signal;
 use tokio::time::timeout;
 
-use super::ReportOptions;
 use super::results::Server;
+use super::{ReportOptions, production};
 use crate::compare::Comparison;
 use crate::http::{Connection, write_request};
 use crate::peers::{RunningServer, ServerSpec};
@@ -28,6 +28,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) enum Topology {
     SingleNode,
     Cluster,
+    /// Single nodes with and without production settings.
+    Production,
 }
 
 pub(super) struct Servers {
@@ -77,6 +79,17 @@ impl Servers {
                 peers.insert((Topology::Cluster, server), peer);
             }
         }
+        for server in [Server::Rnacos, Server::Enforcing, Server::Observing] {
+            let mut peer = peers[&(Topology::SingleNode, Server::Rnacos)].clone();
+            peer.name = server.to_string();
+            if server != Server::Rnacos {
+                let password = production::ADMIN_PASSWORD.to_owned();
+                peer.nodes[0]
+                    .environment
+                    .insert("RNACOS_INIT_ADMIN_PASSWORD".to_owned(), password);
+            }
+            peers.insert((Topology::Production, server), peer);
+        }
         Ok(Self {
             peers,
             running: BTreeMap::new(),
@@ -116,9 +129,13 @@ impl Servers {
             Entry::Vacant(entry) => {
                 let scratch = ScratchDir::new(None, "loadtest-report")?;
                 let started = RunningServer::start(&self.peers[&(topology, server)], scratch.path()).await;
-                let running = started.with_context(|| format!("failed to start {server}"))?;
-                if server == Server::Nacos {
-                    self.nacos_version = query_version(&running.addresses[0]).await;
+                let mut running = started.with_context(|| format!("failed to start {server}"))?;
+                match server {
+                    Server::Nacos => self.nacos_version = query_version(&running.addresses[0]).await,
+                    Server::Enforcing | Server::Observing => {
+                        production::prepare(&mut running, server).await?
+                    }
+                    Server::Rnacos | Server::Baseline | Server::RNacos => {}
                 }
                 entry.insert((running, scratch))
             }

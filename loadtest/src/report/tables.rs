@@ -8,7 +8,7 @@ pub(super) const TIMEOUT_LABEL: &str = "timeout";
 /// Renders a section for the benchmarks page, which shows neither the baseline nor ratios.
 pub(super) fn render_for_docs(section: Section, results: &SectionResults) -> String {
     let tables = match section {
-        Section::ClusterApplications => table_by_application_count(results),
+        Section::ClusterApplications | Section::Replication => table_by_load(results),
         _ => tables_by_server(results, &Server::SHOWN_IN_DOCS, &[]),
     };
     tables + &footer(results, &Server::SHOWN_IN_DOCS)
@@ -43,8 +43,8 @@ fn tables_by_server(results: &SectionResults, servers: &[Server], against: &[Ser
     text
 }
 
-/// Renders only rnacos, with one column for each number of applications.
-fn table_by_application_count(results: &SectionResults) -> String {
+/// Renders only rnacos, with one column for each number of applications or clients.
+fn table_by_load(results: &SectionResults) -> String {
     let mut text = header(
         "rnacos",
         distinct(results.rows.iter().map(|row| row.table.clone())),
