@@ -12,6 +12,7 @@ use proto::nacos::naming::{Instance, InstanceRequest};
 use proto::nacos::remote::{HealthCheckRequest, ServerCheckRequest};
 use proto::nacos::{self, Message};
 use serde_json::Value;
+use support::cluster::Node;
 use support::grpc_client::{self, CallOutcome, Client, MessageReader, Stream};
 use support::http::{HttpResponse, exchange};
 use support::test_server::{CONSOLE_AUTH_DISABLED, TestServer};
@@ -385,6 +386,37 @@ async fn new_applications_connect_despite_connection_leak() {
     assert!(server.metric("rnacos_http_connections_refused_total").await >= 5);
     drop((leaked, sockets));
     server.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_with_one_proxied_client_learns_of_the_failure_from_its_peer() {
+    let settings = [CONSOLE_AUTH_DISABLED, ("RNACOS_NAMING_KEEP_LOST", "127.0.0.2")];
+    let busy = Node::with_empty_data_dir(1)
+        .try_start_with(&settings)
+        .await
+        .unwrap();
+    let quiet = Node::joining(2, &busy).try_start_with(&settings).await.unwrap();
+    let mut clients = Vec::new();
+    for (port, node) in (1..).zip([&busy, &busy, &quiet]) {
+        let (mut client, stream) = connect_sdk_client(2, node).await;
+        wait_until("the instance is listed", async || {
+            send_pipelined(
+                &mut client,
+                [instance_request_frame("registerInstance", "s", port)],
+            )
+            .await;
+            listed_instance_count(&busy, "s").await == clients.len() + 1
+        })
+        .await;
+        clients.push((client, stream));
+    }
+    clients.iter().for_each(|(client, _)| client.driver.abort());
+    wait_until("the instance is kept", async || {
+        quiet.metric("rnacos_naming_kept_instances").await == 1
+    })
+    .await;
+    quiet.stop().await;
+    busy.stop().await;
 }
 
 #[tokio::test]

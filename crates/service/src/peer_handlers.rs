@@ -105,6 +105,7 @@ impl Services {
             PeerQuery::DismissLost(service) => {
                 encode_json(&self.naming.subscribers.lost.dismiss(&service.key()))
             }
+            PeerQuery::FailedProxies {} => encode_json(&self.naming.proxied.failed_proxies()),
             PeerQuery::DropKept {} => encode_json(&self.naming.proxied.drop_retained_instances_locally()),
             PeerQuery::Departed { at_ms, service, ip } => {
                 let service = service.as_ref().map(QueriedService::key);

@@ -214,6 +214,8 @@ pub(super) enum PeerQuery {
     DismissLost(QueriedService),
     /// Removes the instances that the node keeps because their proxy has failed. Returns their number.
     DropKept {},
+    /// The proxies that the node has seen fail within the last minute. Returns a list of IP addresses.
+    FailedProxies {},
     /// The connections that closed around a given time. Returns a list.
     Departed {
         /// Approximate disconnect time, as Unix time in milliseconds.

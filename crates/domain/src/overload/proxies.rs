@@ -2,7 +2,8 @@
 //!
 //! Both close connections without a deregistration. So the instances of such a connection are held for
 //! [`FAILURE_DETECTION_WINDOW`]. If more than half of the proxy's connections close within that time, the proxy has
-//! failed, and the instances are retained for [`INSTANCE_RETENTION`].
+//! failed, and the instances are retained for [`INSTANCE_RETENTION`]. A node that had only one connection from the
+//! proxy cannot tell, and follows the other nodes.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
@@ -31,6 +32,8 @@ pub struct ProxyFailureDetector {
 #[derive(Debug, Default)]
 struct Proxy {
     open: usize,
+    /// True if the last open connection has closed within the window.
+    is_suspected: bool,
     /// Close times of the connections within the window, oldest first.
     close_times: VecDeque<Duration>,
     /// Recently closed connections that have not been attributed to a proxy failure.
@@ -57,6 +60,21 @@ impl ProxyFailureDetector {
         if (ended >= CLOSED_CONNECTIONS_MIN && ended > open) || (ended > 1 && open == 0) {
             proxy.retained.append(&mut proxy.recently_closed);
         }
+        proxy.is_suspected |= open == 0;
+    }
+
+    /// Whether a proxy may have failed, although too few connections have closed to tell.
+    pub fn needs_confirmation(&self) -> bool {
+        self.proxies
+            .values()
+            .any(|proxy| proxy.is_suspected && !proxy.recently_closed.is_empty())
+    }
+
+    /// Records that another node has seen this proxy fail.
+    pub fn confirm_failure(&mut self, proxy: IpAddr) {
+        if let Some(proxy) = self.proxies.get_mut(&proxy).filter(|proxy| proxy.is_suspected) {
+            proxy.retained.append(&mut proxy.recently_closed);
+        }
     }
 
     /// Advances the time. Returns the connections whose instances must be removed now.
@@ -68,6 +86,7 @@ impl ProxyFailureDetector {
                 .close_times
                 .partition_point(|at| *at + FAILURE_DETECTION_WINDOW <= now);
             proxy.close_times.drain(..old);
+            proxy.is_suspected &= !proxy.close_times.is_empty();
             for (connections, time) in [
                 (&mut proxy.recently_closed, FAILURE_DETECTION_WINDOW),
                 (&mut proxy.retained, INSTANCE_RETENTION),

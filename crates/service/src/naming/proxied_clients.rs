@@ -18,6 +18,8 @@ use engine::discovery::Discovery;
 
 /// Interval at which instances retained after a proxy failure are checked for expiry.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// Maximum time to wait for the other nodes to confirm a proxy failure.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// The naming clients that are connected through a configured proxy.
 #[derive(Debug)]
@@ -66,8 +68,24 @@ impl ProxiedClients {
         while !self.networks.is_empty() {
             let before = clock::now();
             tokio::time::sleep(CHECK_INTERVAL).await;
+            if self.lock_detector().needs_confirmation() {
+                self.confirm_failures_with_peers().await;
+            }
             let over = self.lock_detector().advance_time(clock::now() - before);
             self.release_instances(&over);
+        }
+    }
+
+    async fn confirm_failures_with_peers(&self) {
+        let responses = self
+            .peers
+            .query_connected::<Vec<IpAddr>>(&PeerQuery::FailedProxies {});
+        // After a timeout, the next check asks again.
+        let responses = tokio::time::timeout(CONFIRMATION_TIMEOUT, responses)
+            .await
+            .unwrap_or_default();
+        for proxy in responses.into_iter().flatten() {
+            self.lock_detector().confirm_failure(proxy);
         }
     }
 
