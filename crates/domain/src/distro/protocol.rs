@@ -610,6 +610,9 @@ impl Distro {
     fn suspend_grace_periods_if_isolated(&mut self, now_ms: u64, registry: &mut Registry) {
         let elapsed_ms = now_ms - std::mem::replace(&mut self.polled_ms, now_ms);
         registry.is_isolated = !self.is_connected_to_majority();
+        if !registry.is_isolated {
+            registry.majority_ms = now_ms;
+        }
         if self.live_members().count() < self.members.len() {
             registry.missed_member_ms = now_ms;
         }

@@ -13,6 +13,11 @@ pub(super) const TIMER_DELAY_MAX_MS: u64 = 60_000;
 const EMPTY_SERVICE_TTL_MS: u64 = 60_000;
 /// Interval for rechecking a tombstone that not every member has acknowledged, in milliseconds.
 const TOMBSTONE_RECHECK_MS: u64 = 5_000;
+/// For this many milliseconds after a node has lost its majority, instances do not time out. Their heartbeats may be
+/// going to other nodes, and the consumers on this node need that long to move.
+const ISOLATION_GRACE_MS: u64 = 60_000;
+/// Interval for rechecking an instance during that time, in milliseconds.
+const ISOLATION_RECHECK_MS: u64 = 1_000;
 /// Maximum number of expired timers processed per tick. Each takes about 3 µs if it changes its instance record.
 const DEADLINES_PER_TICK: usize = 1_000;
 /// Maximum lifetime of a tombstone, even if a member has not acknowledged it, in milliseconds.
@@ -36,6 +41,8 @@ impl Record {
 /// What happens to an instance record whose timer has fired.
 enum ExpiryAction {
     Reschedule(u64),
+    /// The instance has timed out within [`ISOLATION_GRACE_MS`].
+    Postpone,
     Unhealthy,
     Remove,
 }
@@ -86,7 +93,7 @@ impl Registry {
         }
     }
 
-    /// Removes the records that became unhealthy while this node was isolated. Their heartbeats may have gone to other
+    /// Removes the records that timed out while this node was isolated. Their heartbeats may have gone to other
     /// nodes, whose healthy records they would override.
     pub(super) fn discard_isolated_timeouts(&mut self, now_ms: u64) {
         for id in std::mem::take(&mut self.isolated_timeouts) {
@@ -94,7 +101,13 @@ impl Registry {
                 continue;
             };
             let record = self.local_record(&key.service, &key.endpoint, &Owner::Heartbeats);
-            if record.is_some_and(|it| matches!(it.body, RecordBody::Live { healthy: false, .. })) {
+            let has_timed_out = |record: &Record| match record.body {
+                RecordBody::Live { healthy, .. } => {
+                    !healthy || record.last_activity_ms + record.expiry_check_delay_ms() <= now_ms
+                }
+                RecordBody::Tombstone { .. } => false,
+            };
+            if record.is_some_and(has_timed_out) {
                 self.remove_local_record(now_ms, &key.service, &key.endpoint, &Owner::Heartbeats);
             }
         }
@@ -141,6 +154,10 @@ impl Registry {
         let from_ms = self.deadline_start_ms(entry, record);
         let again_ms = match self.expiry_action(now_ms, from_ms, record) {
             ExpiryAction::Reschedule(at_ms) => at_ms,
+            ExpiryAction::Postpone => {
+                self.isolated_timeouts.insert(id);
+                now_ms + ISOLATION_RECHECK_MS
+            }
             ExpiryAction::Remove => {
                 return self.remove_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats);
             }
@@ -185,6 +202,12 @@ impl Registry {
             return ExpiryAction::Reschedule(due_ms);
         }
         match &record.body {
+            // `due_ms` limits the delay if the node is isolated again and again.
+            RecordBody::Live { healthy: true, .. }
+                if self.is_isolated && now_ms < self.majority_ms.min(due_ms) + ISOLATION_GRACE_MS =>
+            {
+                ExpiryAction::Postpone
+            }
             RecordBody::Live {
                 instance,
                 healthy: true,

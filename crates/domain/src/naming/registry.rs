@@ -148,7 +148,9 @@ pub struct Registry {
     pub(crate) missed_member_ms: u64,
     /// True while this node is not connected to a majority of the members.
     pub(crate) is_isolated: bool,
-    /// The records that became unhealthy during that time.
+    /// The last time at which this node was connected to a majority.
+    pub(crate) majority_ms: u64,
+    /// The records that timed out while this node was isolated.
     pub(super) isolated_timeouts: BTreeSet<RecordId>,
     /// Clients of failed nodes that are reconnecting.
     pub(super) reconnecting: ReconnectTracker,
@@ -202,6 +204,7 @@ impl Registry {
             extended_ms: 0,
             missed_member_ms: 0,
             is_isolated: false,
+            majority_ms: 0,
             isolated_timeouts: BTreeSet::new(),
             reconnecting: ReconnectTracker::default(),
             bytes_max: 0,
