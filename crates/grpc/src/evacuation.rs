@@ -14,6 +14,10 @@ use rnacos_service::base::readiness::duties::Impairment;
 use rnacos_service::base::readiness::move_requests::MoveRequests;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The Python SDK is not asked to leave a connection that is younger than this, in milliseconds. It may have queued a
+/// second reconnect, which it drops if the new connection works. That reconnect could cancel a listen request, after
+/// which the SDK never listens again. It moves no sooner than after 5 s anyway.
+const PYTHON_SETTLE_MS: u64 = 3_000;
 
 /// Never returns.
 pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
@@ -45,6 +49,7 @@ pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
         clients.retain(|client| {
             without_key.as_ref().is_none_or(|ids| ids.contains(&*client.id))
                 && !client.is_asked_to_move()
+                && !is_settling(client)
                 && requests.take(application_key(client), reason, now)
         });
         redirect_in_batches(&clients, None, &gateway.metrics, || {
@@ -52,6 +57,10 @@ pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
         })
         .await;
     }
+}
+
+fn is_settling(client: &Client) -> bool {
+    client.setup.version.starts_with("Nacos-Python-Client") && client.connection.age_ms() < PYTHON_SETTLE_MS
 }
 
 /// What stays the same when a client reconnects.
