@@ -153,21 +153,22 @@ fn check_listeners_have_initial_value(probe: &SecretProbe, target: &NodeUnderTes
 }
 
 /// A lagging node must still return the secret version that its stale config pins, and must not claim that the new
-/// config does not exist.
+/// config does not exist. Over gRPC, it answers through a current peer if it reaches one.
 async fn check_local_reads_are_stale(probe: &SecretProbe, target: &NodeUnderTest) -> anyhow::Result<()> {
     let application = &probe.applications[target.node];
     for route in ReadRoute::ALL {
-        let reader = route.reader_name(application);
+        let (reader, may_relay) = (route.reader_name(application), route == ReadRoute::Grpc);
         let value = read_value(&probe.checker, application, route, &probe.rotated, Some("local")).await?;
         anyhow::ensure!(
-            value == probe.initial_value,
+            may_relay || value == probe.initial_value,
             "{reader} got value {value}, so the node did not lag"
         );
         let result = route
             .read(application, &probe.created.data_id, Some("local"))
             .await;
+        let is_relayed = may_relay && probe.checker.check(&reader, &probe.created, &result).is_some();
         anyhow::ensure!(
-            matches!(result, ReadResult::Unavailable(_)),
+            is_relayed || matches!(result, ReadResult::Unavailable(_)),
             "{reader} returned {result:?} for the new config, expected 503"
         );
     }
