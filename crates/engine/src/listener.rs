@@ -539,14 +539,15 @@ impl ListenerState {
         let open = OpenConnectionGuard::new(self.clone(), connection.clone());
         let server = self.clone();
         drop(self.network.spawn(async move {
-            Box::pin(server.serve(
-                ConnectionStream {
-                    kind: stream,
-                    connection,
-                },
-                slot.file.is_none(),
-            ))
-            .await;
+            let stream = ConnectionStream {
+                kind: stream,
+                connection,
+            };
+            // Boxed, so that the 4 KiB of the handshake are freed when it ends.
+            let task = Box::pin(server.handshake(stream, slot.file.is_none())).await;
+            if let Some(task) = task {
+                task.run().await;
+            }
             drop((open, slot));
         }));
     }
@@ -587,13 +588,18 @@ impl ListenerState {
         })
     }
 
-    async fn serve(self: &Arc<ListenerState>, wire: ConnectionStream, reserved: bool) {
+    /// Returns the task that serves a connection, or logs why there is none.
+    async fn handshake(
+        self: &Arc<ListenerState>,
+        wire: ConnectionStream,
+        reserved: bool,
+    ) -> Option<Box<ConnectionTask>> {
         let line = wire.connection.clone();
         match timeout(self.limits.preface_timeout, self.prepare_connection(wire)).await {
             Ok(Ok((http, kept_out))) => {
                 let mut connection = ConnectionTask::new(self.clone(), line, http, reserved);
                 connection.is_missing_tls = kept_out;
-                Box::new(connection).run().await;
+                return Some(Box::new(connection));
             }
             // Not an error: the connection was closed before it was established, as load balancer health checks and
             // stopping nodes do.
@@ -617,6 +623,7 @@ impl ListenerState {
                 );
             }
         }
+        None
     }
 
     /// Counts and logs a connection that was rejected at the connection limit.

@@ -275,6 +275,8 @@ impl ServiceResponses {
                 self.ready.swap_remove(oldest);
             }
         }
+        // Most services are read with one filter and format.
+        self.ready.reserve_exact(1);
         self.ready.push(response);
     }
 }
@@ -557,7 +559,9 @@ fn render(service: &ServiceKey, filter: &Filter, form: ResponseFormat, view: &Vi
         ..form.empty_service()
     };
     // Cannot fail: all map keys are strings.
-    serde_json::to_vec(&info).unwrap_or_default().into()
+    let json = serde_json::to_vec(&info).unwrap_or_default();
+    // Spare capacity could double the memory of a cached response, and the budget does not count it.
+    json.into_boxed_slice().into()
 }
 
 /// Converts an instance to its representation in responses.

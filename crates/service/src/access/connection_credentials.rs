@@ -120,6 +120,13 @@ impl ConnectionCredentials {
         self.lock().clear();
     }
 
+    fn has_token(&self, who: &Identity, token: &str) -> bool {
+        let shown = self.lock();
+        shown
+            .iter()
+            .any(|one| one.identity == *who && one.token.as_deref() == Some(token))
+    }
+
     fn find_by_token(&self, token: &str) -> Option<PresentedCredential> {
         let shown = self.lock();
         let mut shown = shown.iter();
@@ -160,6 +167,12 @@ impl Access {
             }
             Err(denied) => return Err(denied),
         };
+        if credentials
+            .token
+            .is_some_and(|token| shown.has_token(&who, token))
+        {
+            return Ok((who, false));
+        }
         let is_new = self
             .verified_principal(&who, credentials)
             .is_some_and(|principal| {
