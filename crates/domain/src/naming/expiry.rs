@@ -79,9 +79,7 @@ impl Registry {
 
     /// Releases unused capacity after a burst of registrations.
     pub fn shrink_to_fit(&mut self) {
-        if self.connections.len() < self.connections.capacity() / 4 {
-            self.connections.shrink_to(self.connections.len() * 2);
-        }
+        self.connections.shrink_to(self.connections.len() * 2);
     }
 
     /// Gives clients time to reach another node. However often this is called, an instance gains at most one heartbeat

@@ -12,9 +12,6 @@ use crate::model::ServiceKey;
 use super::changes::{BUCKET_COUNT, bucket_index};
 use super::service::Service;
 
-/// A map releases memory when it uses less than this fraction (1/4) of its capacity.
-const SHRINK_FACTOR: usize = 4;
-
 #[derive(Debug)]
 pub(super) struct ServiceTable {
     /// Exactly [`BUCKET_COUNT`] maps.
@@ -87,9 +84,8 @@ impl ServiceTable {
             }
             keep
         });
-        if bucket.len() < bucket.capacity() / SHRINK_FACTOR {
-            bucket.shrink_to(bucket.len() * 2);
-        }
+        // `shrink_to` does nothing unless it halves the table. `capacity` cannot decide that: deletions lower it.
+        bucket.shrink_to(bucket.len() * 2);
     }
 }
 

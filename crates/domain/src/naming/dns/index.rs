@@ -16,8 +16,6 @@ use super::targets::DnsService;
 
 /// The longest suffix that is appended to expand a short DNS name to a full name.
 const DEFAULT_SUFFIX: &str = ".default_group.public";
-/// The map releases memory when it uses less than this fraction (1/4) of its capacity.
-const SHRINK_FACTOR: usize = 4;
 
 #[derive(Debug)]
 pub(in crate::naming) struct DnsIndex {
@@ -126,9 +124,7 @@ impl DnsIndex {
                 };
             });
         }
-        if self.nodes.len() < self.nodes.capacity() / SHRINK_FACTOR {
-            self.nodes.shrink_to(self.nodes.len() * 2);
-        }
+        self.nodes.shrink_to(self.nodes.len() * 2);
     }
 
     fn update_node(&mut self, name: &str, edit: impl FnOnce(&mut DnsNameNode)) {
