@@ -6,6 +6,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use bytes::{Buf as _, BufMut as _, Bytes};
+use futures_util::future::BoxFuture;
 use futures_util::stream;
 use http::uri::PathAndQuery;
 use hyper_util::rt::TokioIo;
@@ -80,18 +81,20 @@ pub(super) struct GrpcChannel(Grpc<Channel>);
 
 impl GrpcChannel {
     /// Sends a request and returns the response.
-    pub(super) async fn request(&mut self, request: Bytes) -> Result<Payload> {
-        self.0
-            .ready()
-            .await
-            .map_err(|error| grpc_connection_error(&error))?;
-        let path = PathAndQuery::from_static("/Request/request");
-        let response = self.0.unary(Request::new(request), path, PayloadCodec);
-        let response = tokio::time::timeout(RESPONSE_TIMEOUT, response).await;
-        let response = response.map_err(|_| grpc_connection_error(&"no response within 10 s"))?;
-        Ok(response
-            .map_err(|error| grpc_connection_error(&error))?
-            .into_inner())
+    pub(super) fn request(&mut self, request: Bytes) -> BoxFuture<'_, Result<Payload>> {
+        Box::pin(async move {
+            self.0
+                .ready()
+                .await
+                .map_err(|error| grpc_connection_error(&error))?;
+            let path = PathAndQuery::from_static("/Request/request");
+            let response = self.0.unary(Request::new(request), path, PayloadCodec);
+            let response = tokio::time::timeout(RESPONSE_TIMEOUT, response).await;
+            let response = response.map_err(|_| grpc_connection_error(&"no response within 10 s"))?;
+            Ok(response
+                .map_err(|error| grpc_connection_error(&error))?
+                .into_inner())
+        })
     }
 
     /// Runs the bidirectional stream: sends the messages from `waiting` and passes each server message to `pushes`.

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use domain::model::Reason;
+use futures_util::future::BoxFuture;
 use http::header::HOST;
 use http::{HeaderValue, Request, Response};
 use http_body_util::{Either, Full};
@@ -248,79 +249,83 @@ impl HttpClient {
     ///
     /// # Errors
     /// No response arrives.
-    pub async fn stream(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
-        // rnacos 0.3 sent proxy credentials without decoding them, so a percent sign in a password may be
-        // literal.
-        let proxy = self.route.proxy.as_ref();
-        let Some(literal) = proxy.and_then(|proxy| proxy.credentials.as_ref()?.without_percent_decoding())
-        else {
-            return self.send(request).await;
-        };
-        let response = self.send(request.clone()).await;
-        let is_refused = match &response {
-            Ok(response) => response.status() == PROXY_AUTH_REQUIRED_STATUS,
-            Err(error) => error
-                .to_string()
-                .ends_with(&format!("it returned HTTP {PROXY_AUTH_REQUIRED_STATUS}")),
-        };
-        if !is_refused {
-            return response;
-        }
-        let mut route = (*self.route).clone();
-        route.proxy = route.proxy.map(|proxy| Url {
-            credentials: Some(literal),
-            ..proxy
-        });
-        let mut literal = HttpClient::new(route)?;
-        let response = Box::pin(literal.send(request)).await?;
-        if response.status() != PROXY_AUTH_REQUIRED_STATUS {
-            let warning =
-                "the credentials in the proxy URL are not percent-encoded; replace each % in them with %25";
-            match tracing::dispatcher::has_been_set() {
-                true => tracing::warn!("{warning}"),
-                false => drop(writeln!(std::io::stderr(), "warning: {warning}")),
+    pub fn stream(&mut self, request: Request<Bytes>) -> BoxFuture<'_, Result<Response<Body>>> {
+        Box::pin(async move {
+            // rnacos 0.3 sent proxy credentials without decoding them, so a percent sign in a password may be
+            // literal.
+            let proxy = self.route.proxy.as_ref();
+            let Some(literal) =
+                proxy.and_then(|proxy| proxy.credentials.as_ref()?.without_percent_decoding())
+            else {
+                return self.send(request).await;
+            };
+            let response = self.send(request.clone()).await;
+            let is_refused = match &response {
+                Ok(response) => response.status() == PROXY_AUTH_REQUIRED_STATUS,
+                Err(error) => error
+                    .to_string()
+                    .ends_with(&format!("it returned HTTP {PROXY_AUTH_REQUIRED_STATUS}")),
+            };
+            if !is_refused {
+                return response;
             }
-            *self = literal;
-        }
-        Ok(response)
+            let mut route = (*self.route).clone();
+            route.proxy = route.proxy.map(|proxy| Url {
+                credentials: Some(literal),
+                ..proxy
+            });
+            let mut literal = HttpClient::new(route)?;
+            let response = Box::pin(literal.send(request)).await?;
+            if response.status() != PROXY_AUTH_REQUIRED_STATUS {
+                let warning = "the credentials in the proxy URL are not percent-encoded; replace each % in them with %25";
+                match tracing::dispatcher::has_been_set() {
+                    true => tracing::warn!("{warning}"),
+                    false => drop(writeln!(std::io::stderr(), "warning: {warning}")),
+                }
+                *self = literal;
+            }
+            Ok(response)
+        })
     }
 
-    async fn send(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
-        if let Some(network) = simulation::NETWORK.get() {
-            let response = network(&self.route.url.host, request).await?;
-            return Ok(response.map(|body| Body::new(Either::Right(Full::new(body)), self.route.limits)));
-        }
-        let mut request = self.prepare_request(request)?;
-        let within = self.route.limits.response;
-        // The server may have closed the idle connection. In that case, hyper returns the request without sending it.
-        let open = self.connection.take().filter(SendRequest::is_ready);
-        let is_new = open.is_none();
-        let mut open = match open {
-            Some(open) => open,
-            None => connect::connect(&self.route).await?,
-        };
-        loop {
-            let sent = timeout(within, open.try_send_request(request)).await;
-            let sent = sent
-                .map_err(|_| self.no_response_error(format!("no response within {} s", within.as_secs())))?;
-            match sent {
-                Ok(response) => {
-                    self.connection = Some(open);
-                    return Ok(response.map(|body| Body::new(Either::Left(body), self.route.limits)));
-                }
-                Err(mut error) => match error.take_message() {
-                    Some(unsent) if !is_new => {
-                        request = unsent;
-                        open = connect::connect(&self.route).await?;
-                    }
-                    _ => {
-                        return Err(
-                            self.no_response_error(format!("no response: {}", with_causes(error.error())))
-                        );
-                    }
-                },
+    fn send(&mut self, request: Request<Bytes>) -> BoxFuture<'_, Result<Response<Body>>> {
+        Box::pin(async move {
+            if let Some(network) = simulation::NETWORK.get() {
+                let response = network(&self.route.url.host, request).await?;
+                return Ok(response.map(|body| Body::new(Either::Right(Full::new(body)), self.route.limits)));
             }
-        }
+            let mut request = self.prepare_request(request)?;
+            let within = self.route.limits.response;
+            // The server may have closed the idle connection. In that case, hyper returns the request without sending it.
+            let open = self.connection.take().filter(SendRequest::is_ready);
+            let is_new = open.is_none();
+            let mut open = match open {
+                Some(open) => open,
+                None => connect::connect(&self.route).await?,
+            };
+            loop {
+                let sent = timeout(within, open.try_send_request(request)).await;
+                let sent = sent.map_err(|_| {
+                    self.no_response_error(format!("no response within {} s", within.as_secs()))
+                })?;
+                match sent {
+                    Ok(response) => {
+                        self.connection = Some(open);
+                        return Ok(response.map(|body| Body::new(Either::Left(body), self.route.limits)));
+                    }
+                    Err(mut error) => match error.take_message() {
+                        Some(unsent) if !is_new => {
+                            request = unsent;
+                            open = connect::connect(&self.route).await?;
+                        }
+                        _ => {
+                            return Err(self
+                                .no_response_error(format!("no response: {}", with_causes(error.error()))));
+                        }
+                    },
+                }
+            }
+        })
     }
 
     fn no_response_error(&self, why: String) -> HttpError {

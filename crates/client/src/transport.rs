@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use http::{Method, Request, Response, StatusCode, request};
 use percent_encoding::percent_decode;
@@ -269,30 +270,32 @@ impl Transport {
     ///
     /// # Errors
     /// The same as `Transport::send_api_request`.
-    pub async fn stream(
-        &mut self,
-        path: &str,
-        params: &[(&str, &str)],
-    ) -> Result<std::result::Result<StreamedResponse, HttpResponse>> {
-        self.log_in().await?;
-        let asked = ApiRequest {
-            method: &Method::GET,
-            path,
-            params,
-            headers: &[],
-        };
-        let mut response = self.send(asked).await?;
-        if self.prepare_retry(response.status()) {
-            read_response(response).await?;
+    pub fn stream<'a>(
+        &'a mut self,
+        path: &'a str,
+        params: &'a [(&'a str, &'a str)],
+    ) -> BoxFuture<'a, Result<std::result::Result<StreamedResponse, HttpResponse>>> {
+        Box::pin(async move {
             self.log_in().await?;
-            response = self.send(asked).await?;
-        }
-        if response.status().is_success() {
-            let (head, body) = response.into_parts();
-            let headers = head.headers;
-            return Ok(Ok(StreamedResponse { headers, body }));
-        }
-        read_response(response).await.map(Err)
+            let asked = ApiRequest {
+                method: &Method::GET,
+                path,
+                params,
+                headers: &[],
+            };
+            let mut response = self.send(asked).await?;
+            if self.prepare_retry(response.status()) {
+                read_response(response).await?;
+                self.log_in().await?;
+                response = self.send(asked).await?;
+            }
+            if response.status().is_success() {
+                let (head, body) = response.into_parts();
+                let headers = head.headers;
+                return Ok(Ok(StreamedResponse { headers, body }));
+            }
+            read_response(response).await.map(Err)
+        })
     }
 
     /// After a rejection, discards a token that may have expired, or tries to obtain one through the data directory.
@@ -319,27 +322,29 @@ impl Transport {
     }
 
     /// Obtains a token with username and password, if there is none yet.
-    pub(super) async fn log_in(&mut self) -> Result<()> {
-        if self.token.is_some() {
-            return Ok(());
-        }
-        let (name, passwords) = match &self.credentials {
-            Credentials::None | Credentials::LocalCli(..) => return Ok(()),
-            Credentials::Token(token) => {
-                self.token = Some(token.clone());
+    pub(super) fn log_in(&mut self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            if self.token.is_some() {
                 return Ok(());
             }
-            Credentials::Password(name, passwords) => (name.clone(), passwords.clone()),
-        };
-        self.logged_in = Instant::now();
-        let mut logged_in = Ok(());
-        for password in passwords {
-            logged_in = self.log_in_with_password(&name, &password).await;
-            if logged_in.is_ok() && self.token.as_deref() != Some(AUTH_DISABLED_TOKEN) {
-                break;
+            let (name, passwords) = match &self.credentials {
+                Credentials::None | Credentials::LocalCli(..) => return Ok(()),
+                Credentials::Token(token) => {
+                    self.token = Some(token.clone());
+                    return Ok(());
+                }
+                Credentials::Password(name, passwords) => (name.clone(), passwords.clone()),
+            };
+            self.logged_in = Instant::now();
+            let mut logged_in = Ok(());
+            for password in passwords {
+                logged_in = self.log_in_with_password(&name, &password).await;
+                if logged_in.is_ok() && self.token.as_deref() != Some(AUTH_DISABLED_TOKEN) {
+                    break;
+                }
             }
-        }
-        logged_in
+            logged_in
+        })
     }
 
     async fn log_in_with_password(&mut self, name: &str, password: &str) -> Result<()> {
@@ -366,28 +371,30 @@ impl Transport {
         Ok(())
     }
 
-    async fn send(&mut self, asked: ApiRequest<'_>) -> Result<Response<Body>> {
-        let response = self.send_once(asked).await?;
-        let may_be_stale =
-            self.read_consistency == ReadConsistency::PreferLinearizable && asked.method == Method::GET;
-        if !may_be_stale || response.status() != StatusCode::SERVICE_UNAVAILABLE {
-            return Ok(response);
-        }
-        let rejection = read_response(response).await?;
-        self.read_consistency = ReadConsistency::Local;
-        let response = self.send_once(asked).await;
-        if response
-            .as_ref()
-            .is_ok_and(|response| response.status() != StatusCode::SERVICE_UNAVAILABLE)
-        {
-            let reason = error_responses::error_from_response(&rejection);
-            (self.on_warning)(&format!(
-                "warning: the data may be stale, because the node could not confirm it with a leader ({reason})"
-            ));
-        } else {
-            self.read_consistency = ReadConsistency::PreferLinearizable;
-        }
-        response
+    fn send<'a>(&'a mut self, asked: ApiRequest<'a>) -> BoxFuture<'a, Result<Response<Body>>> {
+        Box::pin(async move {
+            let response = self.send_once(asked).await?;
+            let may_be_stale =
+                self.read_consistency == ReadConsistency::PreferLinearizable && asked.method == Method::GET;
+            if !may_be_stale || response.status() != StatusCode::SERVICE_UNAVAILABLE {
+                return Ok(response);
+            }
+            let rejection = read_response(response).await?;
+            self.read_consistency = ReadConsistency::Local;
+            let response = self.send_once(asked).await;
+            if response
+                .as_ref()
+                .is_ok_and(|response| response.status() != StatusCode::SERVICE_UNAVAILABLE)
+            {
+                let reason = error_responses::error_from_response(&rejection);
+                (self.on_warning)(&format!(
+                    "warning: the data may be stale, because the node could not confirm it with a leader ({reason})"
+                ));
+            } else {
+                self.read_consistency = ReadConsistency::PreferLinearizable;
+            }
+            response
+        })
     }
 
     async fn send_once(&mut self, asked: ApiRequest<'_>) -> Result<Response<Body>> {
@@ -471,11 +478,13 @@ fn path_with_query(path: &str, params: &[(&str, &str)]) -> String {
     format!("{path}?{}", url_encode_params(params))
 }
 
-async fn read_response(response: Response<Body>) -> Result<HttpResponse> {
-    let (head, body) = response.into_parts();
-    Ok(HttpResponse {
-        status: head.status,
-        headers: head.headers,
-        body: body.read_to_end().await?,
+fn read_response(response: Response<Body>) -> BoxFuture<'static, Result<HttpResponse>> {
+    Box::pin(async move {
+        let (head, body) = response.into_parts();
+        Ok(HttpResponse {
+            status: head.status,
+            headers: head.headers,
+            body: body.read_to_end().await?,
+        })
     })
 }

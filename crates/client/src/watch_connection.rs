@@ -6,6 +6,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigChangeBatchListenResponse, ConfigChangeNotifyRequest,
     ConfigChangeNotifyResponse, ListenContext,
@@ -117,45 +118,47 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::open_watch_connection`].
-    pub async fn open_named_watch_connection(
+    pub fn open_named_watch_connection(
         &mut self,
         program: &'static str,
         module: ConnectionModule,
-    ) -> Result<WatchConnection> {
-        let (mut channel, token) = self.transport.connect_grpc().await?;
-        send_grpc_request(&mut channel, "", &ServerCheckRequest::default()).await?;
-        let module = match module {
-            ConnectionModule::Config => "config",
-            ConnectionModule::Naming => "naming",
-        };
-        let setup = ConnectionSetupRequest {
-            client_version: program.into(),
-            labels: [("source".into(), "sdk".into()), ("module".into(), module.into())].into(),
-            ..ConnectionSetupRequest::default()
-        };
-        let (acks, waiting) = mpsc::channel(QUEUED_MESSAGES_MAX);
-        let first = acks.send(request_payload(&setup, &[], "")).await;
-        first.map_err(|error| grpc_connection_error(&error))?;
-        let (received, pushes) = mpsc::channel(QUEUED_MESSAGES_MAX);
-        let sender = RequestSender { channel, token };
-        let (mut task, checker) = (JoinSet::new(), sender.clone());
-        task.spawn(async move {
-            let Err(ended) = tokio::select! {
-                ended = checker.channel.clone().run_stream(waiting, &received) => ended,
-                ended = checker.run_health_checks() => ended,
+    ) -> BoxFuture<'_, Result<WatchConnection>> {
+        Box::pin(async move {
+            let (mut channel, token) = self.transport.connect_grpc().await?;
+            send_grpc_request(&mut channel, "", &ServerCheckRequest::default()).await?;
+            let module = match module {
+                ConnectionModule::Config => "config",
+                ConnectionModule::Naming => "naming",
             };
-            // A send error means that the receiver was dropped and no longer needs the reason why the stream
-            // ended.
-            drop(received.send(Err(ended)).await);
-        });
-        let mut listening = WatchConnection {
-            sender,
-            acks,
-            pushes,
-            _task: task,
-        };
-        listening.wait_until_registered().await?;
-        Ok(listening)
+            let setup = ConnectionSetupRequest {
+                client_version: program.into(),
+                labels: [("source".into(), "sdk".into()), ("module".into(), module.into())].into(),
+                ..ConnectionSetupRequest::default()
+            };
+            let (acks, waiting) = mpsc::channel(QUEUED_MESSAGES_MAX);
+            let first = acks.send(request_payload(&setup, &[], "")).await;
+            first.map_err(|error| grpc_connection_error(&error))?;
+            let (received, pushes) = mpsc::channel(QUEUED_MESSAGES_MAX);
+            let sender = RequestSender { channel, token };
+            let (mut task, checker) = (JoinSet::new(), sender.clone());
+            task.spawn(async move {
+                let Err(ended) = tokio::select! {
+                    ended = checker.channel.clone().run_stream(waiting, &received) => ended,
+                    ended = checker.run_health_checks() => ended,
+                };
+                // A send error means that the receiver was dropped and no longer needs the reason why the stream
+                // ended.
+                drop(received.send(Err(ended)).await);
+            });
+            let mut listening = WatchConnection {
+                sender,
+                acks,
+                pushes,
+                _task: task,
+            };
+            listening.wait_until_registered().await?;
+            Ok(listening)
+        })
     }
 
     /// Logs in again and passes the new token to a connection whose token has expired.

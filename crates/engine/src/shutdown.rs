@@ -6,6 +6,7 @@
 //! Each poll of a waiting token locks it, so every waiter has its own child token.
 
 use std::future::Future;
+use std::pin::Pin;
 use std::time::Duration;
 
 use tokio::task::JoinHandle;
@@ -37,6 +38,11 @@ impl Shutdown {
     /// Spawns a task that is dropped at its current `await` when the signal is triggered. For loops that can be
     /// interrupted at any `await`.
     pub fn spawn_until_shutdown(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_boxed_until_shutdown(Box::pin(task));
+    }
+
+    /// Not generic: tokio would compile 20 KiB of code for each type of task.
+    fn spawn_boxed_until_shutdown(&self, task: Pin<Box<dyn Future<Output = ()> + Send>>) {
         let token = self.token.child_token();
         drop(self.spawn(async move {
             let _stopped = token.run_until_cancelled_owned(task).await;

@@ -27,6 +27,7 @@ use super::base::caller::Caller;
 use super::follow::{RegistryAddress, SyncDependencies};
 use domain::model::NamespaceId;
 use domain::state::Feature;
+use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 use engine::settings::HealthChecks;
 
@@ -125,13 +126,19 @@ impl Importer {
     /// # Errors
     /// A write failed that may succeed later, for example because there is no leader. Some items may have been written;
     /// the import can be repeated.
-    pub async fn import(&self, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<ItemImportResult>> {
-        let tracking = self.track(&items, options).await?;
-        let done = self.import_all(items, tracking.as_ref(), options).await;
-        if let Some(tracking) = tracking.filter(|_| !options.caller.release_options.is_dry_run) {
-            tracking.finish().await?;
-        }
-        done
+    pub fn import<'a>(
+        &'a self,
+        items: Vec<Item>,
+        options: &'a ImportOptions,
+    ) -> BoxFuture<'a, Result<Vec<ItemImportResult>>> {
+        Box::pin(async move {
+            let tracking = self.track(&items, options).await?;
+            let done = self.import_all(items, tracking.as_ref(), options).await;
+            if let Some(tracking) = tracking.filter(|_| !options.caller.release_options.is_dry_run) {
+                tracking.finish().await?;
+            }
+            done
+        })
     }
 
     async fn import_all(

@@ -15,6 +15,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::rustls;
 
 pub(super) use self::by_name::dial;
+use super::BoxFuture;
 use super::clone_detection::KnownBoots;
 use super::handshake::{ClientHandshake, Frame, HandshakeError};
 use super::identity::{CallerKind, ExpectedPeer, Identity, PeerIdentity};
@@ -207,37 +208,39 @@ async fn dial_socket(
 }
 
 /// Tries each cluster token in turn, on a separate connection, until one is accepted.
-async fn dial_with_tokens(
-    address: &str,
+fn dial_with_tokens<'a>(
+    address: &'a str,
     socket: SocketAddr,
-    tls: Option<&Connector>,
-    credentials: &Credentials,
+    tls: Option<&'a Connector>,
+    credentials: &'a Credentials,
     target: ExpectedPeer,
-) -> Result<PeerConnection, DialError> {
-    let mut rejected = None;
-    for place in credentials.token.secret_indices_to_try(address) {
-        let token = credentials.token.with_secret_at_index(place);
-        match dial_and_authenticate(address, socket, tls, credentials, token, target).await {
-            Err(error) if is_token_rejected(&error) => {
-                // Keep the first rejection: it is for the token that the operator expects to be used.
-                rejected.get_or_insert(error);
-            }
-            Ok(dialled) => {
-                credentials
-                    .token
-                    .dial_hints()
-                    .record_accepted_token(address, place);
-                return Ok(dialled);
-            }
-            Err(error) => {
-                // The peer may be restarting with the new cluster token, so try that token first next time.
-                credentials.token.dial_hints().record_accepted_token(address, 0);
-                return Err(error);
+) -> BoxFuture<'a, Result<PeerConnection, DialError>> {
+    Box::pin(async move {
+        let mut rejected = None;
+        for place in credentials.token.secret_indices_to_try(address) {
+            let token = credentials.token.with_secret_at_index(place);
+            match dial_and_authenticate(address, socket, tls, credentials, token, target).await {
+                Err(error) if is_token_rejected(&error) => {
+                    // Keep the first rejection: it is for the token that the operator expects to be used.
+                    rejected.get_or_insert(error);
+                }
+                Ok(dialled) => {
+                    credentials
+                        .token
+                        .dial_hints()
+                        .record_accepted_token(address, place);
+                    return Ok(dialled);
+                }
+                Err(error) => {
+                    // The peer may be restarting with the new cluster token, so try that token first next time.
+                    credentials.token.dial_hints().record_accepted_token(address, 0);
+                    return Err(error);
+                }
             }
         }
-    }
-    // At least one token was tried, so a rejection has been recorded.
-    Err(rejected.unwrap_or_else(|| handshake_error(address, HandshakeError::ServerUnauthenticated)))
+        // At least one token was tried, so a rejection has been recorded.
+        Err(rejected.unwrap_or_else(|| handshake_error(address, HandshakeError::ServerUnauthenticated)))
+    })
 }
 
 fn is_token_rejected(error: &DialError) -> bool {

@@ -10,6 +10,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use futures_util::future::BoxFuture;
 use ldap3::{Scope, SearchEntry, SearchOptions, dn_escape, ldap_escape, parse_filter};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
@@ -182,15 +183,23 @@ impl LdapClient {
         Ok(response)
     }
 
-    async fn query_server(&self, url: &LdapUrl, question: &LoginQuery) -> LdapCallResult<LdapQueryResult> {
-        let mut connection = Connection::open(url, self.settings.starttls, self.tls.as_ref()).await?;
-        match &self.settings.login {
-            LdapLogin::Search { filter, .. } => self.search_and_bind(&mut connection, filter, question).await,
-            LdapLogin::Direct { dns, filter } => {
-                self.bind_directly(&mut connection, dns, filter.as_deref(), question)
-                    .await
+    fn query_server<'a>(
+        &'a self,
+        url: &'a LdapUrl,
+        question: &'a LoginQuery,
+    ) -> BoxFuture<'a, LdapCallResult<LdapQueryResult>> {
+        Box::pin(async move {
+            let mut connection = Connection::open(url, self.settings.starttls, self.tls.as_ref()).await?;
+            match &self.settings.login {
+                LdapLogin::Search { filter, .. } => {
+                    self.search_and_bind(&mut connection, filter, question).await
+                }
+                LdapLogin::Direct { dns, filter } => {
+                    self.bind_directly(&mut connection, dns, filter.as_deref(), question)
+                        .await
+                }
             }
-        }
+        })
     }
 
     async fn search_and_bind(

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http::header::{ACCEPT, HOST, USER_AGENT};
 use http::{Request, Uri};
 use tokio::time::timeout;
@@ -44,32 +45,36 @@ impl Transport {
     }
 
     /// Returns the status and body of the response.
-    pub(super) async fn send(
-        &self,
-        url: &str,
+    pub(super) fn send<'a>(
+        &'a self,
+        url: &'a str,
         request: http::request::Builder,
         body: Bytes,
-    ) -> ProviderResult<(u16, Bytes)> {
-        let request = request
-            .header(HOST, host_header_value(url)?)
-            .header(ACCEPT, "application/json")
-            .header(USER_AGENT, "rnacos")
-            .body(body);
-        let request = request.map_err(|error| format!("{url}: {error}"))?;
-        let (mut failures, mut doubtful) = (Vec::new(), None);
-        for route in self.routes(url)? {
-            let (is_direct, is_tls) = (route.proxy.is_none(), route.url.is_tls);
-            match send_on_route(route, request.clone()).await {
-                // Without a CONNECT tunnel, these status codes may come from the proxy itself.
-                Ok(response @ (403 | 407 | 500.., _)) if !is_direct && !is_tls => doubtful = Some(response),
-                Ok(response) => {
-                    self.record_working_route(is_direct);
-                    return Ok(response);
+    ) -> BoxFuture<'a, ProviderResult<(u16, Bytes)>> {
+        Box::pin(async move {
+            let request = request
+                .header(HOST, host_header_value(url)?)
+                .header(ACCEPT, "application/json")
+                .header(USER_AGENT, "rnacos")
+                .body(body);
+            let request = request.map_err(|error| format!("{url}: {error}"))?;
+            let (mut failures, mut doubtful) = (Vec::new(), None);
+            for route in self.routes(url)? {
+                let (is_direct, is_tls) = (route.proxy.is_none(), route.url.is_tls);
+                match send_on_route(route, request.clone()).await {
+                    // Without a CONNECT tunnel, these status codes may come from the proxy itself.
+                    Ok(response @ (403 | 407 | 500.., _)) if !is_direct && !is_tls => {
+                        doubtful = Some(response)
+                    }
+                    Ok(response) => {
+                        self.record_working_route(is_direct);
+                        return Ok(response);
+                    }
+                    Err(reason) => failures.push(reason),
                 }
-                Err(reason) => failures.push(reason),
             }
-        }
-        doubtful.ok_or_else(|| format!("{url}: {}", failures.join("; ")))
+            doubtful.ok_or_else(|| format!("{url}: {}", failures.join("; ")))
+        })
     }
 
     /// The routes to a URL (direct or through the proxy), in the order in which they are tried.

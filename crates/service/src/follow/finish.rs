@@ -26,6 +26,7 @@ use domain::model::address;
 use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::LocalInstances;
 use domain::seeded::{self, Bug};
+use engine::cluster::BoxFuture;
 use engine::error::Error;
 
 /// Number of services whose subscribers are queried concurrently.
@@ -52,15 +53,17 @@ impl RegistrySync {
     ///
     /// # Errors
     /// There is no sync task, or the remote registry does not respond.
-    pub async fn remaining_clients(&self) -> engine::error::Result<Vec<RemainingClient>> {
-        let Some((task, _)) = self.task_and_report()? else {
-            return Err(Error::NotFound(SyncEditRejection::NoTask.to_string()));
-        };
-        // A remote site keeps serving its own clients after the registry sync ends, so they are not listed.
-        if task.is_read_only {
-            return Ok(Vec::new());
-        }
-        Ok(remote_clients(self, &task).await?)
+    pub fn remaining_clients(&self) -> BoxFuture<'_, engine::error::Result<Vec<RemainingClient>>> {
+        Box::pin(async move {
+            let Some((task, _)) = self.task_and_report()? else {
+                return Err(Error::NotFound(SyncEditRejection::NoTask.to_string()));
+            };
+            // A remote site keeps serving its own clients after the registry sync ends, so they are not listed.
+            if task.is_read_only {
+                return Ok(Vec::new());
+            }
+            Ok(remote_clients(self, &task).await?)
+        })
     }
 
     /// Lists the blockers for finishing the registry sync: the remaining clients, the problems that the
@@ -68,52 +71,55 @@ impl RegistrySync {
     ///
     /// # Errors
     /// Same as [`RegistrySync::remaining_clients`].
-    pub async fn finish_blockers(
-        &self,
-        parts: &Arc<SyncDependencies>,
-    ) -> engine::error::Result<Vec<RemainingClient>> {
-        let mut found = self.remaining_clients().await?;
-        let Some((task, report)) = self.task_and_report()? else {
-            return Ok(found);
-        };
-        // An unreachable remote site can no longer be synced, so differences do not block finishing.
-        if task.is_read_only && RemoteClientPool::default().connect(&task).await.is_err() {
-            return Ok(found);
-        }
-        let seconds = report.standstill_ms / 1_000;
-        let standstill =
-            (seconds > 0).then(|| format!("copying: registry sync has been stalled for {seconds} s"));
-        // During a live migration, report each item that failed to sync as a difference, even if no
-        // consistency check has detected it yet.
-        let is_moving = !task.is_read_only && report.displaced_by.is_empty();
-        let paused = (is_moving && task.phase == SyncPhase::Paused).then(|| PAUSED_MESSAGE.to_owned());
-        let failed = report
-            .failures
-            .iter()
-            .filter(|line| is_moving && (line.starts_with("service ") || line.starts_with("config ")));
-        let compared = match task.phase == SyncPhase::Running && !seeded::is_enabled(Bug::FinishUnchecked) {
-            true => Box::pin(final_comparison::differences(parts, &task)).await?,
-            false => Vec::new(),
-        };
-        let undecided = self.undecided_items(Some(task.base_id())).await?.into_iter();
-        let undecided =
-            Vec::from_iter(undecided.map(|it| format!("{}: {}", it.item, migration::sync::UNDECIDED)));
-        let mut named = BTreeSet::new();
-        let items = undecided
-            .iter()
-            .chain(&report.differences)
-            .chain(failed)
-            .chain(&compared);
-        let items = items.filter(|line| named.insert(line.split(": ").next()));
-        for line in items.chain(&standstill).chain(&paused) {
-            let (what, reason) = line.split_once(": ").unwrap_or(("", line));
-            found.push(RemainingClient {
-                service: what.to_owned(),
-                kind: "difference",
-                who: reason.to_owned(),
-            });
-        }
-        Ok(found)
+    pub fn finish_blockers<'a>(
+        &'a self,
+        parts: &'a Arc<SyncDependencies>,
+    ) -> BoxFuture<'a, engine::error::Result<Vec<RemainingClient>>> {
+        Box::pin(async move {
+            let mut found = self.remaining_clients().await?;
+            let Some((task, report)) = self.task_and_report()? else {
+                return Ok(found);
+            };
+            // An unreachable remote site can no longer be synced, so differences do not block finishing.
+            if task.is_read_only && RemoteClientPool::default().connect(&task).await.is_err() {
+                return Ok(found);
+            }
+            let seconds = report.standstill_ms / 1_000;
+            let standstill =
+                (seconds > 0).then(|| format!("copying: registry sync has been stalled for {seconds} s"));
+            // During a live migration, report each item that failed to sync as a difference, even if no
+            // consistency check has detected it yet.
+            let is_moving = !task.is_read_only && report.displaced_by.is_empty();
+            let paused = (is_moving && task.phase == SyncPhase::Paused).then(|| PAUSED_MESSAGE.to_owned());
+            let failed = report
+                .failures
+                .iter()
+                .filter(|line| is_moving && (line.starts_with("service ") || line.starts_with("config ")));
+            let compared = match task.phase == SyncPhase::Running && !seeded::is_enabled(Bug::FinishUnchecked)
+            {
+                true => Box::pin(final_comparison::differences(parts, &task)).await?,
+                false => Vec::new(),
+            };
+            let undecided = self.undecided_items(Some(task.base_id())).await?.into_iter();
+            let undecided =
+                Vec::from_iter(undecided.map(|it| format!("{}: {}", it.item, migration::sync::UNDECIDED)));
+            let mut named = BTreeSet::new();
+            let items = undecided
+                .iter()
+                .chain(&report.differences)
+                .chain(failed)
+                .chain(&compared);
+            let items = items.filter(|line| named.insert(line.split(": ").next()));
+            for line in items.chain(&standstill).chain(&paused) {
+                let (what, reason) = line.split_once(": ").unwrap_or(("", line));
+                found.push(RemainingClient {
+                    service: what.to_owned(),
+                    kind: "difference",
+                    who: reason.to_owned(),
+                });
+            }
+            Ok(found)
+        })
     }
 
     /// Returns all last-synced records in the replicated state.

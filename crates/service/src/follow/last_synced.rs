@@ -7,6 +7,7 @@ use super::bases::Bases;
 use super::{RegistryAddress, RegistrySync, SyncDependencies, SyncKey, SyncRecord};
 use domain::follow::{ANY_REVISION, ItemBase, LastSyncedEntry, RegistryId, SyncKeyRange, SyncPhase};
 use domain::state::{Feature, NAMING_BATCH_MAX, Reader, decode_item_base, encode_item_base};
+use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 use migration::last_synced::{BaseUpdates, SelectedBase};
 
@@ -48,48 +49,50 @@ impl RegistrySync {
     ///
     /// # Errors
     /// The feature level is below 5, or the Raft write fails.
-    pub async fn store_last_synced_state(
+    pub fn store_last_synced_state(
         &self,
         mut entries: Vec<(SyncKey, RegistryId, Option<SyncRecord>)>,
-    ) -> Result<()> {
-        self.log
-            .require_feature(Feature::SyncBase, "last-synced state records")?;
-        if let Some(task) = self.state.sync_task() {
-            entries.retain(|(key, ..)| !task.includes_namespace(&key.namespace_id()));
-        }
-        if !self.has_registry_bases() {
-            return self
-                .store_sync_records(
-                    entries
-                        .into_iter()
-                        .map(|(key, _, record)| (key, record))
-                        .collect(),
-                )
-                .await;
-        }
-        let mut by_registry = BTreeMap::<_, Vec<_>>::new();
-        for (key, id, record) in entries {
-            by_registry.entry(id).or_default().push((
-                key,
-                record.map(|it| ItemBase {
-                    revision: ANY_REVISION,
-                    ..it.into()
-                }),
-            ));
-        }
-        for (id, updates) in by_registry {
-            let opened = self
-                .open_base(
-                    &RegistryAddress {
-                        ids: vec![id],
-                        ..RegistryAddress::default()
-                    },
-                    |_| false,
-                )
-                .await?;
-            self.put_bases(opened.registry.id, updates).await?;
-        }
-        Ok(())
+    ) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.log
+                .require_feature(Feature::SyncBase, "last-synced state records")?;
+            if let Some(task) = self.state.sync_task() {
+                entries.retain(|(key, ..)| !task.includes_namespace(&key.namespace_id()));
+            }
+            if !self.has_registry_bases() {
+                return self
+                    .store_sync_records(
+                        entries
+                            .into_iter()
+                            .map(|(key, _, record)| (key, record))
+                            .collect(),
+                    )
+                    .await;
+            }
+            let mut by_registry = BTreeMap::<_, Vec<_>>::new();
+            for (key, id, record) in entries {
+                by_registry.entry(id).or_default().push((
+                    key,
+                    record.map(|it| ItemBase {
+                        revision: ANY_REVISION,
+                        ..it.into()
+                    }),
+                ));
+            }
+            for (id, updates) in by_registry {
+                let opened = self
+                    .open_base(
+                        &RegistryAddress {
+                            ids: vec![id],
+                            ..RegistryAddress::default()
+                        },
+                        |_| false,
+                    )
+                    .await?;
+                self.put_bases(opened.registry.id, updates).await?;
+            }
+            Ok(())
+        })
     }
 
     /// Declares the registries in `aliases` to be the same as `named`, and merges their bases.
@@ -120,39 +123,41 @@ impl RegistrySync {
     ///
     /// # Errors
     /// Same as [`RegistrySync::open_base`].
-    pub async fn describe_base(
+    pub fn describe_base(
         self: Arc<Self>,
         named: RegistryAddress,
         opens: bool,
         with_items: bool,
-    ) -> Result<Option<SelectedBase>> {
-        if !self.has_registry_bases() {
-            return Ok(None);
-        }
-        let selection = match opens {
-            true => self.open_base(&named, |_| false).await?,
-            false => self.select_base(&named).await?,
-        };
-        let (revision, bases) = (self.state.applied_index().0, Bases::new(&self, named, None));
-        let items = self.read_tables(move |_| {
-            let mut items = Vec::new();
-            bases.for_each(with_items.then_some(SyncKeyRange::All).as_slice(), |key, it| {
-                items.push(
-                    [&it.own]
-                        .into_iter()
-                        .chain(&it.resembling)
-                        .map(|base| encode_item_base(&key, base))
-                        .collect(),
-                );
-            })?;
-            Ok(items)
-        });
-        Ok(Some(SelectedBase {
-            notice: selection.notice(),
-            is_carried_over: selection.registry.is_carried_over,
-            revision,
-            items: items.await?,
-        }))
+    ) -> BoxFuture<'static, Result<Option<SelectedBase>>> {
+        Box::pin(async move {
+            if !self.has_registry_bases() {
+                return Ok(None);
+            }
+            let selection = match opens {
+                true => self.open_base(&named, |_| false).await?,
+                false => self.select_base(&named).await?,
+            };
+            let (revision, bases) = (self.state.applied_index().0, Bases::new(&self, named, None));
+            let items = self.read_tables(move |_| {
+                let mut items = Vec::new();
+                bases.for_each(with_items.then_some(SyncKeyRange::All).as_slice(), |key, it| {
+                    items.push(
+                        [&it.own]
+                            .into_iter()
+                            .chain(&it.resembling)
+                            .map(|base| encode_item_base(&key, base))
+                            .collect(),
+                    );
+                })?;
+                Ok(items)
+            });
+            Ok(Some(SelectedBase {
+                notice: selection.notice(),
+                is_carried_over: selection.registry.is_carried_over,
+                revision,
+                items: items.await?,
+            }))
+        })
     }
 }
 
@@ -161,48 +166,54 @@ impl SyncDependencies {
     ///
     /// # Errors
     /// The updates are invalid, the base has not been opened, or the Raft write fails.
-    pub async fn update_base(&self, named: &RegistryAddress, updates: BaseUpdates) -> Result<Option<u64>> {
-        if let Some(config) = updates.overwritten {
-            self.save_overwritten(config, &named.address).await?;
-        }
-        if updates.items.is_empty() {
-            return Ok(None);
-        }
-        self.follow
-            .log
-            .require_feature(Feature::RegistryBases, "sync bases by registry")?;
-        let selection = self.follow.select_base(named).await?;
-        if !selection.is_known() || updates.items.len() > NAMING_BATCH_MAX {
-            return Err(Error::Invalid(format!(
-                "open the sync base first, and send at most {NAMING_BATCH_MAX} items"
-            )));
-        }
-        let items = updates
-            .items
-            .iter()
-            .map(|text| decode_item_base(text).map(|(key, base)| (key, Some(base))));
-        let mut items: Vec<_> = items
-            .collect::<std::result::Result<_, _>>()
-            .map_err(|error| Error::Invalid(error.to_string()))?;
-        let task = self
-            .follow
-            .read_tables(Reader::sync_task_with_report)
-            .await?
-            .map(|(task, _)| task);
-        if let Some(task) =
-            task.filter(|it| it.phase == SyncPhase::Running && it.base_id() == selection.registry.id)
-        {
-            // The sync records equal items itself. It may have deleted one since the export compared it, and the base
-            // would then have revision 0 again.
-            items.retain(|(key, base)| {
-                let is_first = base
-                    .as_ref()
-                    .is_some_and(|it| it.revision == 0 && it.pending.is_none());
-                !(is_first
-                    && matches!(key, SyncKey::Config(_) | SyncKey::Persistent(..))
-                    && task.includes_namespace(&key.namespace_id()))
-            });
-        }
-        self.follow.put_bases(selection.registry.id, items).await
+    pub fn update_base<'a>(
+        &'a self,
+        named: &'a RegistryAddress,
+        updates: BaseUpdates,
+    ) -> BoxFuture<'a, Result<Option<u64>>> {
+        Box::pin(async move {
+            if let Some(config) = updates.overwritten {
+                self.save_overwritten(config, &named.address).await?;
+            }
+            if updates.items.is_empty() {
+                return Ok(None);
+            }
+            self.follow
+                .log
+                .require_feature(Feature::RegistryBases, "sync bases by registry")?;
+            let selection = self.follow.select_base(named).await?;
+            if !selection.is_known() || updates.items.len() > NAMING_BATCH_MAX {
+                return Err(Error::Invalid(format!(
+                    "open the sync base first, and send at most {NAMING_BATCH_MAX} items"
+                )));
+            }
+            let items = updates
+                .items
+                .iter()
+                .map(|text| decode_item_base(text).map(|(key, base)| (key, Some(base))));
+            let mut items: Vec<_> = items
+                .collect::<std::result::Result<_, _>>()
+                .map_err(|error| Error::Invalid(error.to_string()))?;
+            let task = self
+                .follow
+                .read_tables(Reader::sync_task_with_report)
+                .await?
+                .map(|(task, _)| task);
+            if let Some(task) =
+                task.filter(|it| it.phase == SyncPhase::Running && it.base_id() == selection.registry.id)
+            {
+                // The sync records equal items itself. It may have deleted one since the export compared it, and the base
+                // would then have revision 0 again.
+                items.retain(|(key, base)| {
+                    let is_first = base
+                        .as_ref()
+                        .is_some_and(|it| it.revision == 0 && it.pending.is_none());
+                    !(is_first
+                        && matches!(key, SyncKey::Config(_) | SyncKey::Persistent(..))
+                        && task.includes_namespace(&key.namespace_id()))
+                });
+            }
+            self.follow.put_bases(selection.registry.id, items).await
+        })
     }
 }

@@ -20,6 +20,7 @@ use super::sync_loop::run_sync_loop;
 use super::worker::{SyncDependencies, SyncWorker};
 use domain::follow::{SyncPhase, SyncTask};
 use engine::clock;
+use engine::cluster::BoxFuture;
 
 /// Time after which a node without a quorum stops syncing, and for which a new leader waits before it starts.
 const HANDOVER_WAIT: Duration = Duration::from_secs(5);
@@ -33,59 +34,62 @@ const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Runs the sync whenever this node is the leader and there is a registry sync task. Runs until it is
 /// cancelled.
-pub async fn run(parts: Arc<SyncDependencies>) {
-    let mut leads_since: Option<Instant> = None;
-    let mut confirmed = None;
-    let mut read = clock::now();
-    loop {
-        sleep(CHECK_INTERVAL).await;
-        let now = clock::now();
-        if !is_leader(&parts) {
-            leads_since = None;
-            if now >= read + METRICS_READ_INTERVAL {
-                read = now;
-                drop(read_sync_task(&parts).await);
-            }
-            continue;
-        }
-        let since = *leads_since.get_or_insert(now);
-        if now < since + HANDOVER_WAIT {
-            continue;
-        }
-        let Some((task, report)) = read_sync_task(&parts).await else {
-            confirmed = None;
-            sleep(IDLE_POLL_INTERVAL).await;
-            continue;
-        };
-        let is_confirmed = *confirmed.get_or_insert(task.confirmed) != task.confirmed;
-        let Some(follower) = SyncWorker::open(
-            &parts,
-            Bases::of_task(&parts.follow, &task),
-            task,
-            report,
-            is_confirmed,
-        )
-        .await
-        else {
-            continue;
-        };
-        // `rnacos follow resume --remove` confirms pending deletions before it resumes the registry sync, so
-        // a paused sync must not consume the confirmation.
-        if follower.task.phase == SyncPhase::Running {
-            confirmed = Some(follower.task.confirmed);
-        }
-        tracing::info!(url = %follower.task.redacted_url(), phase = follower.task.phase.as_str(), "started sync with the remote registry");
-        // Boxed, because the compiler cannot prove that such a large future is `Send`.
-        let work: Pin<Box<dyn Future<Output = ()> + Send>> = Box::pin(Arc::clone(&follower).run_sync_loops());
-        tokio::select! {
-            () = wait_for_quorum_loss(&parts) => {
-                tracing::warn!("stopped sync with the remote registry on this node; another node of the cluster will continue it");
+pub fn run(parts: Arc<SyncDependencies>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let mut leads_since: Option<Instant> = None;
+        let mut confirmed = None;
+        let mut read = clock::now();
+        loop {
+            sleep(CHECK_INTERVAL).await;
+            let now = clock::now();
+            if !is_leader(&parts) {
                 leads_since = None;
+                if now >= read + METRICS_READ_INTERVAL {
+                    read = now;
+                    drop(read_sync_task(&parts).await);
+                }
+                continue;
             }
-            _no_more_writes = follower.wait_for_task_change() => {}
-            () = work => {}
+            let since = *leads_since.get_or_insert(now);
+            if now < since + HANDOVER_WAIT {
+                continue;
+            }
+            let Some((task, report)) = read_sync_task(&parts).await else {
+                confirmed = None;
+                sleep(IDLE_POLL_INTERVAL).await;
+                continue;
+            };
+            let is_confirmed = *confirmed.get_or_insert(task.confirmed) != task.confirmed;
+            let Some(follower) = SyncWorker::open(
+                &parts,
+                Bases::of_task(&parts.follow, &task),
+                task,
+                report,
+                is_confirmed,
+            )
+            .await
+            else {
+                continue;
+            };
+            // `rnacos follow resume --remove` confirms pending deletions before it resumes the registry sync, so
+            // a paused sync must not consume the confirmation.
+            if follower.task.phase == SyncPhase::Running {
+                confirmed = Some(follower.task.confirmed);
+            }
+            tracing::info!(url = %follower.task.redacted_url(), phase = follower.task.phase.as_str(), "started sync with the remote registry");
+            // Boxed, because the compiler cannot prove that such a large future is `Send`.
+            let work: Pin<Box<dyn Future<Output = ()> + Send>> =
+                Box::pin(Arc::clone(&follower).run_sync_loops());
+            tokio::select! {
+                () = wait_for_quorum_loss(&parts) => {
+                    tracing::warn!("stopped sync with the remote registry on this node; another node of the cluster will continue it");
+                    leads_since = None;
+                }
+                _no_more_writes = follower.wait_for_task_change() => {}
+                () = work => {}
+            }
         }
-    }
+    })
 }
 
 fn is_leader(parts: &SyncDependencies) -> bool {

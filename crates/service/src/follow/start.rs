@@ -11,6 +11,7 @@ use crate::base::caller::Caller;
 use client::Client;
 use domain::follow::{RegistryId, SyncEditRejection, SyncKey, normalize_registry_address};
 use domain::state::Feature;
+use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 
 /// Options for starting a registry sync task.
@@ -29,9 +30,15 @@ impl SyncDependencies {
     ///
     /// # Errors
     /// Same as [`SyncDependencies::start_sync`].
-    pub async fn preview(self: Arc<Self>, mut task: SyncTask, options: SyncOptions) -> Result<Preview> {
-        self.follow.validate_task(&mut task, options, true).await?;
-        Ok(Box::pin(preview(&self, &mut task, options)).await?.0)
+    pub fn preview(
+        self: Arc<Self>,
+        mut task: SyncTask,
+        options: SyncOptions,
+    ) -> BoxFuture<'static, Result<Preview>> {
+        Box::pin(async move {
+            self.follow.validate_task(&mut task, options, true).await?;
+            Ok(Box::pin(preview(&self, &mut task, options)).await?.0)
+        })
     }
 
     /// Starts syncing with a remote registry, or changes the options of the running sync.
@@ -39,40 +46,42 @@ impl SyncDependencies {
     /// # Errors
     /// The remote registry does not respond or is synced by another cluster, this cluster already syncs with
     /// a different registry, or the Raft write fails.
-    pub async fn start_sync(
+    pub fn start_sync(
         self: Arc<Self>,
         mut task: SyncTask,
         options: SyncOptions,
         caller: &Caller,
-    ) -> Result<()> {
-        self.follow.validate_task(&mut task, options, true).await?;
-        if !task.is_read_only {
-            let (planned, named, configs) = Box::pin(preview(&self, &mut task, options)).await?;
-            let (url, writes) = (task.redacted_url(), planned.there.len());
-            tracing::info!(
-                url,
-                writes,
-                has_base = planned.has_base,
-                "computed the changes that the initial sync will write to the remote registry"
-            );
-            self.follow.validate_task(&mut task, options, false).await?;
-            if self.follow.has_registry_bases() {
-                let is_listed =
-                    |key: &SyncKey| matches!(key, SyncKey::Config(key) if configs.md5(key).is_some());
-                let id = self.follow.open_base(&named, is_listed).await?.registry.id;
-                if self.follow.state.sync_task().is_none() {
-                    self.follow
-                        .remove_bases(id, |key| {
-                            options.ignores_base && task.includes_namespace(&key.namespace_id())
-                        })
-                        .await?;
-                    // Earlier commands have reported their conflicts.
-                    self.follow.dismiss_conflicts_of(&task).await?;
-                    task.bases = Vec::from_iter(planned.has_base.then_some(id));
+    ) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            self.follow.validate_task(&mut task, options, true).await?;
+            if !task.is_read_only {
+                let (planned, named, configs) = Box::pin(preview(&self, &mut task, options)).await?;
+                let (url, writes) = (task.redacted_url(), planned.there.len());
+                tracing::info!(
+                    url,
+                    writes,
+                    has_base = planned.has_base,
+                    "computed the changes that the initial sync will write to the remote registry"
+                );
+                self.follow.validate_task(&mut task, options, false).await?;
+                if self.follow.has_registry_bases() {
+                    let is_listed =
+                        |key: &SyncKey| matches!(key, SyncKey::Config(key) if configs.md5(key).is_some());
+                    let id = self.follow.open_base(&named, is_listed).await?.registry.id;
+                    if self.follow.state.sync_task().is_none() {
+                        self.follow
+                            .remove_bases(id, |key| {
+                                options.ignores_base && task.includes_namespace(&key.namespace_id())
+                            })
+                            .await?;
+                        // Earlier commands have reported their conflicts.
+                        self.follow.dismiss_conflicts_of(&task).await?;
+                        task.bases = Vec::from_iter(planned.has_base.then_some(id));
+                    }
                 }
             }
-        }
-        self.follow.apply_sync_edit(SyncEdit::Begin(task), caller).await
+            self.follow.apply_sync_edit(SyncEdit::Begin(task), caller).await
+        })
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::{ImportJobs, ImportOptions, ImportSource, Outcome};
 use crate::base::caller::{Caller, Identity};
 use domain::access::{ADMINISTRATOR_ROLE, DirectoryEdit, PasswordHash};
+use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 use engine::settings::{InitialData, Secret};
 use migration::report::Report;
@@ -15,38 +16,40 @@ impl ImportJobs {
     ///
     /// # Errors
     /// The source cannot be read, or one of its configs was not imported.
-    pub async fn import_initial_data(
-        &self,
-        data: &InitialData,
-        administrator: Option<&(String, Secret)>,
-    ) -> Result<()> {
-        let caller = Caller {
-            identity: Identity::LocalCli,
-            ..Caller::default()
-        };
-        if let Some(source) = ImportSource::from_initial_data(data)
-            .await
-            .map_err(Error::Invalid)?
-        {
-            let name = source.to_string();
-            let options = ImportOptions {
-                overwrites: true,
-                message: format!("from {name}"),
-                registry: None,
-                since: None,
-                ignores_base: false,
-                caller: caller.clone(),
-                dry_run_accounts: Arc::default(),
+    pub fn import_initial_data<'a>(
+        &'a self,
+        data: &'a InitialData,
+        administrator: Option<&'a (String, Secret)>,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let caller = Caller {
+                identity: Identity::LocalCli,
+                ..Caller::default()
             };
-            let report = self.run_to_completion(source, options).await?;
-            check_report(&report).map_err(|reason| Error::Invalid(format!("{name}: {reason}")))?;
-            tracing::warn!(
-                "imported {} configs from {name}, which is no longer read or written: all changes are stored in the data \
+            if let Some(source) = ImportSource::from_initial_data(data)
+                .await
+                .map_err(Error::Invalid)?
+            {
+                let name = source.to_string();
+                let options = ImportOptions {
+                    overwrites: true,
+                    message: format!("from {name}"),
+                    registry: None,
+                    since: None,
+                    ignores_base: false,
+                    caller: caller.clone(),
+                    dry_run_accounts: Arc::default(),
+                };
+                let report = self.run_to_completion(source, options).await?;
+                check_report(&report).map_err(|reason| Error::Invalid(format!("{name}: {reason}")))?;
+                tracing::warn!(
+                    "imported {} configs from {name}, which is no longer read or written: all changes are stored in the data \
                  directory, so back that up. To copy later additions, use `rnacos import`",
-                report.md5s.len()
-            );
-        }
-        self.designate_administrator(administrator, &caller).await
+                    report.md5s.len()
+                );
+            }
+            self.designate_administrator(administrator, &caller).await
+        })
     }
 
     async fn designate_administrator(

@@ -22,6 +22,7 @@ use crate::base::node::ThisNode;
 use crate::peer_queries::{PeerQuerier, PeerQuery};
 use domain::follow::resembling_registries;
 use engine::clock;
+use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 use engine::shutdown::Shutdown;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
@@ -155,22 +156,24 @@ impl ImportJobs {
     ///
     /// # Errors
     /// An import is running already, on this node or on another one.
-    pub async fn start_job(
+    pub fn start_job(
         &self,
         source: ImportSource,
         wanted: ImportFilter,
         options: ImportOptions,
-    ) -> Result<()> {
-        if self
-            .status()
-            .await
-            .is_some_and(|job| job.state == JobState::Running)
-        {
-            return Err(already_running_error());
-        }
-        // A shutdown cancels the job, but its report is still stored.
-        drop(self.stopping.spawn(self.create_job(source, wanted, options)?.1));
-        Ok(())
+    ) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            if self
+                .status()
+                .await
+                .is_some_and(|job| job.state == JobState::Running)
+            {
+                return Err(already_running_error());
+            }
+            // A shutdown cancels the job, but its report is still stored.
+            drop(self.stopping.spawn(self.create_job(source, wanted, options)?.1));
+            Ok(())
+        })
     }
 
     pub(super) async fn run_to_completion(

@@ -18,6 +18,7 @@ use domain::secret::{
     Escape, PinRequest, PinnedVersion, SECRETS_PER_CONFIG_MAX, SecretId, VALUE_BYTES_MAX, reference,
 };
 use domain::state::Feature;
+use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 
 impl Releases {
@@ -34,43 +35,45 @@ impl Releases {
     }
 
     /// Selects and validates the secret versions that each publish of the release pins.
-    pub(super) async fn pin_secrets(
-        &self,
-        caller: &Caller,
-        release: &mut Release,
-        warnings: &mut Vec<String>,
-    ) -> Result<()> {
-        // Catch up first: a stale node could miss the first secret of a namespace, and treat a reference as literal
-        // text.
-        self.log.catch_up().await?;
-        for (position, step) in release.steps.iter_mut().enumerate() {
-            let BatchStepOperation::Publish(publish) = &mut step.change else {
-                continue;
-            };
-            let (stored, references) = (
-                self.state.all_versions(&publish.key),
-                release.references.get(&position),
-            );
-            if references != Some(&References::Planned) && !publish.is_encrypted_by_client() {
-                publish.secrets = self
-                    .detect_references(caller, publish, &stored, references.is_some(), warnings)
-                    .await?;
-                self.check_no_secret_value_in_content(caller, publish, &stored)?;
-            } else {
-                self.check_pin_requests(caller, publish, &publish.secrets, &stored)
-                    .await?;
+    pub(super) fn pin_secrets<'a>(
+        &'a self,
+        caller: &'a Caller,
+        release: &'a mut Release,
+        warnings: &'a mut Vec<String>,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            // Catch up first: a stale node could miss the first secret of a namespace, and treat a reference as literal
+            // text.
+            self.log.catch_up().await?;
+            for (position, step) in release.steps.iter_mut().enumerate() {
+                let BatchStepOperation::Publish(publish) = &mut step.change else {
+                    continue;
+                };
+                let (stored, references) = (
+                    self.state.all_versions(&publish.key),
+                    release.references.get(&position),
+                );
+                if references != Some(&References::Planned) && !publish.is_encrypted_by_client() {
+                    publish.secrets = self
+                        .detect_references(caller, publish, &stored, references.is_some(), warnings)
+                        .await?;
+                    self.check_no_secret_value_in_content(caller, publish, &stored)?;
+                } else {
+                    self.check_pin_requests(caller, publish, &publish.secrets, &stored)
+                        .await?;
+                }
+                if caller.identity != Identity::RegistrySync && !release.is_rotation {
+                    warnings.extend(removed_references(publish, &stored));
+                    warnings.extend(self.check_new_references(caller, publish, &stored).await?);
+                }
+                if !caller.release_options.is_forced && may_expose_secret_to_new_listeners(publish, &stored) {
+                    self.resolver
+                        .check_listeners(SecretListenerPermissionQuery::for_publish(publish), warnings)
+                        .await?;
+                }
             }
-            if caller.identity != Identity::RegistrySync && !release.is_rotation {
-                warnings.extend(removed_references(publish, &stored));
-                warnings.extend(self.check_new_references(caller, publish, &stored).await?);
-            }
-            if !caller.release_options.is_forced && may_expose_secret_to_new_listeners(publish, &stored) {
-                self.resolver
-                    .check_listeners(SecretListenerPermissionQuery::for_publish(publish), warnings)
-                    .await?;
-            }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     /// Returns the pin requests for the secret references in the content; none if the references stay literal text.

@@ -23,6 +23,7 @@ use crate::base::failure_log::FailureLog;
 use domain::model::ServiceKey;
 use domain::state::{AuditRows, ReadError, Reader, Record};
 use engine::clock;
+use engine::cluster::BoxFuture;
 use engine::discovery::Discovery;
 use engine::error::{Error, Result};
 
@@ -58,25 +59,32 @@ const RESTORE_ID_OFFSET_PER_MS: u64 = 1_000;
 
 /// Delivers the messages of the webhook with this ID whenever this node is the leader. Runs until its task is
 /// cancelled.
-pub async fn run_delivery_loop(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: u32) {
-    let mut delivery: Option<WebhookDeliveryState> = None;
-    let failures = FailureLog::new("reading the audit log or storing the delivery position for a webhook");
-    loop {
-        webhooks.wait_until(|webhooks| webhooks.is_enabled(number)).await;
-        sleep(POLL_INTERVAL).await;
-        let stepped = async {
-            delivery = WebhookDeliveryState::reuse_or_create(&webhooks, number, delivery.take())?;
-            match &mut delivery {
-                Some(delivery) => delivery.poll_and_send(&webhooks, &registry).await,
-                None => Ok(()),
-            }
-        };
-        failures.record_result(
-            stepped
-                .await
-                .map_err(|error: Error| format!("webhook {number}: {error}")),
-        );
-    }
+pub fn run_delivery_loop(
+    webhooks: Arc<Webhooks>,
+    registry: Arc<Discovery>,
+    number: u32,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let mut delivery: Option<WebhookDeliveryState> = None;
+        let failures =
+            FailureLog::new("reading the audit log or storing the delivery position for a webhook");
+        loop {
+            webhooks.wait_until(|webhooks| webhooks.is_enabled(number)).await;
+            sleep(POLL_INTERVAL).await;
+            let stepped = async {
+                delivery = WebhookDeliveryState::reuse_or_create(&webhooks, number, delivery.take())?;
+                match &mut delivery {
+                    Some(delivery) => delivery.poll_and_send(&webhooks, &registry).await,
+                    None => Ok(()),
+                }
+            };
+            failures.record_result(
+                stepped
+                    .await
+                    .map_err(|error: Error| format!("webhook {number}: {error}")),
+            );
+        }
+    })
 }
 
 /// The audit log rows that match a webhook's filter.
