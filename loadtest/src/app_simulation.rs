@@ -8,6 +8,7 @@ mod application;
 mod lists;
 
 use std::fmt;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use self::application::SimulatedApplications;
 use crate::content::SeededRng;
 use crate::grpc::wait_for_grpc_ports;
+use crate::metrics::fetch_metric;
 use crate::procfs::{self, Usage};
 use crate::results::Latency;
 use crate::run::resolve_addresses;
@@ -174,11 +176,26 @@ pub async fn run(
                 .is_some();
         phases.push(measure.end(NODE_LOSS_PHASE, right_after.filter(|_| is_still_right))?);
     }
+    record_redirects(&nodes, &mut phases).await;
     Ok(SimulationResults {
         name: plan.name.clone(),
         applications: plan.applications,
         phases,
     })
+}
+
+/// Counts clients that an rnacos node has asked to move as rejections: load alone must not make a node give them up.
+async fn record_redirects(nodes: &[SocketAddr], phases: &mut [PhaseResults]) {
+    for node in nodes {
+        let count = fetch_metric(*node, "rnacos_grpc_resets_total")
+            .await
+            .unwrap_or(0.0) as u64;
+        if let Some(last) = phases.last_mut().filter(|_| count > 0) {
+            last.refusals += count;
+            last.first_refusal
+                .get_or_insert(format!("{node} asked {count} clients to move"));
+        }
+    }
 }
 
 /// Waits until every application is connected and has the correct instance lists. Returns how long that took.
