@@ -121,6 +121,8 @@ pub struct BulkRegistrationResults {
     pub spread_seconds: f64,
     /// Growth of the nodes' resident memory per instance and node, in bytes.
     pub rss_bytes_per_instance: f64,
+    /// The same before any list was read, and so without cached responses.
+    pub rss_bytes_per_unread_instance: f64,
     /// Resident memory of all nodes while only heartbeats are sent, in MiB.
     pub rss_mib: f64,
     /// CPU time of all nodes while only heartbeats are sent, in percent of one core.
@@ -250,6 +252,8 @@ pub async fn register_and_measure(plan: BulkRegistrationPlan) -> anyhow::Result<
     results.fill_seconds = started.elapsed().as_secs_f64();
     let filled = procfs::usage(&plan.pids)?.since(before);
     results.fill_cpu_us = filled.cpu.as_secs_f64() * 1e6 / f64::from(plan.instances.max(1));
+    results.rss_bytes_per_unread_instance = filled.rss_bytes.saturating_sub(before.rss_bytes) as f64
+        / (plan.pids.len().max(1) as f64 * f64::from(plan.instances.max(1)));
 
     let started = Instant::now();
     for address in &http {

@@ -118,7 +118,14 @@ async fn measure_instance_memory(
         "instances that were not listed: {}",
         full.missing
     );
-    Ok(vec![("per instance", "bytes", Some(full.rss_bytes_per_instance))])
+    Ok(vec![
+        ("per instance", "bytes", Some(full.rss_bytes_per_instance)),
+        (
+            "per instance, before its list is read",
+            "bytes",
+            Some(full.rss_bytes_per_unread_instance),
+        ),
+    ])
 }
 
 async fn measure_listener_memory(
