@@ -256,6 +256,9 @@ async fn verify_recovery(
             )
             .await?;
     }
+    if trial.condition == DegradedCondition::TwoDamaged {
+        applications.resume_python_listeners().await?;
+    }
     applications.verify(trial, &admins).await?;
     for admin in &admins {
         trial.ledger.verify(admin).await?;

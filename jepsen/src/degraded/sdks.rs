@@ -15,6 +15,7 @@ use super::{DegradedPlan, revocation};
 use crate::api::GROUP;
 use crate::sdk::{SDKS, SdkProcess};
 use crate::session::{ADMIN, PASSWORD, Session, retry};
+use crate::verdict::log_progress;
 
 /// The service in which each single-node client registers an instance.
 const SERVICE: &str = "application";
@@ -121,6 +122,19 @@ impl Applications {
                     .await;
             }
         }
+    }
+
+    /// Known client issue: after an outage of all its nodes, the Python SDK can reconnect twice at once, which cancels
+    /// its own listener task.
+    pub(super) async fn resume_python_listeners(&self) -> anyhow::Result<()> {
+        for (sdk, client) in self.config_clients().filter(|(sdk, _)| sdk.name == "python3") {
+            if sdk.call(&client, json!({"op": "resume"})).await? == true {
+                log_progress(format!(
+                    "  known client issue: python3 {client} has cancelled its listener task"
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Checks that all clients have recovered.

@@ -54,6 +54,14 @@ def listener_of(name):
     return on_change
 
 
+def resume_listening(proxy):
+    """Restarts the listener task if the SDK has cancelled it by closing its own connection. Returns whether it had."""
+    if not proxy.listen_task.cancelled():
+        return False
+    proxy.listen_task = asyncio.create_task(proxy._execute_config_listen_task())
+    return True
+
+
 async def run(command):
     op = command["op"]
     if op == "connect":
@@ -66,6 +74,8 @@ async def run(command):
     if op == "close":
         await services.pop(command["client"]).shutdown()
         return True
+    if op == "resume":
+        return resume_listening(service.grpc_client_proxy)
     data_id, group = command["dataId"], command["group"]
     if op == "listen":
         await service.add_listener(data_id, group, listener_of(command["listener"]))
