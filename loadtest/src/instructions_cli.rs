@@ -4,14 +4,17 @@
 //! twice under valgrind, with a short load and a long one. The difference between the two counts excludes startup,
 //! preparation and shutdown, but includes flushing and compacting the rows.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
+use loadtest::content::ContentGenerator;
 use loadtest::node::NodeSpec;
 use loadtest::process::ScratchDir;
 use loadtest::run::{LoadPlan, VerificationLevel, Workload};
+use loadtest::stored_configs;
 
 use crate::{print_line, single_node};
 
@@ -27,12 +30,15 @@ pub(super) struct InstructionsArguments {
     #[arg(required = true)]
     servers: Vec<PathBuf>,
     /// Operations to count.
-    #[arg(long, value_enum, value_delimiter = ',', default_values = ["write", "read"])]
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "write")]
     work: Vec<Workload>,
     /// Number of configs or instances.
-    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..))]
-    keys: u32,
-    /// Seconds of the long load.
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..))]
+    configs: u32,
+    /// Number of times each config is overwritten by `write`.
+    #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u32).range(1..))]
+    rounds: u32,
+    /// Seconds of the long load of the other operations.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(2..))]
     seconds: u64,
     /// Content size in bytes.
@@ -52,15 +58,20 @@ pub(super) async fn run(arguments: InstructionsArguments) -> anyhow::Result<()> 
     for work in &arguments.work {
         let mut first = None;
         for server in &arguments.servers {
-            let short = count_instructions(&arguments, server, *work, 1).await?;
-            let long = count_instructions(&arguments, server, *work, arguments.seconds).await?;
+            let short = count_instructions(&arguments, server, *work, (0, 1)).await?;
+            let long =
+                count_instructions(&arguments, server, *work, (arguments.rounds, arguments.seconds)).await?;
             let operations = long.operations.saturating_sub(short.operations);
             anyhow::ensure!(
-                operations >= 1_000,
+                operations >= if *work == Workload::Write { 1 } else { 1_000 },
                 "VOID: {operations} operations are too few; increase --seconds"
             );
             let each = long.instructions.saturating_sub(short.instructions) / operations;
-            let percent = (each * 100).div_ceil(*first.get_or_insert(each.max(1)));
+            anyhow::ensure!(
+                each > 0,
+                "VOID: {operations} operations are too few to count instructions"
+            );
+            let percent = (each * 100).div_ceil(*first.get_or_insert(each));
             highest = highest.max(percent);
             let (server, work) = (server.display(), work.name());
             print_line(&format!(
@@ -85,28 +96,21 @@ async fn count_instructions(
     arguments: &InstructionsArguments,
     server: &Path,
     workload: Workload,
-    seconds: u64,
+    (rounds, seconds): (u32, u64),
 ) -> anyhow::Result<Counts> {
     let scratch = ScratchDir::new(arguments.scratch.as_deref(), "loadtest-instructions")?;
     let node = wrap_in_valgrind(single_node(server, &scratch)?);
-    let (address, mut child) = (node.address().to_string(), node.start_serving().await?);
-    let results = loadtest::run::run(LoadPlan {
-        workload,
-        connections: 32,
-        duration: Duration::from_secs(seconds),
-        // Reading writes back would be counted too.
-        check: match workload.is_write() || workload.is_register() {
-            true => VerificationLevel::Length,
-            false => VerificationLevel::Content,
-        },
-        ..LoadPlan::for_stored_configs(&address, child.pid(), arguments.size, arguments.keys)
-    })
-    .await?;
-    anyhow::ensure!(
-        results.errors.total() == 0,
-        "requests failed: {:?}",
-        results.errors
+    let (address, mut child) = (node.address(), node.start_serving().await?);
+    let plan = LoadPlan::for_stored_configs(
+        &address.to_string(),
+        child.pid(),
+        arguments.size,
+        arguments.configs,
     );
+    let operations = match workload {
+        Workload::Write => overwrite_configs(&plan, address, rounds).await?,
+        _ => run_timed_load(plan, workload, seconds).await?,
+    };
     let status = child.terminate(SHUTDOWN_TIMEOUT)?;
     anyhow::ensure!(
         status.is_some_and(|status| status.success()),
@@ -121,8 +125,42 @@ async fn count_instructions(
             .context("the valgrind output contains no summary")?
             .trim()
             .parse()?,
-        operations: results.operations,
+        operations,
     })
+}
+
+/// Creates the configs, and overwrites each `rounds` times. Returns the number of overwrites.
+async fn overwrite_configs(plan: &LoadPlan, address: SocketAddr, rounds: u32) -> anyhow::Result<u64> {
+    let (contents, keys) = (
+        ContentGenerator::new(plan.seed, plan.size),
+        Vec::from_iter(0..plan.keys),
+    );
+    for version in 0..=rounds {
+        stored_configs::publish(plan, &[address], &contents, &keys, version).await?;
+    }
+    Ok(u64::from(plan.keys) * u64::from(rounds))
+}
+
+/// Returns the number of operations.
+async fn run_timed_load(plan: LoadPlan, workload: Workload, seconds: u64) -> anyhow::Result<u64> {
+    let results = loadtest::run::run(LoadPlan {
+        workload,
+        connections: 32,
+        duration: Duration::from_secs(seconds),
+        // Reading writes back would be counted too.
+        check: match workload.is_write() || workload.is_register() {
+            true => VerificationLevel::Length,
+            false => VerificationLevel::Content,
+        },
+        ..plan
+    })
+    .await?;
+    anyhow::ensure!(
+        results.errors.total() == 0,
+        "requests failed: {:?}",
+        results.errors
+    );
+    Ok(results.operations)
 }
 
 /// Wraps a server in valgrind. valgrind runs one thread at a time; with its fair scheduler, no thread has to wait for
