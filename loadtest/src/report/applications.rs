@@ -118,6 +118,13 @@ async fn run(
 fn phase_samples(phase: &PhaseResults) -> Vec<Sample<'static>> {
     let value = |value: f64| phase.right_after_s.map(|_| value);
     let (cpu, pushed) = (value(phase.cpu_s), value(phase.pushed_lists as f64));
+    let update_samples = |[cpu_label, p50_label, p99_label]: [&'static str; 3]| {
+        vec![
+            (cpu_label, "s", cpu),
+            (p50_label, "ms", value(phase.delay_us.p50 as f64 / 1e3)),
+            (p99_label, "ms", value(phase.delay_us.p99 as f64 / 1e3)),
+        ]
+    };
     match phase.name {
         app_simulation::APPLICATION_START_PHASE => vec![
             (STARTUP_TIME_LABEL, "s", phase.right_after_s),
@@ -128,32 +135,16 @@ fn phase_samples(phase: &PhaseResults) -> Vec<Sample<'static>> {
             ("idle: CPU", "s", cpu),
             (IDLE_MEMORY_LABEL, "MiB", value(phase.rss_mib)),
         ],
-        app_simulation::CHANGE_PHASE => vec![
-            ("updates: CPU", "s", cpu),
-            (
-                "updates: push latency, p50",
-                "ms",
-                value(phase.delay_us.p50 as f64 / 1e3),
-            ),
-            (
-                "updates: push latency, p99",
-                "ms",
-                value(phase.delay_us.p99 as f64 / 1e3),
-            ),
-        ],
-        app_simulation::SLOW_CHANGE_PHASE => vec![
-            ("slow updates: CPU", "s", cpu),
-            (
-                "slow updates: push latency, p50",
-                "ms",
-                value(phase.delay_us.p50 as f64 / 1e3),
-            ),
-            (
-                "slow updates: push latency, p99",
-                "ms",
-                value(phase.delay_us.p99 as f64 / 1e3),
-            ),
-        ],
+        app_simulation::CHANGE_PHASE => update_samples([
+            "updates: CPU",
+            "updates: push latency, p50",
+            "updates: push latency, p99",
+        ]),
+        app_simulation::SLOW_CHANGE_PHASE => update_samples([
+            "slow updates: CPU",
+            "slow updates: push latency, p50",
+            "slow updates: push latency, p99",
+        ]),
         _ => vec![
             (
                 "node loss: time until every list is correct",
