@@ -157,8 +157,9 @@ impl Client {
         {
             return Err(error.clone());
         }
-        let connection =
-            Box::pin(self.open_named_watch_connection(SYNC_CLIENT_VERSION, ConnectionModule::Config)).await;
+        let connection = self
+            .open_named_watch_connection(SYNC_CLIENT_VERSION, ConnectionModule::Config)
+            .await;
         self.grpc_failure = connection
             .as_ref()
             .err()

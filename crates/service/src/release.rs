@@ -133,7 +133,8 @@ impl Releases {
         }
         let reason = attach_reason(caller, &mut release)?;
         if self.may_involve_secrets(&release) {
-            Box::pin(self.pin_secrets(caller, &mut release, &mut released.warnings)).await?;
+            self.pin_secrets(caller, &mut release, &mut released.warnings)
+                .await?;
         }
         self.validate_release(caller, &mut release, &mut released.warnings)
             .await?;

@@ -4,7 +4,6 @@
 //! when it has not heard from a quorum for `HANDOVER_WAIT`, and its successor waits equally long after its election.
 //! Two nodes never sync at the same time.
 
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -78,8 +77,7 @@ pub fn run(parts: Arc<SyncDependencies>) -> BoxFuture<'static, ()> {
             }
             tracing::info!(url = %follower.task.redacted_url(), phase = follower.task.phase.as_str(), "started sync with the remote registry");
             // Boxed, because the compiler cannot prove that such a large future is `Send`.
-            let work: Pin<Box<dyn Future<Output = ()> + Send>> =
-                Box::pin(Arc::clone(&follower).run_sync_loops());
+            let work: BoxFuture<'static, ()> = Box::pin(Arc::clone(&follower).run_sync_loops());
             tokio::select! {
                 () = wait_for_quorum_loss(&parts) => {
                     tracing::warn!("stopped sync with the remote registry on this node; another node of the cluster will continue it");
