@@ -19,6 +19,8 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use storage::RandomSeedHashBuilder;
+
 pub use fair_share::LoadLevel;
 pub use limit::{LIMITS_MAX, Limit};
 pub use proxies::ProxyFailureDetector;
@@ -102,7 +104,7 @@ pub struct AdmissionController {
     /// The client limits with their IDs and parsed addresses.
     limits: Vec<(u32, Option<Subnet>, Limit)>,
     /// For each client limit and client: the rate limiters for all requests and for writes.
-    rate_limiters: HashMap<(u32, Client), [GcraLimiter; 2]>,
+    rate_limiters: HashMap<(u32, Client), [GcraLimiter; 2], RandomSeedHashBuilder>,
 }
 
 impl AdmissionController {
@@ -114,6 +116,11 @@ impl AdmissionController {
     /// False if every request would start immediately, so that callers can skip the check.
     pub fn may_throttle(&self) -> bool {
         self.is_under_pressure() || !self.limits.is_empty()
+    }
+
+    /// False if [`AdmissionController::admit_connection`] would admit every connection.
+    pub fn limits_connections(&self) -> bool {
+        self.limits.iter().any(|(.., limit)| limit.connections.is_some())
     }
 
     /// Replaces the client limits. Client usage is preserved for the limits that remain.

@@ -216,7 +216,7 @@ async fn authenticate_and_authorize(
     };
     let (mut who, mut checked) = attempt().await;
     if let Err(denied) = checked
-        && Box::pin(access.catch_up_before_denial(&credentials, denied)).await
+        && access.catch_up_before_denial(&credentials, denied).await
     {
         (who, checked) = attempt().await;
     }

@@ -28,6 +28,7 @@ pub mod user_list;
 pub mod users;
 
 use std::net::IpAddr;
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -135,7 +136,7 @@ impl Access {
         match self.login_requirement(area) {
             LoginRequirement::Never => false,
             LoginRequirement::Always => true,
-            requirement => requirement.is_required(&self.state.access_directory()),
+            requirement => requirement.is_required(&self.state.borrow_access_directory()),
         }
     }
 
@@ -196,10 +197,10 @@ impl Access {
 
     /// Returns the authentication mode for applications: the setting of this node or, if that is unset, the
     /// cluster-wide switch.
-    fn application_auth_mode(&self) -> Guarded {
+    fn application_auth_mode(&self, directory: &Directory) -> Guarded {
         match self.settings.applications {
             Some(guarded) => guarded,
-            None if self.state.access_directory().requires_authentication() => Guarded::Always,
+            None if directory.requires_authentication() => Guarded::Always,
             None => Guarded::FromFirstAdministrator,
         }
     }
@@ -272,12 +273,12 @@ impl Access {
         who: &Identity,
         needs: &AccessRequirement<'_>,
     ) -> Result<(), AccessDenied> {
-        self.check_permission_in_user_directory(|| self.state.access_directory(), who, needs)
+        self.check_permission_in_user_directory(|| self.state.borrow_access_directory(), who, needs)
     }
 
-    fn check_permission_in_user_directory(
+    fn check_permission_in_user_directory<D: Deref<Target = Arc<Directory>>>(
         &self,
-        directory: impl FnOnce() -> Arc<Directory>,
+        directory: impl FnOnce() -> D,
         who: &Identity,
         needs: &AccessRequirement<'_>,
     ) -> Result<(), AccessDenied> {
@@ -350,7 +351,8 @@ impl Access {
             | AccessDenied::NotStored
             | AccessDenied::Starting => false,
         };
-        may_change && self.catch_up().await
+        // Boxed to keep the futures of all requests small.
+        may_change && Box::pin(self.catch_up()).await
     }
 
     /// Waits until this node has applied every write that was acknowledged before this call. Returns false if there is
@@ -383,11 +385,8 @@ impl Access {
     /// The error for an unauthenticated client.
     fn unauthenticated_error(&self) -> AccessDenied {
         let is_awaited =
-            self.settings.first_administrator.is_some() && !self.state.access_directory().is_initialized();
-        if is_awaited
-            || !self.state.has_feature(Feature::AccessControl)
-                && !self.state.access_directory().is_initialized()
-        {
+            self.settings.first_administrator.is_some() || !self.state.has_feature(Feature::AccessControl);
+        if is_awaited && !self.state.borrow_access_directory().is_initialized() {
             AccessDenied::Starting
         } else {
             AccessDenied::NoUser

@@ -620,7 +620,7 @@ impl Directory {
             let rule = self.role_permissions(role).find(|(pattern, actions)| {
                 actions.includes_action(action)
                     && resource.kind.accepts_pattern(pattern)
-                    && matches(pattern, text.get_or_insert_with(|| resource.to_string()))
+                    && matches(pattern, text.get_or_insert_with(|| resource.to_match_string()))
             });
             rule.map(|(pattern, _)| (role, pattern))
         })
@@ -711,7 +711,11 @@ impl Directory {
         let mapped = self
             .mapped_roles(user)
             .filter(move |role| given.is_none_or(|given| !given.contains(*role)));
-        self.bound_roles(user).chain(mapped)
+        given
+            .into_iter()
+            .flat_map(|roles| roles.iter())
+            .map(AsRef::as_ref)
+            .chain(mapped)
     }
 
     /// Whether a user has a role, bound directly or mapped.

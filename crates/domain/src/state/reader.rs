@@ -403,9 +403,14 @@ impl Reader {
         self.view.load().access.load_full()
     }
 
+    /// Like [`Reader::access_directory`], for a short look. It does not write the reference count, which all cores share.
+    pub fn borrow_access_directory(&self) -> arc_swap::Guard<Arc<Directory>> {
+        self.view.load().access.load()
+    }
+
     /// The [revision](Directory::revision) of [`Reader::access_directory`].
     pub fn access_revision(&self) -> u64 {
-        self.view.load().access.load().revision()
+        self.borrow_access_directory().revision()
     }
 
     /// Returns the integrity verifier for the tables of this node.

@@ -26,11 +26,7 @@ impl Access {
             if let Some(admitted) = &caller.authorization
                 && admitted.directory.revision() != self.state.access_revision()
             {
-                self.check_permission_in_user_directory(
-                    || Arc::clone(&admitted.directory),
-                    &caller.identity,
-                    needs,
-                )?;
+                self.check_permission_in_user_directory(|| &admitted.directory, &caller.identity, needs)?;
             }
         } else if caller.request_info.is_some() {
             self.record_unenforced_denial(caller, self.check_permission(&caller.identity, needs).err());

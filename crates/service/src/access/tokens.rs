@@ -1,7 +1,9 @@
 //! Signs login tokens and caches verified ones.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use storage::RandomSeedHashBuilder;
 
 use super::{Access, AccessDenied};
 use crate::base::wall_clock::WallClock;
@@ -23,7 +25,6 @@ const CACHED_TOKENS_MAX: usize = 65_536;
 /// Verified tokens, and the keys that verify them.
 #[derive(Debug)]
 pub(super) struct TokenCache {
-    verified: RwLock<HashMap<Box<str>, VerifiedToken>>,
     cached_keys: RwLock<Option<CachedTokenKeys>>,
     /// Console sessions that were logged out.
     revoked_sessions: Mutex<RevokedSessions>,
@@ -34,20 +35,36 @@ pub(super) struct TokenCache {
 impl TokenCache {
     pub(super) fn new(clock: Arc<WallClock>) -> TokenCache {
         TokenCache {
-            verified: RwLock::default(),
             cached_keys: RwLock::default(),
             revoked_sessions: Mutex::default(),
             clock,
         }
     }
+
+    fn read_keys(&self) -> RwLockReadGuard<'_, Option<CachedTokenKeys>> {
+        self.cached_keys.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write_keys(&self) -> RwLockWriteGuard<'_, Option<CachedTokenKeys>> {
+        self.cached_keys.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Finds a token that the current keys have verified.
+    fn find(&self, token: &str, directory: &Directory) -> Option<VerifiedToken> {
+        let kept = self.read_keys();
+        let kept = kept.as_ref().filter(|kept| kept.is_derived_from(directory))?;
+        kept.verified.get(token).cloned()
+    }
 }
 
-/// Cached token signing keys, and the secrets in the replicated state from which they were derived.
-#[derive(Clone, Debug)]
+/// Cached token signing keys, the secrets in the replicated state from which they were derived, and the tokens that
+/// they have verified.
+#[derive(Debug)]
 struct CachedTokenKeys {
     secret: Option<Arc<str>>,
     secrets: Arc<TokenSecrets>,
     keys: Arc<TokenKeys>,
+    verified: HashMap<Box<str>, VerifiedToken, RandomSeedHashBuilder>,
 }
 
 impl CachedTokenKeys {
@@ -79,18 +96,10 @@ impl Access {
                 AccessDenied::NoAdministrator
             });
         }
-        // This call also clears the token cache if the signing keys have changed.
-        let keys = self.current_token_keys();
-        let known = self
-            .tokens
-            .verified
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(token)
-            .cloned();
-        let checked = match known {
+        let directory = self.state.borrow_access_directory();
+        let checked = match self.tokens.find(token, &directory) {
             Some(checked) => checked,
-            None => match self.check_token(token, &keys.ok_or(AccessDenied::Starting)?, self.now_s()) {
+            None => match self.check_token(token) {
                 Err(AccessDenied::Token(TokenError::Expired))
                     if self.tokens.clock.has_passed(0).is_none() =>
                 {
@@ -100,7 +109,6 @@ impl Access {
             },
         };
         self.check_not_expired(i64::try_from(checked.expires_s.saturating_mul(1_000)).unwrap_or(i64::MAX))?;
-        let directory = self.user_directory();
         let user = directory.user(&checked.user).ok_or(AccessDenied::NoUser)?;
         if user.created != checked.created || user.tokens_since > checked.issued || user.locked {
             return Err(TokenError::Expired.into());
@@ -121,13 +129,9 @@ impl Access {
         u64::try_from(self.tokens.clock.cluster_now_ms() / 1_000).unwrap_or(0)
     }
 
-    fn check_token(
-        &self,
-        token: &str,
-        keys: &Arc<TokenKeys>,
-        now_s: u64,
-    ) -> Result<VerifiedToken, AccessDenied> {
-        let claims = keys.verify_token(token, now_s)?;
+    fn check_token(&self, token: &str) -> Result<VerifiedToken, AccessDenied> {
+        let keys = self.current_token_keys().ok_or(AccessDenied::Starting)?;
+        let claims = keys.verify_token(token, self.now_s())?;
         let directory = self.user_directory();
         let secrets = directory.secrets();
         // A cluster restored from a backup reuses the log indexes after the backup. A token issued before the restore
@@ -140,24 +144,13 @@ impl Access {
             created: claims.created,
             issued: claims.issued.min(latest),
         };
-        let kept = self
-            .tokens
-            .cached_keys
-            .read()
-            .unwrap_or_else(PoisonError::into_inner);
-        let are_current = kept.as_ref().is_some_and(|kept| Arc::ptr_eq(&kept.keys, keys));
-        if !are_current {
-            return Ok(checked);
+        let mut kept = self.tokens.write_keys();
+        if let Some(kept) = kept.as_mut().filter(|kept| Arc::ptr_eq(&kept.keys, &keys)) {
+            if kept.verified.len() >= CACHED_TOKENS_MAX {
+                kept.verified.clear();
+            }
+            kept.verified.insert(token.into(), checked.clone());
         }
-        let mut all = self
-            .tokens
-            .verified
-            .write()
-            .unwrap_or_else(PoisonError::into_inner);
-        if all.len() >= CACHED_TOKENS_MAX {
-            all.clear();
-        }
-        all.insert(token.into(), checked.clone());
         Ok(checked)
     }
 
@@ -248,11 +241,7 @@ impl Access {
     /// replicated state change, new keys are derived and the token cache is cleared.
     pub(super) fn current_token_keys(&self) -> Option<Arc<TokenKeys>> {
         let directory = self.user_directory();
-        let kept = self
-            .tokens
-            .cached_keys
-            .read()
-            .unwrap_or_else(PoisonError::into_inner);
+        let kept = self.tokens.read_keys();
         if let Some(kept) = kept.as_ref().filter(|kept| kept.is_derived_from(&directory)) {
             return Some(Arc::clone(&kept.keys));
         }
@@ -261,22 +250,12 @@ impl Access {
             self.settings.token_keys.as_deref(),
             &directory,
         )?);
-        let mut kept = self
-            .tokens
-            .cached_keys
-            .write()
-            .unwrap_or_else(PoisonError::into_inner);
-        *kept = Some(CachedTokenKeys {
+        *self.tokens.write_keys() = Some(CachedTokenKeys {
             secret: directory.generated_signing_secret().cloned(),
             secrets: Arc::clone(directory.secrets()),
             keys: Arc::clone(&keys),
+            verified: HashMap::default(),
         });
-        let mut checked = self
-            .tokens
-            .verified
-            .write()
-            .unwrap_or_else(PoisonError::into_inner);
-        checked.clear();
         Some(keys)
     }
 }

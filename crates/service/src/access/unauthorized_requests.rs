@@ -1,13 +1,14 @@
 //! Records application requests that are rejected, or would be if logins were required. This shows operators which
 //! clients must be updated before they require logins, and which still need updating afterwards.
 
-use std::hash::{BuildHasher as _, RandomState};
+use std::hash::BuildHasher as _;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use lru::LruCache;
 use serde::{Deserialize, Serialize};
+use storage::RandomSeedHashBuilder;
 
 use super::{Access, AccessDenied, Credentials, Identity};
 use domain::access::TokenError;
@@ -80,7 +81,7 @@ pub struct UnauthorizedRequestSummary {
 #[derive(Debug)]
 pub struct UnauthorizedRequestLog {
     shards: [Mutex<LruCache<u64, UnauthorizedRequestSummary>>; SHARDS],
-    hasher: RandomState,
+    hasher: RandomSeedHashBuilder,
     /// Number of served requests that would be rejected if logins were required.
     would_reject: AtomicU64,
     /// Number of rejected requests.
@@ -93,7 +94,7 @@ impl Default for UnauthorizedRequestLog {
     fn default() -> UnauthorizedRequestLog {
         UnauthorizedRequestLog {
             shards: std::array::from_fn(|_| Mutex::new(LruCache::unbounded())),
-            hasher: RandomState::default(),
+            hasher: RandomSeedHashBuilder::default(),
             would_reject: AtomicU64::new(0),
             rejected: AtomicU64::new(0),
             log_limiter: FailureLogLimiter::new(),
@@ -257,8 +258,9 @@ fn truncate(text: &str) -> String {
 impl Access {
     /// True while applications are served without a login and such requests are recorded.
     pub fn is_recording_unauthorized_requests(&self) -> bool {
-        self.state.access_directory().is_initialized()
-            && self.application_auth_mode() == Guarded::FromFirstAdministrator
+        let directory = self.state.borrow_access_directory();
+        directory.is_initialized()
+            && self.application_auth_mode(&directory) == Guarded::FromFirstAdministrator
     }
 
     /// The user and the reason to record for a rejected request. The user is the authenticated one, the subject of the

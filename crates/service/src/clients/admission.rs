@@ -106,6 +106,7 @@ pub struct Admission {
     /// Cached values from the admission controller that can be read without its lock.
     is_needed: AtomicBool,
     has_pressure: AtomicBool,
+    limits_connections: AtomicBool,
     started: Instant,
     waiting_bytes: AtomicUsize,
     addresses: Arc<ConnectionsByAddress>,
@@ -119,6 +120,7 @@ impl Admission {
             controller: Mutex::default(),
             is_needed: AtomicBool::new(false),
             has_pressure: AtomicBool::new(false),
+            limits_connections: AtomicBool::new(false),
             started: clock::now(),
             waiting_bytes: AtomicUsize::new(0),
             addresses: Arc::default(),
@@ -158,7 +160,7 @@ impl Admission {
         slot: &ConnectionSlot,
         tally: impl FnOnce() -> ClientCounterKey,
     ) -> Result<()> {
-        if !self.is_throttling_active() {
+        if !self.limits_connections.load(Relaxed) {
             return Ok(());
         }
         let (address, place) = (slot.counted.address(), slot.counted.rank());
@@ -294,6 +296,7 @@ impl Admission {
         change(&mut gate);
         self.is_needed.store(gate.may_throttle(), Relaxed);
         self.has_pressure.store(gate.is_under_pressure(), Relaxed);
+        self.limits_connections.store(gate.limits_connections(), Relaxed);
     }
 
     fn record_decision(&self, verdict: AdmissionDecision, tally: ClientCounterKey) {
