@@ -213,6 +213,17 @@ async fn revoking_permission_ends_only_affected_watches() {
     let waited = tokio::time::timeout(std::time::Duration::from_millis(500), loses.expect_push()).await;
     assert!(waited.is_err(), "told of {}", waited.expect("a push").type_name());
 
+    // The gauge also counts gRPC listeners.
+    drop((keeps, loses));
+    let metrics = format!("/metrics?accessToken={admin}");
+    let waiting = async || {
+        server
+            .get(&metrics)
+            .await
+            .metric::<u64>("rnacos_config_listeners_waiting")
+    };
+    wait_until("no listener is left", async || waiting().await == 0).await;
+
     // A pending long poll is rejected at the moment when it would report a change.
     let token = create_user(&server, &admin, "poller", "dev:*:*", "r").await;
     let poll = server.post(
@@ -220,15 +231,7 @@ async fn revoking_permission_ends_only_affected_watches() {
         "Listening-Configs=a%02g%02c4ca4238a0b923820dcc509a6f75849b%02dev%01",
     );
     let (held, ()) = tokio::join!(poll.header("Long-Pulling-Timeout", 30_000), async {
-        let metrics = format!("/metrics?accessToken={admin}");
-        wait_until("the poll waits", async || {
-            server
-                .get(&metrics)
-                .await
-                .body
-                .contains("\nrnacos_config_listeners_waiting 1\n")
-        })
-        .await;
+        wait_until("the poll waits", async || waiting().await == 1).await;
         let delete = "role=of-poller&username=poller";
         let delete = format!("/nacos/v1/auth/roles?{delete}&accessToken={admin}");
         assert_eq!(server.delete(&delete).await.status, 200);
