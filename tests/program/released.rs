@@ -65,9 +65,17 @@ fn killed_cluster_of_each_release_opens_intact() {
 
 /// Uses its own ports, so that it can run in parallel with the tests that need the recorded ports.
 #[test]
-fn backups_of_feature_levels_3_to_5_restore_intact() {
+fn backup_of_feature_level_3_restores_intact() {
     assert_backup_restores_intact("c6013ff", "level-3.backup");
+}
+
+#[test]
+fn backup_of_feature_level_4_restores_intact() {
     assert_backup_restores_intact("f9e5643", "level-4.backup");
+}
+
+#[test]
+fn backup_of_feature_level_5_restores_intact() {
     assert_backup_restores_intact("1cf278ec", "level-5.backup");
 }
 

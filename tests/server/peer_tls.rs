@@ -121,7 +121,7 @@ async fn client_certificate_rules_do_not_apply_to_peers() {
             ..CertificateSpec::default()
         },
     ];
-    for (number, order) in orders.into_iter().enumerate() {
+    let check = async |(number, order)| {
         for mode in ["prefer", "require"] {
             let (_folder, files) = create_certificate(order);
             let files = files.settings();
@@ -138,7 +138,8 @@ async fn client_certificate_rules_do_not_apply_to_peers() {
             other.stop().await;
             one.stop().await;
         }
-    }
+    };
+    futures_util::future::join_all(orders.into_iter().enumerate().map(check)).await;
 }
 
 /// The certificate and key on disk no longer match. The nodes reconnect after a restart of either one.

@@ -30,10 +30,6 @@ fn main() {
     let mut trials = vec![
         trial("correct_server_passes_chaos", correct_server_passes_chaos),
         trial(
-            "correct_server_passes_other_scenarios",
-            correct_server_passes_other_scenarios,
-        ),
-        trial(
             "load_is_measured_and_wrong_responses_are_counted",
             load_is_measured_and_wrong_responses_are_counted,
         ),
@@ -41,6 +37,10 @@ fn main() {
             run_pause_leader(bug).await
         }),
     ];
+    for scenario in "announcement first_starts kill_all upgrade leader_kill pause_leader".split(' ') {
+        let name = format!("correct_server_passes_{scenario}");
+        trials.push(trial(&name, async || correct_server_passes(scenario).await));
+    }
     for bug in ["stale-read", "double-apply", "blind-cas", "deaf-listener"] {
         trials.push(detection("chaos", bug, async |bug, seed| {
             run_chaos(bug, seed, 4).await
@@ -56,7 +56,7 @@ fn main() {
     }
     let mut arguments = Arguments::from_args();
     // The scenarios mostly wait.
-    arguments.test_threads.get_or_insert(4);
+    arguments.test_threads.get_or_insert(6);
     libtest_mimic::run(&arguments, trials).exit();
 }
 
@@ -156,25 +156,19 @@ async fn run_pause_leader(bug: &str) -> Report {
     .expect("carried out")
 }
 
-async fn correct_server_passes_other_scenarios() {
+async fn correct_server_passes(scenario: &str) {
     let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
     let right = mock_binary_path(&scratch, "right");
-    let below = |name: &str| ScratchDir::new(Some(&scratch.path().join(name)), "run").expect("scratch");
-    let report = three_node_example::run(&right, &below("announcement"), false)
-        .await
-        .expect("carried out");
-    assert_verdict(&report, Verdict::Passed, "announcement");
-    let report = first_starts::run(&right, &below("first"), 2, "none", 0.0)
-        .await
-        .expect("carried out");
-    assert_verdict(&report, Verdict::Passed, "first-starts");
-    let report = kill_all::run(&right, &below("all"), 3, 1, 1)
-        .await
-        .expect("carried out");
-    assert_verdict(&report, Verdict::Passed, "kill-all");
-    assert_verdict(&run_upgrade("right").await, Verdict::Passed, "upgrade");
-    assert_verdict(&run_leader_kill("right").await, Verdict::Passed, "leader-kill");
-    assert_verdict(&run_pause_leader("right").await, Verdict::Passed, "pause-leader");
+    let report = match scenario {
+        "announcement" => three_node_example::run(&right, &scratch, false).await,
+        "first_starts" => first_starts::run(&right, &scratch, 2, "none", 0.0).await,
+        "kill_all" => kill_all::run(&right, &scratch, 3, 1, 1).await,
+        "upgrade" => Ok(run_upgrade("right").await),
+        "leader_kill" => Ok(run_leader_kill("right").await),
+        "pause_leader" => Ok(run_pause_leader("right").await),
+        _ => panic!("unknown scenario {scenario}"),
+    };
+    assert_verdict(&report.expect("carried out"), Verdict::Passed, scenario);
 }
 
 async fn correct_server_passes_chaos() {

@@ -864,20 +864,40 @@ const REGRESSION_SEEDS: [u64; 1] = [610_783_659_039];
 
 #[test]
 fn nodes_converge_under_random_faults() {
-    let number = |name: &str| -> Option<u64> { std::env::var(name).ok()?.parse().ok() };
-    if let Some(seed) = number("DISTRO_SEED") {
-        return run_scenarios(seed);
-    }
-    let fresh: u64 = rand::rng().random_range(0..1 << 40);
-    let seeds = number("DISTRO_SEEDS").unwrap_or(20);
-    eprintln!("fixed seeds 0 to {seeds}, fresh ones from {fresh}");
-    for seed in (0..seeds).chain(REGRESSION_SEEDS).chain(fresh..fresh + seeds) {
-        run_scenarios(seed);
+    match number_from_environment("DISTRO_SEED") {
+        Some(seed) => run_scenarios(seed),
+        None => (0..seed_count()).chain(REGRESSION_SEEDS).for_each(run_scenarios),
     }
 }
 
-/// Seeds that found bugs which most seeds miss. They are tried first, because a search takes minutes.
-const BUG_TRIGGERING_SEEDS: [u64; 6] = [251, 14, 19, 8, 7, 0];
+#[test]
+fn nodes_converge_with_fresh_seeds() {
+    if number_from_environment("DISTRO_SEED").is_none() {
+        let fresh: u64 = rand::rng().random_range(0..1 << 40);
+        eprintln!("fresh seeds from {fresh}");
+        (fresh..fresh + seed_count()).for_each(run_scenarios);
+    }
+}
+
+fn seed_count() -> u64 {
+    number_from_environment("DISTRO_SEEDS").unwrap_or(20)
+}
+
+fn number_from_environment(name: &str) -> Option<u64> {
+    std::env::var(name).ok()?.parse().ok()
+}
+
+/// A seed that has found the bug. It is tried first, because a search takes minutes.
+fn triggering_seed(bug: Bug) -> u64 {
+    match bug {
+        Bug::NothingTakenOver | Bug::EndlessExtension => 7,
+        Bug::OwnBootIgnored | Bug::RemovalsAreNotSent => 8,
+        Bug::StampsAreKept => 9,
+        Bug::NoGrace | Bug::NoRevival | Bug::TimersRunWhileIsolated => 14,
+        Bug::NoLoad | Bug::NoCommonWait => 19,
+        _ => 251,
+    }
+}
 
 #[test]
 fn injected_bugs_are_detected() {
@@ -885,7 +905,7 @@ fn injected_bugs_are_detected() {
     let missed: Vec<Bug> = Bug::ALL
         .into_iter()
         .filter(|bug| {
-            let found = BUG_TRIGGERING_SEEDS.into_iter().chain(0..SEEDS).find(|seed| {
+            let found = [triggering_seed(*bug)].into_iter().chain(0..SEEDS).find(|seed| {
                 // Run each seed on a separate thread, so that a panic leaves no thread-local state behind for the next
                 // seed.
                 let (bug, seed) = (*bug, *seed);

@@ -73,7 +73,7 @@ async fn restarted_node_is_accepted_and_stale_data_directory_is_rejected() {
     let node = TestNode::start(1);
     for (boot, number) in [(5, 0xa), (6, 0xb)] {
         let running = Shutdown::new();
-        let _connection = connect_authenticated(&node, &process_identity(boot, number), &running).await;
+        drop(connect_authenticated(&node, &process_identity(boot, number), &running).await);
         running.begin();
         running.wait_for_tasks(TEST_TIMEOUT).await;
     }
@@ -97,7 +97,7 @@ async fn restarted_node_is_accepted_and_stale_data_directory_is_rejected() {
 async fn node_with_stale_data_directory_is_notified_by_callers() {
     let (member, mut setup) = (TestNode::start(1), TestNodeConfig::new(2));
     let running = Shutdown::new();
-    let _connection = connect_authenticated(&member, &process_identity(5, 0xa), &running).await;
+    drop(connect_authenticated(&member, &process_identity(5, 0xa), &running).await);
     running.begin();
     running.wait_for_tasks(TEST_TIMEOUT).await;
     setup.identity = process_identity(2, 0xb);

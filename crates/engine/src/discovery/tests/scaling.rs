@@ -47,11 +47,10 @@ async fn cached_lists_and_pushes_take_no_registry_lock_and_heartbeats_one() {
 /// A response that is served without the registry lock equals the one that would be rendered under it.
 #[tokio::test(start_paused = true)]
 async fn cached_lists_follow_every_change_of_the_registry() {
-    let (filter, mut hits) = (Filter::default(), 0);
+    let (filter, mut hits, mut removals) = (Filter::default(), 0, 0);
     for seed in 0..20 {
         let dir = tempfile::tempdir().unwrap();
         let (node, mut random) = (open_discovery(dir.path()), StdRng::seed_from_u64(seed));
-        let running = tokio::spawn(Arc::clone(&node).run());
         for step in 0..300 {
             let format = [ResponseFormat::Http, ResponseFormat::Grpc][random.random_range(0..2)];
             match random.random_range(0..8) {
@@ -64,10 +63,14 @@ async fn cached_lists_follow_every_change_of_the_registry() {
                 }),
                 // Instances expire and the empty service is removed, while a client keeps its list in the cache.
                 4 => {
-                    for _ in 0..random.random_range(0..20) {
-                        tokio::time::sleep(Duration::from_secs(5)).await;
+                    let exists = || node.with_registry(|registry, _| registry.has_service(&service_key()));
+                    let existed = exists();
+                    for _ in 0..random.random_range(0..100) {
+                        tokio::time::advance(Duration::from_secs(1)).await;
+                        node.run_tick();
                         node.query(&service_key(), &filter, format);
                     }
+                    removals += u32::from(existed && !exists());
                 }
                 _ => drop(node.query(&service_key(), &filter, format)),
             }
@@ -96,9 +99,8 @@ async fn cached_lists_follow_every_change_of_the_registry() {
             );
             hits += 1;
         }
-        running.abort();
     }
-    assert!(hits > 1_000, "{hits}");
+    assert!(hits > 1_000 && removals > 20, "{hits} hits, {removals} removals");
 }
 
 #[tokio::test(start_paused = true)]
