@@ -77,7 +77,7 @@ fn replica_cluster_leaks_no_secret() {
         "{shown}"
     );
 
-    let secrets = [PASSWORD, WEBHOOK_TOKEN, WEBHOOK_SECRET, "$10$"];
+    let secrets = [PASSWORD, WEBHOOK_TOKEN, WEBHOOK_SECRET, "$2b$"];
     assert!(run(dir, "backup whole").contains("store it securely"));
     let whole = read_file_as_string(&dir.join("whole"));
     assert_eq!(secrets.map(|secret| whole.contains(secret)), [true; 4]);

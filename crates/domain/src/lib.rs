@@ -20,6 +20,7 @@ pub mod secret;
 pub mod seeded;
 pub mod state;
 pub mod syntax;
+pub mod test_timers;
 
 #[cfg(test)]
 use watchdog as _;

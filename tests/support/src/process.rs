@@ -56,6 +56,7 @@ pub fn binary_path() -> PathBuf {
 pub fn rnacos_command(dir: &Path) -> Command {
     let mut command = Command::new(binary_path());
     command.env_clear().current_dir(dir);
+    command.env(domain::test_timers::VARIABLE, "1");
     command
 }
 

@@ -76,6 +76,7 @@ impl TestServer {
         settings: &[(&str, &str)],
         tuning: Tuning,
     ) -> anyhow::Result<TestServer> {
+        domain::test_timers::enable();
         let dir = directory.path().display().to_string();
         let base = [
             ("RNACOS_DATA_DIR", dir.as_str()),

@@ -66,7 +66,8 @@ impl PasswordHash {
     /// The password is empty or too long.
     pub fn from_password(password: &str) -> Result<PasswordHash, PasswordError> {
         PasswordHash::check_password_length(password)?;
-        let hash = bcrypt::hash(password, BCRYPT_COST).map_err(|_cause| PasswordError::NoRandom)?;
+        let cost = crate::test_timers::select(BCRYPT_COST, 4);
+        let hash = bcrypt::hash(password, cost).map_err(|_cause| PasswordError::NoRandom)?;
         Ok(PasswordHash(hash.into()))
     }
 
@@ -156,6 +157,7 @@ mod tests {
     fn hashes_verify_and_are_redacted() {
         let hash = PasswordHash::from_password("correct horse").unwrap();
         assert!(hash.verify("correct horse") && !hash.verify("correct horse "));
+        assert!(hash.0.starts_with("$2b$10$"), "the default cost");
         assert_eq!(format!("{hash:?}"), "***");
         assert!(!PasswordHash::from_stored_hash("no hash").verify("no hash"));
         assert!(!PasswordHash::placeholder().verify(""));

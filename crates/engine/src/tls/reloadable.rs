@@ -14,6 +14,7 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::{error, info};
 
 use crate::platform::{FileTimestamp, HangupSignal};
+use domain::test_timers;
 
 /// Interval at which the files are checked for changes.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -114,7 +115,7 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
         name: &'static str,
         on_new: impl Fn() + Clone + Send + 'static,
     ) {
-        let mut ticks = interval(CHECK_INTERVAL);
+        let mut ticks = interval(test_timers::select(CHECK_INTERVAL, Duration::from_millis(500)));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut hangup = HangupSignal::listen()
             .inspect_err(|error| error!(%error, "failed to install the SIGHUP handler: {name} is reloaded only when its files change"))
@@ -261,7 +262,12 @@ mod tests {
         }
         assert_eq!(*value.get(), 1);
         std::fs::write(&file, "22").expect("a file");
+        let written = crate::clock::now();
         news.changed().await.expect("news");
+        assert!(
+            written.elapsed() <= Duration::from_secs(10),
+            "the default interval"
+        );
         assert_eq!(*value.get(), 22);
         follower.abort();
     }

@@ -19,6 +19,7 @@ use crate::peer_queries::{PeerQuery, QueriedService};
 use domain::access::{Resource, VisibilityFilter};
 use domain::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
 use domain::naming::RegistryEvent;
+use domain::test_timers;
 use engine::clock;
 
 /// Maximum number of tracked services that have lost all instances; the oldest are dropped.
@@ -29,7 +30,9 @@ const RETENTION_MS: i64 = 24 * 3_600_000;
 
 /// Clients that reconnect, for example after a proxy restart, re-register their instances within this time.
 /// Only then is a service without instances reported as lost.
-const RECONNECT_GRACE: Duration = Duration::from_secs(30);
+fn reconnect_grace() -> Duration {
+    Duration::from_secs(test_timers::select(30, 3))
+}
 
 /// Time for which a service whose last instance was deregistered is listed as empty, in milliseconds.
 const DEREGISTERED_RETENTION_MS: i64 = 30 * 60_000;
@@ -135,7 +138,8 @@ impl UnavailableServiceList {
     fn resolve_outage(&mut self, service: &ServiceKey, now_ms: i64, how: OutageResolution) {
         let number = self.numbers.remove(service);
         let lost = number.and_then(|number| self.services.remove(&number));
-        let was_shown = |lost: &UnavailableService| lost.at_ms <= now_ms - RECONNECT_GRACE.as_millis() as i64;
+        let was_shown =
+            |lost: &UnavailableService| lost.at_ms <= now_ms - reconnect_grace().as_millis() as i64;
         let Some(lost) = lost.filter(was_shown) else {
             return;
         };
@@ -161,7 +165,7 @@ impl UnavailableServiceList {
 
     /// Services that have had no instances for longer than the reconnect grace period, newest first.
     fn unrecovered_services(&self, now_ms: i64) -> impl Iterator<Item = &UnavailableService> {
-        let shown = now_ms - RETENTION_MS + 1..=now_ms - RECONNECT_GRACE.as_millis() as i64;
+        let shown = now_ms - RETENTION_MS + 1..=now_ms - reconnect_grace().as_millis() as i64;
         let latest_first = self.services.values().rev();
         latest_first.filter(move |lost| shown.contains(&lost.at_ms))
     }
@@ -242,7 +246,7 @@ impl UnavailableServices {
         EmptyServices {
             lost_count: lost.len() + older.count(),
             lost,
-            disconnected: latest_since(&list, now_ms - RECONNECT_GRACE.as_millis() as i64),
+            disconnected: latest_since(&list, now_ms - reconnect_grace().as_millis() as i64),
             deregistered,
         }
     }
@@ -291,7 +295,7 @@ impl Subscribers {
         loop {
             tokio::time::sleep(DETAILS_DELAY).await;
             for (list, age) in [
-                (&self.lost.list, RECONNECT_GRACE),
+                (&self.lost.list, reconnect_grace()),
                 (&self.lost.deregistered, DETAILS_DELAY),
             ] {
                 while let Some(lost) = next_outage_without_details(list, age) {
@@ -321,7 +325,7 @@ fn next_outage_without_details(
 mod tests {
     use super::*;
 
-    const RECONNECT_GRACE_MS: i64 = RECONNECT_GRACE.as_millis() as i64;
+    const RECONNECT_GRACE_MS: i64 = 30_000;
 
     fn service(name: &str) -> ServiceKey {
         ServiceKey::new(&NamespaceId::default(), "g", name)
