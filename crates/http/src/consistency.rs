@@ -2,8 +2,6 @@
 
 use std::pin::Pin;
 
-use http::HeaderName;
-
 use super::routes::{Call, RequiredData, RouteAccess, Verb};
 use engine::error::Result;
 use engine::settings::Consistency;
@@ -13,7 +11,7 @@ use engine::settings::Consistency;
 const BULK_PARAMETERS: [&str; 4] = ["import", "clone", "delType", "beta"];
 
 /// A proxy sets this header to `true` if it tries another node after a 503.
-const FAILOVER_HEADER: HeaderName = HeaderName::from_static("x-rnacos-failover");
+const FAILOVER_HEADER: &str = "x-rnacos-failover";
 
 /// The wait that a request needs before its handler runs, if any.
 pub(super) fn precondition<'a>(
@@ -37,8 +35,7 @@ pub(super) fn precondition<'a>(
 
 /// True if a proxy sends the request to another node after a 503.
 pub(crate) fn allows_failover(call: &Call<'_>) -> bool {
-    let header = call.request.headers.get(FAILOVER_HEADER);
-    header.is_some_and(|value| value == "true")
+    call.request.header(FAILOVER_HEADER) == Some("true")
 }
 
 /// True for the heartbeat of an instance, in any API version.

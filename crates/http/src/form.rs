@@ -258,15 +258,20 @@ impl<'a> Params<'a> {
 
     /// The first parameter that selects the target of a request, and has two different values.
     pub(super) fn first_conflicting_target(&self) -> Option<&str> {
+        let is_used = |name: &str| match name {
+            "tenant" => self.get("namespaceId").is_none(),
+            "group" => self.get("groupName").is_none(),
+            _ => true,
+        };
+        // Nearly all requests have few parameters, and repeat none.
+        let is_repeated = |at: usize| self.pairs[..at].iter().any(|(name, _)| *name == self.pairs[at].0);
+        if self.pairs.len() <= TARGET_PARAMS.len() && !(1..self.pairs.len()).any(is_repeated) {
+            return None;
+        }
         let mut first = [None; TARGET_PARAMS.len()];
         self.pairs.iter().find_map(|(name, value)| {
             let at = TARGET_PARAMS.iter().position(|it| it == name)?;
-            let is_used = || match &**name {
-                "tenant" => self.get("namespaceId").is_none(),
-                "group" => self.get("groupName").is_none(),
-                _ => true,
-            };
-            (*first[at].get_or_insert(value) != value && is_used()).then_some(&**name)
+            (*first[at].get_or_insert(value) != value && is_used(name)).then_some(&**name)
         })
     }
 

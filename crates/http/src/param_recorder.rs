@@ -22,12 +22,10 @@ impl ParameterRecorder {
         ParameterRecorder(Some((method, path)))
     }
 
+    #[inline]
     pub(super) fn record(&self, name: &str) {
         if let Some(route) = self.0 {
-            let mut all = RECORDED_PARAMETER_NAMES
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
-            all.entry(route).or_default().insert(name.to_owned());
+            record_name(route, name);
         }
     }
 
@@ -40,4 +38,12 @@ impl ParameterRecorder {
             .and_then(|route| all.get(&route).cloned())
             .unwrap_or_default()
     }
+}
+
+#[cold]
+fn record_name(route: RouteKey, name: &str) {
+    let mut all = RECORDED_PARAMETER_NAMES
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner);
+    all.entry(route).or_default().insert(name.to_owned());
 }

@@ -100,9 +100,9 @@ impl Request {
     /// Finds a header by linear search. Requests have few headers, so this costs less than parsing and hashing the
     /// name.
     fn raw_header(&self, name: &str) -> Option<&http::HeaderValue> {
-        let mut names = self.headers.keys();
-        self.headers
-            .get(names.find(|known| known.as_str().eq_ignore_ascii_case(name))?)
+        let mut headers = self.headers.iter();
+        let (_, value) = headers.find(|(known, _)| known.as_str().eq_ignore_ascii_case(name))?;
+        Some(value)
     }
 
     /// Name of the application, as sent by the client; may be empty. Unlike other headers, it may contain non-ASCII
