@@ -41,6 +41,10 @@ pub(super) struct InstructionsArguments {
     /// Seconds of the long load of the other operations.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(2..))]
     seconds: u64,
+    /// Connections of the operations other than `write`. With many, a server under valgrind can detect overload, and
+    /// the count then includes admission control.
+    #[arg(long, default_value_t = 4)]
+    connections: usize,
     /// Content size in bytes.
     #[arg(long, default_value_t = 1_024)]
     size: usize,
@@ -109,7 +113,17 @@ async fn count_instructions(
     );
     let operations = match workload {
         Workload::Write => overwrite_configs(&plan, address, rounds).await?,
-        _ => run_timed_load(plan, workload, seconds).await?,
+        _ => {
+            run_timed_load(
+                LoadPlan {
+                    connections: arguments.connections,
+                    ..plan
+                },
+                workload,
+                seconds,
+            )
+            .await?
+        }
     };
     let status = child.terminate(SHUTDOWN_TIMEOUT)?;
     anyhow::ensure!(
@@ -145,7 +159,6 @@ async fn overwrite_configs(plan: &LoadPlan, address: SocketAddr, rounds: u32) ->
 async fn run_timed_load(plan: LoadPlan, workload: Workload, seconds: u64) -> anyhow::Result<u64> {
     let results = loadtest::run::run(LoadPlan {
         workload,
-        connections: 32,
         duration: Duration::from_secs(seconds),
         // Reading writes back would be counted too.
         check: match workload.is_write() || workload.is_register() {
