@@ -61,7 +61,7 @@ impl CallerPermissions {
     /// Checks the permission for a resource.
     ///
     /// # Errors
-    /// Same as [`Access::check_caller_permission`].
+    /// The caller does not have the permission.
     pub fn check_permission(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
         self.access
             .check_caller_permission(&self.caller, &AccessRequirement::Resource(*resource, action))
@@ -95,7 +95,7 @@ impl CallerPermissions {
     /// Checks the permission for an operation that affects all namespaces.
     ///
     /// # Errors
-    /// Same as [`Access::check_caller_permission`].
+    /// The caller does not have the permission.
     pub fn require_administrator(&self) -> Result<()> {
         self.access
             .check_caller_permission(&self.caller, &AccessRequirement::Administrator)

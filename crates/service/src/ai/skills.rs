@@ -292,7 +292,7 @@ impl AiResources {
             .and_then(|here| here.differing_properties(copy, md5)))
     }
 
-    /// Imports a version from a remote registry; see [`Resource::take`].
+    /// Imports a version from a remote registry; see [`Resource::import_version`].
     ///
     /// # Errors
     /// The version is invalid or would be a second draft, or the release fails.
