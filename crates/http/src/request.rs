@@ -97,6 +97,12 @@ impl Request {
         self.raw_header(name).and_then(|value| value.to_str().ok())
     }
 
+    /// The name and version of the SDK. Old ones send it in a header of their own.
+    pub(super) fn client_version(&self) -> Option<&str> {
+        self.header("user-agent")
+            .or_else(|| self.header("client-version"))
+    }
+
     /// Finds a header by linear search. Requests have few headers, so this costs less than parsing and hashing the
     /// name.
     fn raw_header(&self, name: &str) -> Option<&http::HeaderValue> {

@@ -42,10 +42,7 @@ pub(crate) fn naming_rejection(
             return Some((status, String::new()));
         }
     }
-    if has_nacos_server_user_agent(request) {
-        return None;
-    }
-    match switches.overridden_server_status {
+    let rejection = match switches.overridden_server_status {
         Some(status) if status.allows_request(reads) => None,
         Some(status) => {
             let text = format!("server is {} now, please try again later!", status.as_str());
@@ -58,12 +55,14 @@ pub(crate) fn naming_rejection(
             let error = services.naming.registry.check_readable().err()?;
             Some((StatusCode::SERVICE_UNAVAILABLE, error.to_string()))
         }
-    }
+    };
+    rejection.filter(|_| !has_nacos_server_user_agent(request))
 }
 
 fn has_nacos_server_user_agent(request: &Request) -> bool {
-    let agent = request.header("user-agent").or(request.header("client-version"));
-    agent.is_some_and(|agent| agent.starts_with(NACOS_SERVER_USER_AGENT))
+    request
+        .client_version()
+        .is_some_and(|agent| agent.starts_with(NACOS_SERVER_USER_AGENT))
 }
 
 /// Rejects a write that another node forwarded here although this node is not responsible for it. Forwarding it again

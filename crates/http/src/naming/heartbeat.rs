@@ -29,9 +29,9 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 };
 
 /// Result code: the heartbeat was accepted.
-const HEARTBEAT_ACCEPTED_CODE: u32 = 10_200;
+const HEARTBEAT_ACCEPTED_CODE: &str = "10200";
 /// Result code: the instance is unknown, and the client must register it.
-const UNKNOWN_INSTANCE_CODE: u32 = 20_404;
+const UNKNOWN_INSTANCE_CODE: &str = "20404";
 
 /// Handles a full heartbeat, which includes the instance's details, or a light one, which does not. The response is the
 /// same in all API versions.
@@ -111,8 +111,20 @@ fn heartbeat_reply(services: &Services, interval_ms: Option<u64>) -> Reply {
         Some(interval_ms) => (interval_ms, HEARTBEAT_ACCEPTED_CODE),
         None => (switches.client_beat_interval, UNKNOWN_INSTANCE_CODE),
     };
-    let light = switches.light_beat_enabled;
-    let body = format!(r#"{{"clientBeatInterval":{interval_ms},"code":{code},"lightBeatEnabled":{light}}}"#);
+    // Cheaper than `format!`.
+    let body = [
+        r#"{"clientBeatInterval":"#,
+        &interval_ms.to_string(),
+        r#","code":"#,
+        code,
+        r#","lightBeatEnabled":"#,
+        if switches.light_beat_enabled {
+            "true}"
+        } else {
+            "false}"
+        },
+    ]
+    .concat();
     reply::reply(http::StatusCode::OK, Some(JSON), body)
 }
 

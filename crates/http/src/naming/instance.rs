@@ -72,7 +72,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
             )
         }));
     }
-    let agent = request.header("user-agent").or(request.header("client-version"));
+    let agent = request.client_version();
     let claimed_ip = params.get("clientIP").unwrap_or_default();
     services.naming.subscribers.subscribe_udp(&UdpSubscribeRequest {
         service: &service,
