@@ -135,6 +135,7 @@ async fn ended_session_is_not_renewed_by_any_node() {
     let settings = [
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
         ("RNACOS_TOKEN_SECRET_KEY", TOKEN_SIGNING_SECRET),
+        ("RNACOS_CLUSTER_TOKEN", "correct-horse-battery"),
     ];
     let first = TestServer::start_ready(&settings).await;
     let joining = Node::joining(2, &first);
