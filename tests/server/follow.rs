@@ -304,6 +304,11 @@ async fn persistent_instances_can_be_changed_on_both_sides() {
     let instance = "/nacos/v1/ns/instance?serviceName=db&ip=10.0.0.1&port=1&ephemeral=false";
     send_ok(&server, "POST", instance).await;
     start_sync(&server, &nacos).await;
+    // Until the sync has read a new copy back, it takes an override for an old one, and replaces it.
+    wait_until("the instance is copied", async || {
+        nacos.listed_instances("db") == [("10.0.0.1:1".to_owned(), 1.0)]
+    })
+    .await;
     for (here, there) in [(2.0, 3.0), (4.0, 5.0)] {
         send_ok(&server, "PUT", &format!("{instance}&weight={here}")).await;
         wait_until("the change here is seen there", async || {
