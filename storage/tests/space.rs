@@ -96,9 +96,13 @@ fn fill_and_empty_volume(dir: &Path, total_bytes: u64, rounds: u32) {
         let mut node = start(dir, total_bytes);
         next_space_report(&node);
         let mut rows = 0;
-        // Writes resume before all deleted rows are compacted. The rest is compacted when space is low again.
-        while node.has_enough_space() || rows * ROW_BYTES as u64 <= total_bytes / 10 {
-            wait_for_free_space(&node);
+        loop {
+            // Writes resume before all deleted rows are compacted. The rest is compacted when space is low again.
+            if rows * ROW_BYTES as u64 <= total_bytes / 10 {
+                wait_for_free_space(&node);
+            } else if !node.has_enough_space() {
+                break;
+            }
             apply(&mut node, rows, Some(vec![rows as u8; ROW_BYTES].into()));
             rows += 1;
         }
