@@ -17,7 +17,7 @@ impl Transport {
 
     pub(super) async fn connect_grpc(&mut self) -> Result<(GrpcChannel, String)> {
         Err(ClientError::Unreachable(
-            "cannot connect over gRPC: this binary was built without the `notifications` feature".to_owned(),
+            "cannot connect over gRPC: this binary was built without the `notifications` feature".into(),
         ))
     }
 }
