@@ -77,7 +77,7 @@ impl VisibilityFilter {
         let Some(patterns) = &self.0 else {
             return true;
         };
-        let text = resource.to_string();
+        let text = resource.to_match_string();
         patterns.iter().any(|pattern| matches(pattern, &text))
     }
 }
