@@ -330,9 +330,11 @@ fn compactions_preserve_rows() {
 /// largest row.
 #[test]
 fn sorted_runs_with_large_rows_are_compacted_before_restart() {
-    const ROW_BYTES: usize = 10_000_000;
+    // Two such rows exceed the memory limit of scans, but one does not. With more rows, the result would depend on
+    // whether the node becomes idle and compacts some of them early.
+    const ROW_BYTES: usize = 17_000_000;
     let dir = temp_dir();
-    let points = init_dir_with_log(dir.path(), 5);
+    let points = init_dir_with_log(dir.path(), 2);
     let node = Node::start(open(dir.path()).unwrap());
     for point in &points[1..] {
         let mut batch = node.tables.batch();
@@ -347,9 +349,9 @@ fn sorted_runs_with_large_rows_are_compacted_before_restart() {
     node.close();
     let tables = open(dir.path()).unwrap().tables;
     assert!(
-        tables.size_bytes() < 3 * ROW_BYTES as u64,
+        tables.size_bytes() < 2 * ROW_BYTES as u64,
         "{}",
         tables.size_bytes()
     );
-    assert!(tables.get(Table(2), b"large").unwrap() == Some(incompressible_bytes(5, ROW_BYTES)));
+    assert!(tables.get(Table(2), b"large").unwrap() == Some(incompressible_bytes(2, ROW_BYTES)));
 }
