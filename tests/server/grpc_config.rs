@@ -595,6 +595,41 @@ async fn watches_are_removed_with_connection() {
     node.close().await;
 }
 
+/// A failed health check makes the Go and Python SDKs move. Any later failure could end the listener of the Python SDK.
+#[tokio::test]
+async fn python_sdk_is_served_again_after_one_failed_health_check() {
+    let node = TestServer::start_ready(&[]).await;
+    let listen = batch_listen_request(&[("a", "", "")]);
+    for (version, later) in [
+        ("Nacos-Python-Client:v3.2.0", 200),
+        ("Nacos-Go-Client:v2.3.5", 500),
+    ] {
+        let mut setup = client::setup_request();
+        setup.client_version = version.into();
+        let (mut sdk, mut stream) =
+            client::Client::connect_with_setup(node.grpc_address(), &setup, "10.1.1.1").await;
+        // Each request to move has this effect.
+        for _ in 0..2 {
+            let moved = node.get("/nacos/v2/core/loader/reloadCurrent?count=0").await;
+            assert_eq!(moved.status, 200);
+            while stream.next().await.expect("a push").type_name() != "ConnectResetRequest" {}
+            for expected in [500, later] {
+                assert_eq!(
+                    sdk.call(&listen).await.result_and_error_code().0,
+                    expected,
+                    "{version}"
+                );
+                assert_eq!(
+                    sdk.health_check().await.result_and_error_code().0,
+                    expected,
+                    "{version}"
+                );
+            }
+        }
+    }
+    node.close().await;
+}
+
 /// The Rust SDK detects a closed connection only when it sends a request. So just before closing the connection, the
 /// server notifies it about a config that it watches. Other clients get no such notification.
 #[tokio::test]

@@ -41,6 +41,8 @@ pub struct Client {
     pub(super) has_withheld_pushes: AtomicBool,
     /// The end of the last request to move to another node, in milliseconds since the connection was opened.
     pub(super) move_request_end_ms: AtomicU64,
+    /// True if a health check has failed because of the last request to move.
+    pub(super) has_failed_health_check: AtomicBool,
     /// Wakes the requests that are waiting when the client is asked to move.
     pub(super) move_requested: Notify,
     /// True if the client is queued for a permission recheck in [`Connections::to_review`].
@@ -75,6 +77,10 @@ impl ClientSetup {
             .map(|(_, value)| &**value)
     }
 
+    pub(super) fn is_python_sdk(&self) -> bool {
+        self.version.starts_with("Nacos-Python-Client")
+    }
+
     /// Returns whether the client supports this feature.
     pub fn has_ability(&self, ability: &str) -> bool {
         let table = self.abilities.as_ref();
@@ -107,6 +113,7 @@ impl Client {
             credentials: ConnectionCredentials::default(),
             has_withheld_pushes: AtomicBool::new(false),
             move_request_end_ms: AtomicU64::new(0),
+            has_failed_health_check: AtomicBool::new(false),
             move_requested: Notify::new(),
             needs_review: AtomicBool::new(false),
             extensions: Mutex::new(Some(Extensions::new())),

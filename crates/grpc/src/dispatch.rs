@@ -30,7 +30,6 @@ use engine::shutdown::Shutdown;
 use rnacos_service::access::{ApiArea, Identity};
 use rnacos_service::api_code;
 use rnacos_service::base::caller::{Authorization, RequestInfo};
-use rnacos_service::base::readiness::use_another_node_error;
 use rnacos_service::clients::Clients;
 use rnacos_service::clients::admission::{ConnectionSlot, RESPONSE_BYTES_PER_COST_UNIT};
 use rnacos_service::clients::request_stats::CountedRequest;
@@ -93,15 +92,6 @@ impl Call {
     /// Fails if the request was shed due to load. Must be called before any work is done for the request.
     pub(super) fn check_admitted(&self) -> Result<(), Failure> {
         self.admitted.as_ref().map(drop).map_err(Clone::clone)
-    }
-
-    /// Fails if the client is still connected although it was asked to leave this node. The Go SDK obeys a
-    /// `ConnectResetRequest` only if its next health check fails, and the Python SDK cannot parse one.
-    pub(super) fn reject_if_redirected(&self) -> Result<(), Failure> {
-        match self.client.is_asked_to_move() {
-            true => Err(use_another_node_error().into()),
-            false => Ok(()),
-        }
     }
 
     /// Like `caller`, but the service layer records denied permission checks. Used when only the service layer knows

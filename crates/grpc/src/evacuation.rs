@@ -60,7 +60,7 @@ pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
 }
 
 fn is_settling(client: &Client) -> bool {
-    client.setup.version.starts_with("Nacos-Python-Client") && client.connection.age_ms() < PYTHON_SETTLE_MS
+    client.setup.is_python_sdk() && client.connection.age_ms() < PYTHON_SETTLE_MS
 }
 
 /// What stays the same when a client reconnects.

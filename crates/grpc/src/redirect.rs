@@ -28,10 +28,19 @@ const REDIRECT_BATCH_DELAY: Duration = Duration::from_millis(200);
 const MOVE_REQUEST_MS: u64 = 15_000;
 
 impl Client {
-    /// Whether a request to move is in effect; see [`Call::reject_if_redirected`](super::dispatch::Call::reject_if_redirected).
+    /// Whether a request to move is in effect.
     pub(super) fn is_asked_to_move(&self) -> bool {
         let end_ms = self.move_request_end_ms.load(Relaxed);
         end_ms != 0 && self.connection.age_ms() < end_ms
+    }
+
+    /// Whether health checks and listen requests must fail so that the client moves. The Go SDK obeys a
+    /// `ConnectResetRequest` only if its next health check fails, and the Python SDK cannot parse one.
+    ///
+    /// The Python SDK is already moving after one failed check. Another failure would make it reconnect twice, or repeat its
+    /// listen request without a pause. If it closes a connection during that request, it never listens again.
+    pub(super) fn must_be_urged_to_move(&self) -> bool {
+        self.is_asked_to_move() && !(self.has_failed_health_check.load(Relaxed) && self.setup.is_python_sdk())
     }
 
     pub(super) fn cancel_move_request(&self) {
@@ -40,6 +49,7 @@ impl Client {
 
     /// Asks the client to connect to another node. Returns false if the request could not be sent.
     pub fn request_reconnect(&self, to: Option<&RedirectTarget>) -> bool {
+        self.has_failed_health_check.store(false, Relaxed);
         self.move_request_end_ms
             .store(self.connection.age_ms() + MOVE_REQUEST_MS, Relaxed);
         self.move_requested.notify_waiters();

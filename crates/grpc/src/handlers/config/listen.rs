@@ -74,9 +74,10 @@ async fn find_changed_configs(
         return Ok(Vec::new());
     }
     let move_requested = call.client.move_requested.notified();
-    // Check for a pending redirect here too: the Python SDK repeats its listen request every 5 s instead of sending
-    // health checks.
-    call.reject_if_redirected()?;
+    // The Python SDK repeats its listen request every 5 s, and sends a health check only after that has failed.
+    if call.client.must_be_urged_to_move() {
+        return Err(use_another_node_error().into());
+    }
     let permissions = call.client_permissions();
     if !permissions.is_authenticated() {
         admitted.clone()?;
