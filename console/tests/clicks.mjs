@@ -40,7 +40,7 @@ async function measure(name, limit, work, options) {
     await work(hand(page, steps));
     assert.deepEqual(wrong, []);
   } catch (error) {
-    impossible.push(`${name}: ${error.message}`);
+    impossible.push(`${name}: ${error.message}\nThe page shows:\n${await page.locator('body').innerText()}`);
   }
   await context.close();
   if (steps.length > limit) slow.push(name);

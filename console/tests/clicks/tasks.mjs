@@ -157,6 +157,9 @@ async function copy({ page, click, choose }) {
   for (const name of ['new-1', 'new-2']) await server.publish(name, name, { namespaceId: 'test' });
   await click('link', 'Configs');
   await choose('Namespace', 'test', page);
+  // A new filter clears the selection, so wait until it applies.
+  await page.getByRole('checkbox', { name: /new-1/ }).waitFor();
+  await page.getByRole('checkbox', { name: /shop\.yaml/ }).waitFor({ state: 'detached' });
   await click('checkbox', /new-1/);
   await click('checkbox', /new-2/);
   await click('button', 'Clone…');
