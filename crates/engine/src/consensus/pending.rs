@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 
 use super::handle::ProposeError;
 use domain::seeded::{self, Bug};
-use domain::state::Outcome;
+use domain::state::{Command, Envelope, Outcome};
 
 /// Maximum number of operations in flight on a node. The state machine remembers the results of the last 65,536
 /// operations of a write session. This limit is lower, so the result of an operation that is retried is always
@@ -193,7 +193,9 @@ impl PendingOperations {
         }
         if seeded::is_enabled(Bug::LostAck)
             && let Some(counter) = counter
-            && let Some(PendingOperation { essential: false, .. }) = inner.operations.get(&counter)
+            && let Some(operation) = inner.operations.get(&counter)
+            && let Ok(envelope) = Envelope::decode(&operation.payload)
+            && let Ok(Command::ConfigPut(_)) = envelope.command
         {
             inner.finish(counter, Ok(Outcome::ConfigUpdated(Default::default())));
         }
