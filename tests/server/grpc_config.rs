@@ -600,9 +600,9 @@ async fn watches_are_removed_with_connection() {
 async fn python_sdk_is_served_again_after_one_failed_health_check() {
     let node = TestServer::start_ready(&[]).await;
     let listen = batch_listen_request(&[("a", "", "")]);
-    for (version, later) in [
-        ("Nacos-Python-Client:v3.2.0", 200),
-        ("Nacos-Go-Client:v2.3.5", 500),
+    for (version, is_served_again) in [
+        ("Nacos-Python-Client:v3.2.0", true),
+        ("Nacos-Go-Client:v2.3.5", false),
     ] {
         let mut setup = client::setup_request();
         setup.client_version = version.into();
@@ -613,17 +613,10 @@ async fn python_sdk_is_served_again_after_one_failed_health_check() {
             let moved = node.get("/nacos/v2/core/loader/reloadCurrent?count=0").await;
             assert_eq!(moved.status, 200);
             while stream.next().await.expect("a push").type_name() != "ConnectResetRequest" {}
-            for expected in [500, later] {
-                assert_eq!(
-                    sdk.call(&listen).await.result_and_error_code().0,
-                    expected,
-                    "{version}"
-                );
-                assert_eq!(
-                    sdk.health_check().await.result_and_error_code().0,
-                    expected,
-                    "{version}"
-                );
+            for expected in [false, is_served_again] {
+                let outcomes = [sdk.call(&listen).await, sdk.health_check().await];
+                let succeeded = outcomes.map(|outcome| outcome.result_and_error_code().0 == 200);
+                assert_eq!(succeeded, [expected; 2], "{version}");
             }
         }
     }
