@@ -254,7 +254,7 @@ fn removed_data_directory_is_detected() {
         init_data_dir(&directory, &[1]);
         let node = Node::open(&directory);
         // The writer creates the ballast file before its first report. It must not do so in the new directory.
-        node.wait_for_completion(|completion| matches!(completion, WriterEvent::Space(_)).then_some(()));
+        next_space_report(&node);
         // The node keeps writing, so this may take several attempts.
         while std::fs::remove_dir_all(&directory)
             .is_err_and(|error| error.kind() == ErrorKind::DirectoryNotEmpty)
