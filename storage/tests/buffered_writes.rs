@@ -349,7 +349,7 @@ fn sorted_runs_with_large_rows_are_compacted_before_restart() {
     node.close();
     let tables = open(dir.path()).unwrap().tables;
     assert!(
-        tables.size_bytes() < 2 * ROW_BYTES as u64,
+        tables.size_bytes() < ROW_BYTES as u64 * 3 / 2,
         "{}",
         tables.size_bytes()
     );
