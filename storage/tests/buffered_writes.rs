@@ -80,13 +80,13 @@ fn readers_see_buffered_and_stored_rows_as_one_table() {
         let mut model = models[applied].clone();
         assert_eq!(all_rows(&tables.view()), model, "round {round}, at {applied}");
         let mut views = Vec::new();
-        for (index, point) in points.iter().enumerate().skip(applied + 1).take(1_000) {
+        for (step, point) in (1..=1_000).zip(&points[applied + 1..]) {
             commit_random_changes(tables, &mut model, &mut random, *point);
             models.push(model.clone());
             let key = random.random_range(0..4_000u32).to_be_bytes();
             let expected = model.get(&(Table(2), key.to_vec())).cloned();
             assert_eq!(tables.get(Table(2), &key).unwrap(), expected);
-            if index % 150 == 0 {
+            if step % 150 == 0 {
                 views.push((tables.view(), model.clone()));
                 let narrow: Vec<_> = tables.scan(Table(3), &[0, 0, 1]).map(Result::unwrap).collect();
                 let expected = model
@@ -98,7 +98,7 @@ fn readers_see_buffered_and_stored_rows_as_one_table() {
                         .eq(expected.map(|((_, key), value)| (key.clone().into(), value.clone())))
                 );
             }
-            if index % 400 == 0 {
+            if step % 400 == 0 {
                 drop(views.remove(0));
             }
         }
