@@ -74,6 +74,13 @@ impl Disk {
             .with_context(|| format!("FS_IOC_SHUTDOWN on {}", self.mount_point.display()))
     }
 
+    /// Freezes or thaws the file system. Freezing syncs it, and blocks all further writes. A process cannot be killed
+    /// while it is blocked.
+    pub fn set_frozen(&self, is_frozen: bool) -> anyhow::Result<()> {
+        let option = if is_frozen { "--freeze" } else { "--unfreeze" };
+        run_to_completion(Command::new("fsfreeze").arg(option).arg(&self.mount_point))
+    }
+
     /// Simulates restoring power: remounts the disk with the data that survived the power failure. No process may be
     /// using the disk.
     pub fn power_on(&mut self) -> anyhow::Result<()> {

@@ -8,8 +8,8 @@ use loadtest::content::SeededRng;
 use loadtest::process::ScratchDir;
 use tokio::time::sleep;
 
+use crate::chaos::disks::Disks;
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
-use crate::disk::Disk;
 use crate::ledger::{Ledger, WriteOutcome, Writers};
 use crate::node::NodeSpec;
 use crate::verdict::{Report, log_progress};
@@ -33,22 +33,17 @@ pub async fn run(
 ) -> anyhow::Result<Report> {
     let mut report = Report::new("power-cut");
     report.add_measurement("seed", seed);
-    let mut disks = Vec::new();
-    for place in 1..=nodes {
-        match Disk::new(scratch.path(), &format!("disk{place}")) {
-            Ok(disk) => disks.push(disk),
-            Err(error) => {
-                report.mark_incomplete(format!(
-                    "failed to mount a disk image (requires root and loop devices): {error:#}"
-                ));
-                return Ok(report);
-            }
-        }
-    }
     let mut specs = NodeSpec::cluster(server, nodes, scratch.path())?;
-    for (spec, disk) in specs.iter_mut().zip(&disks) {
-        spec.data = disk.path().join("db");
-    }
+    let mut disks = match Disks::mount(&mut specs, scratch.path()) {
+        Ok(disks) => disks,
+        Err(error) => {
+            report.mark_incomplete(format!(
+                "failed to mount a disk image (requires root and loop devices): {error:#}"
+            ));
+            return Ok(report);
+        }
+    };
+    let all: Vec<usize> = (0..nodes).collect();
     // Declared after the disks, so that the processes exit before the disks are unmounted.
     let mut cluster = Cluster::bootstrap(specs).await?;
     let ledger = Arc::new(Ledger::default());
@@ -58,7 +53,8 @@ pub async fn run(
         let before = ledger.count_with_outcome(WriteOutcome::Done);
         let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, WRITER_RATE_PER_SECOND);
         sleep(Duration::from_millis(rng.next_in_range(1000, 3000))).await;
-        cut_power(&mut cluster, &mut disks, round % 2 == 1).await?;
+        disks.cut_power(&mut cluster, &all, round % 2 == 1).await?;
+        disks.power_on(&all)?;
         writers.stop().await;
         cuts += 1;
         if let Err(error) = cluster.restart_and_resume_all(START_TIMEOUT).await {
@@ -83,26 +79,4 @@ pub async fn run(
     report.mark_incomplete_unless(cuts == rounds, || "not all power cuts were completed".to_owned());
     drop(cluster);
     Ok(report)
-}
-
-async fn cut_power(cluster: &mut Cluster, disks: &mut [Disk], processes_first: bool) -> anyhow::Result<()> {
-    if processes_first {
-        for node in &mut cluster.nodes {
-            node.kill()?;
-        }
-    }
-    for (node, disk) in cluster.nodes.iter_mut().zip(disks.iter()) {
-        node.while_paused(|| disk.cut_power()).await?;
-    }
-    if !processes_first {
-        // Wait long enough for a server that ignores fsync errors to acknowledge a write.
-        sleep(Duration::from_millis(200)).await;
-        for node in &mut cluster.nodes {
-            node.kill()?;
-        }
-    }
-    for disk in disks {
-        disk.power_on()?;
-    }
-    Ok(())
 }

@@ -12,6 +12,9 @@ use crate::node::NodeSpec;
 /// that ignores fsync errors to acknowledge a write.
 const FAILED_DISK_KILL_DELAY: Duration = Duration::from_millis(200);
 
+/// How long disks stall before their power is cut. This is too short for an election.
+const STALL_DURATION: Duration = Duration::from_millis(200);
+
 /// One disk per node, if disks can be mounted.
 #[derive(Debug, Default)]
 pub struct Disks {
@@ -66,6 +69,23 @@ impl Disks {
             cluster.kill(places)?;
         }
         Ok(())
+    }
+
+    /// Blocks all writes to the disks of these nodes for a moment, and then cuts the power of the disks. The processes
+    /// keep running. Without a stall, a sync is so fast that a write acknowledged before it is almost never lost.
+    pub fn stall_and_fail(&mut self, places: &[usize]) -> anyhow::Result<()> {
+        let mut frozen = Vec::new();
+        let mut results = Vec::new();
+        for place in places.iter().filter(|place| self.off.insert(**place)) {
+            let disk = &self.disks[*place];
+            results.push(disk.set_frozen(true).map(|()| frozen.push(disk)));
+        }
+        // A blocking sleep cannot be cancelled, which would leave the disks frozen.
+        std::thread::sleep(STALL_DURATION);
+        for disk in frozen {
+            results.extend([disk.cut_power(), disk.set_frozen(false)]);
+        }
+        results.into_iter().collect()
     }
 
     /// Restores the power of these nodes. Their processes are not started.

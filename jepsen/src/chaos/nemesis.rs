@@ -183,6 +183,10 @@ impl Nemesis {
             }
             FaultGroup::Power => {
                 let places = affected_nodes(fault, leader, follower, count);
+                // A leader responds only after its own sync, so its disk keeps working.
+                if fault == Fault::PowerAll && self.rng.chance(50) {
+                    ground.disks.stall_and_fail(&places[1..])?;
+                }
                 let processes_first = self.rng.chance(50);
                 ground
                     .disks

@@ -3,7 +3,6 @@
 use std::fs;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -14,7 +13,7 @@ use super::{DegradedPlan, repair};
 use crate::chaos::network::{Network, PartitionMethod};
 use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::data_dir_image::copy_directory;
-use crate::disk::{Disk, SmallVolume, run_to_completion};
+use crate::disk::{Disk, SmallVolume};
 use crate::node::{Node, NodeSpec};
 use crate::secrets;
 use crate::session::{ADMIN, CliOutput, PASSWORD, Session, retry, run_rnacos_command};
@@ -272,11 +271,7 @@ impl Testbed {
 
     pub(super) fn freeze_disk(&mut self, node: usize, is_frozen: bool) -> anyhow::Result<()> {
         if let Some((disk, state)) = self.disks.get_mut(node).filter(|(_, state)| *state != is_frozen) {
-            run_to_completion(
-                Command::new("fsfreeze")
-                    .arg(if is_frozen { "-f" } else { "-u" })
-                    .arg(disk.path()),
-            )?;
+            disk.set_frozen(is_frozen)?;
             *state = is_frozen;
         }
         Ok(())
