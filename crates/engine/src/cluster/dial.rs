@@ -196,8 +196,13 @@ async fn dial_socket(
         }
         _ => false,
     };
-    if tls.is_required() || !may_fall_back {
-        return Err(error);
+    match error {
+        // The peer used TLS before, so it is probably restarting or overloaded.
+        DialError::Tls { address, source } if !may_fall_back => {
+            return Err(DialError::Connect { address, source });
+        }
+        error if tls.is_required() || !may_fall_back => return Err(error),
+        _ => {}
     }
     let mut dialled = dial_with_tokens(address, socket, None, credentials, target).await?;
     if known.get(address).uses_tls {

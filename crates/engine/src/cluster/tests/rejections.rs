@@ -229,6 +229,27 @@ async fn non_peer_port_is_reported() {
     assert!(matches!(error, Some(DialError::Resolve { .. })), "{error:?}");
 }
 
+/// A peer that restarts closes the connection, like one without a certificate. Only the latter stops a joining node.
+#[tokio::test]
+async fn one_closed_connection_does_not_mean_that_peer_lacks_tls() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    tokio::spawn(async move { while listener.accept().await.is_ok() {} });
+    let mut settings = crate::settings::Settings::with(&[]).unwrap().cluster;
+    settings.peer_tls = Some(crate::tls::peer::PeerTls {
+        required: true,
+        certificate: None,
+    });
+    let token = ClusterToken::for_cli_command(&settings);
+    token.dial_hints().record_tls(&address);
+    let credentials = operator_credentials(token);
+    let connect = || PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT);
+    let first = connect().await.err();
+    assert!(matches!(first, Some(DialError::Connect { .. })), "{first:?}");
+    let second = connect().await.err();
+    assert!(matches!(second, Some(DialError::Tls { .. })), "{second:?}");
+}
+
 fn operator_credentials(token: ClusterToken) -> Credentials {
     Credentials::new(token, CallerKind::Operator, Identity::for_cli_command())
 }
