@@ -437,7 +437,8 @@ async fn last_publish_of_burst_reaches_every_listener() {
 
 #[tokio::test]
 async fn ten_thousand_keys_and_large_contents_are_accepted() {
-    let node = TestServer::start(&[]).await;
+    // On a busy machine, a debug build needs more than the default timeout for a large write.
+    let node = TestServer::start(&[("RNACOS_WRITE_TIMEOUT_MS", "60000")]).await;
     let mut client = node.client().await;
     let names: Vec<String> = (0..10_000)
         .map(|n| format!("com.example.service-{n}.yaml"))

@@ -160,6 +160,10 @@ const FAILING_COMMANDS: &[(&str, &str)] = &[
     ("recover force-single --data-dir nosuch", "nosuch"),
 ];
 
+/// An ephemeral instance of `app` that needs no heartbeat for an hour.
+const LASTING_INSTANCE: &str = "/nacos/v1/ns/instance?serviceName=app\
+    &metadata=preserved.heart.beat.timeout%3D3600000,preserved.ip.delete.timeout%3D3600000";
+
 /// Commands that cannot fail because of a missing object: they list, search, wait, or create what is missing.
 const COMMANDS_WITHOUT_FAILURE_CASE: &str = "config ls, config search, config watch, config edit, service ls, service lost, service watch, \
     namespace ls, mcp ls, agent ls, prompt ls, skill ls, webhook ls, limit ls, changes, clients, health, user list, role list, \
@@ -182,10 +186,7 @@ fn commands_without_effect_fail() {
     wait_until_blocking("there is an administrator", || {
         run(dir, &["user", "list"]).contains("nacos")
     });
-    node.send_request(
-        "POST",
-        "/nacos/v1/ns/instance?serviceName=app&ip=10.0.0.1&port=80",
-    );
+    node.send_request("POST", &format!("{LASTING_INSTANCE}&ip=10.0.0.1&port=80"));
     fs::write(dir.join("text"), "text").expect("a file");
     fs::write(dir.join("empty"), "").expect("a file");
     let wrong = FAILING_COMMANDS.iter().filter_map(|(line, part)| {
@@ -333,7 +334,7 @@ fn ipv6_addresses_are_compared_by_value() {
     let dir = dir.path();
     node.send_request(
         "POST",
-        "/nacos/v1/ns/instance?serviceName=app&ip=%5Bfd00:0:0:0:0:0:0:a%5D&port=81",
+        &format!("{LASTING_INSTANCE}&ip=%5Bfd00:0:0:0:0:0:0:a%5D&port=81"),
     );
     for (line, part) in IPV6_COMMANDS {
         let printed = run(dir, &split_words(line));
@@ -354,7 +355,7 @@ fn ipv6_addresses_are_compared_by_value() {
 fn instance_brought_online_returns_to_its_registered_state() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    let instance = "/nacos/v1/ns/instance?serviceName=app&ip=10.0.0.1&port=80";
+    let instance = format!("{LASTING_INSTANCE}&ip=10.0.0.1&port=80");
     let send = |verb, enabled| {
         assert_eq!(
             node.send_request(verb, &format!("{instance}&enabled={enabled}"))
