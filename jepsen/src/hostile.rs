@@ -286,8 +286,11 @@ fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
                 attack.name
             ));
         }
-        if lines.len() > LOG_LINES_PER_ATTACKER_MAX {
-            report.add_violation(format!("{}: too many log lines ({})", attack.name, lines.len()));
+        let minute = |line: &str| line.split(':').take(2).collect::<String>();
+        let by_minute = lines.chunk_by(|one, next| minute(one) == minute(next));
+        let most = by_minute.map(<[_]>::len).max().unwrap_or(0);
+        if most > LOG_LINES_PER_ATTACKER_MAX {
+            report.add_violation(format!("{}: {most} log lines in one minute", attack.name));
         }
     }
 }
