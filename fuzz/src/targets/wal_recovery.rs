@@ -422,7 +422,12 @@ fn newest_wal_file(database: &Path) -> PathBuf {
 
 /// Reads a file, omitting its trailing zeros.
 fn read_without_trailing_zeros(path: &Path) -> Vec<u8> {
+    const ZEROS: &[u8] = &[0; 4096];
     let mut bytes = fs::read(path).expect("readable");
+    // A journal has 64 MiB of zeros, and the fuzzer traces every comparison.
+    while bytes.ends_with(ZEROS) {
+        bytes.truncate(bytes.len() - ZEROS.len());
+    }
     let end = bytes
         .iter()
         .rposition(|byte| *byte != 0)
