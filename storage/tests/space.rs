@@ -94,6 +94,7 @@ fn fill_and_empty_volume(dir: &Path, total_bytes: u64, rounds: u32) {
     init_data_dir(dir, &[1]);
     for _ in 0..rounds {
         let mut node = start(dir, total_bytes);
+        assert_eq!(node.tables.scan(Table(6), b"").count(), 0, "deleted rows");
         next_space_report(&node);
         let mut rows = 0;
         loop {
@@ -110,6 +111,8 @@ fn fill_and_empty_volume(dir: &Path, total_bytes: u64, rounds: u32) {
             apply(&mut node, row, None);
         }
         wait_for_free_space(&node, dir, 0);
+        // Closing drops buffered deletions, and unlike a server, this test does not apply the log again.
+        node.tables.sync().unwrap();
         node.close();
     }
 }
