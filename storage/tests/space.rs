@@ -100,7 +100,7 @@ fn fill_and_empty_volume(dir: &Path, total_bytes: u64, rounds: u32) {
         loop {
             // Writes resume before all deleted rows are compacted. The rest is compacted when space is low again.
             if rows * ROW_BYTES as u64 <= total_bytes / 10 {
-                wait_for_free_space(&node, dir, rows);
+                wait_for_free_space(&node);
             } else if !node.has_enough_space() {
                 break;
             }
@@ -110,7 +110,7 @@ fn fill_and_empty_volume(dir: &Path, total_bytes: u64, rounds: u32) {
         for row in 0..rows {
             apply(&mut node, row, None);
         }
-        wait_for_free_space(&node, dir, 0);
+        wait_for_free_space(&node);
         // Closing drops buffered deletions, and unlike a server, this test does not apply the log again.
         node.tables.sync().unwrap();
         node.close();
@@ -118,12 +118,8 @@ fn fill_and_empty_volume(dir: &Path, total_bytes: u64, rounds: u32) {
 }
 
 /// An idle node checks the volume every two seconds and reports changes.
-fn wait_for_free_space(node: &Node, dir: &Path, live_rows: u64) {
+fn wait_for_free_space(node: &Node) {
     while !node.has_enough_space() {
-        let [all, wal, state] = ["", "wal", "state"].map(|part| allocated_bytes(&dir.join(part)) / MIB);
-        println!(
-            "space is low with {live_rows} live rows: {all} MiB used, {wal} by the log, {state} by the tables"
-        );
         next_space_report(node);
     }
 }
