@@ -119,10 +119,6 @@ fn continue_scan<'a>(
     let (start, mut position) = (scan.valid_bytes, 0);
     loop {
         let rest = bytes.get(position..).unwrap_or_default();
-        let content = len_without_trailing_zeros(rest);
-        if content == 0 {
-            return scan;
-        }
         match parse_batch(rest, scan.last_sequence()) {
             Ok(batch) => {
                 let items = rest.get(batch.items.clone()).unwrap_or_default();
@@ -131,15 +127,12 @@ fn continue_scan<'a>(
                 scan.add(&batch);
             }
             Err(reason) => {
-                let content = rest
-                    .iter()
-                    .rposition(|byte| *byte != 0)
-                    .map_or(0, |last| last + 1);
-                scan.bad = Some(InvalidBatch {
+                let content = trim_trailing_zeros(rest);
+                scan.bad = (!content.is_empty()).then(|| InvalidBatch {
                     reason,
-                    batches_after: count_intact_batches(rest.get(..content).unwrap_or_default()),
+                    batches_after: count_intact_batches(content),
                     is_out_of_order: parse_batch(rest, None).is_ok(),
-                    ends_at: start + (position + content) as u64,
+                    ends_at: start + (position + content.len()) as u64,
                 });
                 return scan;
             }
@@ -182,26 +175,23 @@ impl JournalScan {
 
 /// Appends a file chunk at `position` of `content`, without its trailing zeros.
 fn append_without_trailing_zeros(content: &mut Vec<u8>, bytes: &[u8], position: u64) {
-    if let Some(last) = bytes.iter().rposition(|byte| *byte != 0) {
+    let bytes = trim_trailing_zeros(bytes);
+    if !bytes.is_empty() {
         // The cast is lossless: the position is within the file, whose contents fit into memory.
         content.resize(position as usize, 0);
-        content.extend_from_slice(bytes.get(..=last).unwrap_or_default());
+        content.extend_from_slice(bytes);
     }
 }
 
-/// Length up to the last non-zero byte. fjall journal files are created with their full size and filled with zeros.
-fn len_without_trailing_zeros(bytes: &[u8]) -> usize {
-    if bytes.first().is_some_and(|first| *first != 0) {
-        // Fast path: in the middle of a fjall journal file, a batch usually starts here, so there is no need to search
-        // for the end.
-        if parse_start_marker(bytes).is_some() {
-            return bytes.len();
-        }
+/// The bytes up to the last non-zero one. fjall journal files are created with their full size and filled with zeros.
+pub fn trim_trailing_zeros(mut bytes: &[u8]) -> &[u8] {
+    while let Some(shorter) = bytes.strip_suffix(&[0; 512]) {
+        bytes = shorter;
+    }
+    while let [shorter @ .., 0] = bytes {
+        bytes = shorter;
     }
     bytes
-        .iter()
-        .rposition(|byte| *byte != 0)
-        .map_or(0, |last| last + 1)
 }
 
 struct ParsedBatch {

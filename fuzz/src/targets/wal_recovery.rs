@@ -19,6 +19,7 @@ use std::sync::{Arc, Mutex, Once, OnceLock, mpsc};
 use bytes::Bytes;
 use raft::{Boot, Entry, EntryId, EntryKind, HardState, Index, LogPosition, NodeId, Persist, Term, Token};
 use storage::checkpoint::{CheckpointSlots, LogCheckpoint};
+use storage::journal::trim_trailing_zeros;
 use storage::{ClusterId, DataDir, OpenedStorage, Options, Table, Volume, WriterEvent, WriterHandle};
 
 use crate::damage::FileCorruption;
@@ -422,19 +423,7 @@ fn newest_wal_file(database: &Path) -> PathBuf {
 
 /// Reads a file, omitting its trailing zeros.
 fn read_without_trailing_zeros(path: &Path) -> Vec<u8> {
-    const ZEROS: &[u8] = &[0; 4096];
-    let mut bytes = fs::read(path).expect("readable");
-    // A journal has 64 MiB of zeros, and the fuzzer traces every comparison.
-    while bytes.ends_with(ZEROS) {
-        bytes.truncate(bytes.len() - ZEROS.len());
-    }
-    let end = bytes
-        .iter()
-        .rposition(|byte| *byte != 0)
-        .map_or(0, |last| last + 1);
-    bytes.truncate(end);
-    bytes.shrink_to_fit();
-    bytes
+    trim_trailing_zeros(&fs::read(path).expect("readable")).to_vec()
 }
 
 /// Lists the directories below `root` and their files, without the lock file.
