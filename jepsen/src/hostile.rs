@@ -144,7 +144,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &HostilePlan) -> any
     for (name, diary) in &diaries {
         check_client_results(&mut report, name, diary, plan.p99_max);
     }
-    check_log(&mut report, &node.output(), &counts);
+    check_log(&mut report, &node.output(), &counts)?;
     let ended = node.terminate(SHUTDOWN_TIMEOUT).await?;
     if ended.is_none() {
         report.add_violation("the server did not exit after SIGTERM");
@@ -261,7 +261,7 @@ fn check_client_results(report: &mut Report, name: &str, diary: &ClientRecorder,
     });
 }
 
-fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]) {
+fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]) -> anyhow::Result<()> {
     report.add_measurement("log lines", log.lines().count());
     if log.contains("panicked") {
         report.add_violation("the server panicked: see its log");
@@ -286,11 +286,42 @@ fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
                 attack.name
             ));
         }
-        let minute = |line: &str| line.split(':').take(2).collect::<String>();
-        let by_minute = lines.chunk_by(|one, next| minute(one) == minute(next));
-        let most = by_minute.map(<[_]>::len).max().unwrap_or(0);
+        let most = most_lines_in_one_minute(&lines)?;
         if most > LOG_LINES_PER_ATTACKER_MAX {
             report.add_violation(format!("{}: {most} log lines in one minute", attack.name));
         }
+    }
+    Ok(())
+}
+
+/// The highest number of log lines in any period of 60 s. Each line starts with its time.
+fn most_lines_in_one_minute(lines: &[&str]) -> Result<usize, jiff::Error> {
+    let mut times = Vec::new();
+    for line in lines {
+        let time: jiff::Timestamp = line.split(' ').next().unwrap_or_default().parse()?;
+        times.push(time.as_second());
+    }
+    let count = |start: &i64| {
+        times
+            .iter()
+            .filter(|time| (*start..start + 60).contains(time))
+            .count()
+    };
+    Ok(times.iter().map(count).max().unwrap_or(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::most_lines_in_one_minute;
+
+    #[test]
+    fn log_lines_are_counted_across_clock_minutes() {
+        let lines = [
+            "2026-01-01T23:59:58.100000Z  WARN first",
+            "2026-01-02T00:00:01.100000Z  WARN second",
+            "2026-01-02T00:01:01.100000Z  WARN third",
+        ];
+        assert_eq!(most_lines_in_one_minute(&lines).unwrap(), 2);
+        assert!(most_lines_in_one_minute(&["no time"]).is_err());
     }
 }
