@@ -278,6 +278,8 @@ def kinds(run):
     b.retry(lambda: b.deregister(shop, two))
     wait_on_all_nodes(run, shop, has(one))
     watch.until(has(one), run.sdk.quirks.get("again", run.sdk.quirks.get("redo", run.sdk.push_timeout + 5)))
+    # For 15 s after a restart, a node does not list a service without instances.
+    wait_on_all_nodes(run, service(run), [], within=20)
     b.deregister(shop, one)
     wait_on_all_nodes(run, shop, [])
 
