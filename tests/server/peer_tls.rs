@@ -29,7 +29,8 @@ fn tls_settings<'a>(files: &'a [(&'static str, String); 2], mode: &'a str) -> Ve
 async fn assert_replicates(one: &TestServer, other: &TestServer, content: &str) {
     let form = format!("dataId=a&group=g&content={content}");
     wait_until("the config is written", async || {
-        other.post("/nacos/v1/cs/configs", &form).await.body == "true"
+        let body = other.post("/nacos/v1/cs/configs", &form).await.body;
+        (body == "true").then_some(()).ok_or(body)
     })
     .await;
     wait_until("the other node has the config", async || {
@@ -121,6 +122,9 @@ async fn client_certificate_rules_do_not_apply_to_peers() {
             ..CertificateSpec::default()
         },
     ];
+    // A connection must be established within a second. On a busy machine, the handshakes of four unoptimized clusters
+    // in one runtime all miss that, again and again. So only the first nodes start together.
+    let joining = tokio::sync::Mutex::new(());
     let check = async |(number, order)| {
         for mode in ["prefer", "require"] {
             let (_folder, files) = create_certificate(order);
@@ -131,6 +135,7 @@ async fn client_certificate_rules_do_not_apply_to_peers() {
                 .try_start_with(&settings)
                 .await
                 .expect("a node");
+            let _turn = joining.lock().await;
             let other = Node::joining(2, &one).try_start_with(&settings).await;
             let other = other.unwrap_or_else(|error| panic!("{number}, {mode}: {error:#}"));
             assert_replicates(&one, &other, "1").await;
