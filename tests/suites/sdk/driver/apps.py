@@ -97,6 +97,8 @@ class Gateway(Spring):
         return [
             *command,
             f"--spring.cloud.gateway.server.webflux.discovery.locator.enabled={str(role == 'consumer').lower()}",
+            # The gateway drops the route of an empty service, and by default looks for it again only after 30 s.
+            "--spring.cloud.nacos.discovery.watch-delay=2000",
         ]
 
 
