@@ -215,7 +215,7 @@ impl ServerSelection {
         for name in self.environment.keys().filter(is_unknown) {
             // Kubernetes sets RNACOS_PORT for a Service named rnacos, and NACOS_URL belongs to other tools.
             let is_ours = name.to_ascii_uppercase().starts_with("RNACOS_");
-            if let Some(meant) = nearest_name(name, CLI_VARIABLES, 2).filter(|_| is_ours) {
+            if is_ours && let Some(meant) = nearest_name(name, CLI_VARIABLES, 2) {
                 warn(format_args!(
                     "unknown environment variable {name} is ignored; did you mean {meant}?"
                 ));
