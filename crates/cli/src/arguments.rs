@@ -464,24 +464,24 @@ fn load_dev_settings(
 /// Builds the clap definition: all commands, and one flag per setting. Commands accept all settings, but
 /// their help shows only the relevant ones.
 pub(crate) fn build_cli() -> clap::Command {
-    let server = with_command_aliases(Arguments::command()).args(SETTINGS.iter().map(setting_to_arg));
-    let names = server
-        .get_subcommands()
-        .map(|command| command.get_name().to_owned());
-    let names: Vec<_> = names.collect();
-    names.into_iter().fold(server, |server, name| {
-        let relevant = settings_shown_in_help(&name);
-        server.mut_subcommand(name, |command| {
-            let is_hidden = |setting: &Setting| !relevant.contains(&setting.name);
-            command
-                .args(
-                    SETTINGS
-                        .iter()
-                        .map(|setting| setting_to_arg(setting).hide(is_hidden(setting))),
-                )
-                .after_help("This command also accepts the server settings as flags; see `rnacos --help`.")
-        })
+    with_command_aliases(build_visible_cli()).mut_subcommands(|command| {
+        command
+            .defer(with_hidden_settings)
+            .after_help("This command also accepts the server settings as flags; see `rnacos --help`.")
     })
+}
+
+/// Adds the settings that a command does not show. This is deferred until the command is selected: global flags would be
+/// copied to all commands at each start.
+fn with_hidden_settings(command: clap::Command) -> clap::Command {
+    let hidden: Vec<_> = SETTINGS
+        .iter()
+        .filter(|setting| command.get_arguments().all(|arg| arg.get_id() != setting.name))
+        .map(|setting| setting_to_arg(setting).global(false).hide(true))
+        .collect();
+    command
+        .args(hidden)
+        .mut_subcommands(|command| command.defer(with_hidden_settings))
 }
 
 /// Command names that are interchangeable.

@@ -26,7 +26,9 @@ fn help(arguments: &[&str]) -> String {
 /// without them.
 #[test]
 fn no_command_has_duplicate_flags() {
-    let mut open = vec![build_cli()];
+    let mut program = build_cli();
+    program.build();
+    let mut open = vec![program];
     while let Some(command) = open.pop() {
         let mut seen = std::collections::BTreeSet::new();
         for flag in command.get_arguments() {
@@ -41,6 +43,20 @@ fn no_command_has_duplicate_flags() {
             }
         }
         open.extend(command.get_subcommands().cloned());
+    }
+}
+
+#[test]
+fn innermost_setting_flag_wins_at_any_position() {
+    for line in [
+        "--http-port 1002 config ls",
+        "config --http-port 1002 ls",
+        "config ls --http-port 1002",
+        "--http-port 1001 config --http-port 1002 ls",
+        "--http-port 1000 config --http-port 1001 ls --http-port 1002",
+    ] {
+        let parsed = parse_args(&Vec::from_iter(line.split(' ')), &[]).unwrap();
+        assert_eq!(parsed.selection.flags["RNACOS_HTTP_PORT"], "1002", "{line}");
     }
 }
 
