@@ -1,5 +1,6 @@
 //! Tests of the `rnacos` binary as operators use it: the server process, its commands, upgrades and data directories.
 
+mod archived_data;
 mod bootstrap;
 mod commands;
 mod config_secrets;

@@ -1,6 +1,7 @@
 //! Replacing only the binary of commit 3f045f5 keeps the server working, even where the meaning of a setting has
 //! changed. Each test starts from a data directory of that commit.
 
+use crate::archived_data::lock_cluster_ports;
 use crate::released::responses;
 use std::fs;
 use std::path::Path;
@@ -100,8 +101,8 @@ fn data_next_to_quoted_directory_stays_in_use() {
 fn nodes_with_quoted_cluster_token_interoperate() {
     let unpacked = unpack_release_fixture(OLD_RELEASE_COMMIT);
     let dir = unpacked.path().join("three");
-    let nodes = [("env1", 18_710), ("env2", 18_711), ("env3", 18_712)];
-    for (file, http) in nodes {
+    let nodes = lock_cluster_ports();
+    for (file, http) in *nodes {
         wait_for_port(http);
         wait_for_port(http + 1_000);
         let text = fs::read_to_string(dir.join(file)).expect("settings");

@@ -1,0 +1,111 @@
+//! The data directories and backups of released commits open without data loss.
+//!
+//! For each commit, `tests/fixtures/released` has the data directory of a stopped node, those of three killed nodes,
+//! and the responses that these servers gave. The tests start the current binary in the same way as operators started
+//! that version.
+//!
+//! Tests start in alphabetical order. These mostly wait for restarted registries, so they should start first.
+
+use std::fs;
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use serde_json::Value;
+
+use crate::released::RELEASE_COMMITS;
+use crate::upgrades::{assert_data_intact, server_command, start};
+use support::process::{Node, run_and_capture_output, unpack_release_fixture, wait_for_port};
+
+/// The env files and HTTP ports of an archived cluster. Its data contains the ports, so only one can run at a time.
+pub(crate) fn lock_cluster_ports() -> MutexGuard<'static, [(&'static str, u16); 3]> {
+    static NODES: Mutex<[(&str, u16); 3]> =
+        Mutex::new([("env1", 18_710), ("env2", 18_711), ("env3", 18_712)]);
+    NODES.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Starts nodes with their original env files, replays the recorded requests, compares the responses, and stops the
+/// nodes.
+fn assert_data_dirs_open_intact(dir: &Path, nodes: &[(&str, u16)]) {
+    for (_, http) in nodes {
+        wait_for_port(*http);
+        wait_for_port(*http + 1_000);
+    }
+    let started: Vec<Node> = nodes
+        .iter()
+        .map(|(env_file, http)| Node::start(dir, env_file, *http))
+        .collect();
+    for node in &started {
+        node.wait_until_ready();
+        assert_data_intact(node, dir);
+    }
+    for node in started {
+        node.stop();
+    }
+}
+
+#[test]
+fn stopped_node_of_each_release_opens_intact() {
+    for release in RELEASE_COMMITS {
+        assert_data_dirs_open_intact(
+            &unpack_release_fixture(release).path().join("one"),
+            &[("env1", 18_700)],
+        );
+    }
+}
+
+#[test]
+fn killed_cluster_of_each_release_opens_intact() {
+    let nodes = lock_cluster_ports();
+    for release in RELEASE_COMMITS {
+        assert_data_dirs_open_intact(&unpack_release_fixture(release).path().join("three"), &*nodes);
+    }
+}
+
+/// Uses its own ports, so that it can run in parallel with the tests that need the recorded ports.
+#[test]
+fn backup_of_feature_level_3_restores_intact() {
+    assert_backup_restores_intact("c6013ff", "level-3.backup");
+}
+
+#[test]
+fn backup_of_feature_level_4_restores_intact() {
+    assert_backup_restores_intact("f9e5643", "level-4.backup");
+}
+
+#[test]
+fn backup_of_feature_level_5_restores_intact() {
+    assert_backup_restores_intact("1cf278ec", "level-5.backup");
+}
+
+fn assert_backup_restores_intact(release: &str, backup: &str) {
+    let unpacked = unpack_release_fixture(release);
+    let dir = unpacked.path().join("one");
+    fs::remove_dir_all(dir.join("db1")).expect("the folder of the node");
+    let (mut restore, _) = server_command(&dir, &[]);
+    let restored = run_and_capture_output(restore.args(["restore", backup]));
+    assert!(restored.status.success(), "{restored:?}");
+    // A restored cluster takes no action by itself: its webhooks are disabled, and its proposals are no longer
+    // scheduled.
+    let file = dir.join("answers.json");
+    let mut stored: Value = serde_json::from_slice(&fs::read(&file).expect("answers")).expect("JSON");
+    for webhook in stored["level 3 webhooks"][1].as_array_mut().expect("webhooks") {
+        webhook["isOn"] = false.into();
+    }
+    for list in ["level 3 proposals", "level 4 ended proposals"] {
+        let proposals = stored
+            .get_mut(list)
+            .and_then(|response| response[1].as_array_mut());
+        for scheduled in proposals
+            .into_iter()
+            .flatten()
+            .filter(|it| it["schedule"].is_object())
+        {
+            scheduled["schedule"].take();
+            scheduled["error"] = "the cluster was restored from a backup: set the time again".into();
+        }
+    }
+    fs::write(&file, stored.to_string()).expect("a file");
+    let node = start(&dir, &[]);
+    assert_data_intact(&node, &dir);
+    node.stop();
+}
