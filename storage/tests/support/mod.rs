@@ -401,6 +401,6 @@ pub(crate) fn wait_until(what: &str, holds: impl Fn() -> bool) {
 pub(crate) fn incompressible_bytes(seed: u64, length: usize) -> Bytes {
     use rand::{Rng, SeedableRng};
     let mut bytes = vec![0; length];
-    rand::rngs::StdRng::seed_from_u64(seed).fill_bytes(&mut bytes);
+    rand::rngs::SmallRng::seed_from_u64(seed).fill_bytes(&mut bytes);
     bytes.into()
 }

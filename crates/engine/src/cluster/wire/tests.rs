@@ -129,7 +129,14 @@ fn excessive_value_count_is_rejected_before_parsing() {
         decode(&frame(forward(REPEATED_VALUES_MAX + 1))),
         Err(too_many.clone())
     );
-    assert_eq!(decode(&frame(forward(8_000_000))), Err(too_many.clone()));
+    // The same bytes, without the seconds that encoding millions of proposals takes.
+    let repeated = |count| {
+        let mut head = vec![0x08, 1];
+        prost::encoding::bytes::encode(26, &[0x0a_u8, 0].repeat(count), &mut head);
+        [&(head.len() as u32).to_be_bytes()[..], &head].concat()
+    };
+    assert_eq!(repeated(1_000), frame(forward(1_000)));
+    assert_eq!(decode(&repeated(8_000_000)), Err(too_many.clone()));
     let replies = pb::message::Body::ForwardReply(pb::ForwardReply {
         outcomes: vec![pb::ProposalOutcome::default(); REPEATED_VALUES_MAX + 1],
     });

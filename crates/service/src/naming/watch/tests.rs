@@ -572,6 +572,8 @@ async fn all_subscribers_converge_to_current_list() {
                 );
             }
         }
+        // Its timers would keep running during all later seeds.
+        world.running.abort();
     }
 }
 
