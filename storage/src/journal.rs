@@ -184,7 +184,7 @@ fn append_without_trailing_zeros(content: &mut Vec<u8>, bytes: &[u8], position: 
 }
 
 /// The bytes up to the last non-zero one. fjall journal files are created with their full size and filled with zeros.
-pub fn trim_trailing_zeros(mut bytes: &[u8]) -> &[u8] {
+fn trim_trailing_zeros(mut bytes: &[u8]) -> &[u8] {
     while let Some(shorter) = bytes.strip_suffix(&[0; 512]) {
         bytes = shorter;
     }
@@ -349,7 +349,10 @@ fn batch_parse_cost(bytes: &[u8]) -> usize {
 
 /// Reads a fjall journal file into memory, up to its last non-zero byte. Journals are created as sparse files of 64
 /// MiB; holes are skipped if the file system reports them.
-pub(crate) fn read_content(path: &Path) -> Result<Vec<u8>, StorageError> {
+///
+/// # Errors
+/// The file cannot be read.
+pub fn read_content(path: &Path) -> Result<Vec<u8>, StorageError> {
     let error = |source| StorageError::file("cannot read", path, source);
     let file = File::open(path).map_err(error)?;
     let mut content = Vec::new();

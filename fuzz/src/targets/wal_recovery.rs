@@ -19,7 +19,6 @@ use std::sync::{Arc, Mutex, Once, OnceLock, mpsc};
 use bytes::Bytes;
 use raft::{Boot, Entry, EntryId, EntryKind, HardState, Index, LogPosition, NodeId, Persist, Term, Token};
 use storage::checkpoint::{CheckpointSlots, LogCheckpoint};
-use storage::journal::trim_trailing_zeros;
 use storage::{ClusterId, DataDir, OpenedStorage, Options, Table, Volume, WriterEvent, WriterHandle};
 
 use crate::damage::FileCorruption;
@@ -423,7 +422,7 @@ fn newest_wal_file(database: &Path) -> PathBuf {
 
 /// Reads a file, omitting its trailing zeros.
 fn read_without_trailing_zeros(path: &Path) -> Vec<u8> {
-    trim_trailing_zeros(&fs::read(path).expect("readable")).to_vec()
+    storage::journal::read_content(path).expect("readable")
 }
 
 /// Lists the directories below `root` and their files, without the lock file.
