@@ -247,11 +247,7 @@ impl<S> HttpSocketAdapter<S> {
     /// Handles more bytes of a long request line, or its end.
     fn advance_long_line(&mut self, mut line: PartialRequestLine) -> ReadMode {
         if line.end.is_none() {
-            let end = line
-                .bytes
-                .iter()
-                .skip(line.searched)
-                .position(|byte| *byte == b'\n');
+            let end = memchr::memchr(b'\n', line.bytes.get(line.searched..).unwrap_or_default());
             line.end = end.map(|end| end + line.searched + 1);
         }
         if let Some(end) = line.end {
