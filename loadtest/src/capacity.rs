@@ -200,16 +200,23 @@ pub(crate) async fn register(
     numbers: std::ops::Range<usize>,
     described: &str,
 ) -> anyhow::Result<()> {
-    let metadata = Vec::from_iter((!described.is_empty()).then_some(("methods", described)));
+    // Identical metadata would be stored only once.
+    let distinct = |number: usize| {
+        let number = number.to_string();
+        format!("{}{number}", described.get(number.len()..).unwrap_or_default())
+    };
+    let values: Vec<_> = numbers.clone().map(distinct).collect();
     let registration = |number| Registration {
         service,
         instance: number as u32,
         metadata: "",
     };
     let registrations: Vec<_> = numbers.map(registration).collect();
-    let instances = registrations
-        .iter()
-        .map(|one| one.grpc_request(REGISTER_REQUEST_TYPE, &metadata).instance);
+    let instances = registrations.iter().zip(&values).map(|(one, value)| {
+        let metadata = (!described.is_empty()).then_some(("methods", value.as_str()));
+        one.grpc_request(REGISTER_REQUEST_TYPE, metadata.as_slice())
+            .instance
+    });
     let request = BatchInstanceRequest {
         service_name: service.into(),
         group_name: GROUP.into(),

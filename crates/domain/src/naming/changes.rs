@@ -1,6 +1,6 @@
 //! The ordered changelog of this node. All data sent to peers is read from it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::local_record_keys::RecordId;
 use super::record::{RecordKey, Revision};
@@ -22,20 +22,21 @@ pub const BUCKET_COUNT: usize = 256;
 #[derive(Debug, Default)]
 pub(super) struct RecordChangelog {
     newest: Revision,
-    by_revision: BTreeMap<Revision, RecordChange>,
-    /// Revisions at which an instance record was removed.
-    removals: BTreeSet<Revision>,
+    /// The record that was written, or [`RecordId::NONE`] for a removal.
+    by_revision: BTreeMap<Revision, RecordId>,
+    /// The keys of removed instance records.
+    removals: BTreeMap<Revision, Box<RecordKey>>,
     /// Instance removals up to this revision may have been discarded.
     pruned_through: Revision,
 }
 
 /// The newest change of an instance record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum RecordChange {
+pub(super) enum RecordChange<'a> {
     /// The instance record was written; the registry has its content.
     Written(RecordId),
-    /// The instance record was removed. Boxed because nearly all changes are writes.
-    Removed(Box<RecordKey>),
+    /// The instance record was removed.
+    Removed(&'a RecordKey),
 }
 
 impl RecordChangelog {
@@ -50,8 +51,7 @@ impl RecordChangelog {
             self.by_revision.remove(&before);
         }
         self.newest.0 += 1;
-        self.by_revision
-            .insert(self.newest, RecordChange::Written(record));
+        self.by_revision.insert(self.newest, record);
         self.newest
     }
 
@@ -59,11 +59,10 @@ impl RecordChangelog {
     pub(super) fn record_removal(&mut self, key: RecordKey, before: Revision) {
         self.by_revision.remove(&before);
         self.newest.0 += 1;
-        self.by_revision
-            .insert(self.newest, RecordChange::Removed(Box::new(key)));
-        self.removals.insert(self.newest);
+        self.by_revision.insert(self.newest, RecordId::NONE);
+        self.removals.insert(self.newest, Box::new(key));
         if self.removals.len() > RETAINED_REMOVALS_MAX
-            && let Some(oldest) = self.removals.first().copied()
+            && let Some(oldest) = self.removals.keys().next().copied()
         {
             self.discard_removal(oldest);
         }
@@ -75,7 +74,7 @@ impl RecordChangelog {
             .removals
             .range(..=by_all)
             .take(PRUNE_BATCH_SIZE)
-            .copied()
+            .map(|(revision, _)| *revision)
             .collect();
         for revision in confirmed {
             self.discard_removal(revision);
@@ -92,11 +91,14 @@ impl RecordChangelog {
     pub(super) fn changes_since_revision(
         &self,
         known: Revision,
-    ) -> Option<impl Iterator<Item = (Revision, &RecordChange)>> {
+    ) -> Option<impl Iterator<Item = (Revision, RecordChange<'_>)>> {
         let after = Revision(known.0.saturating_add(1));
         (known >= self.pruned_through).then(|| {
             let range = self.by_revision.range(after..);
-            range.map(|(revision, change)| (*revision, change))
+            range.filter_map(|(revision, id)| match *id {
+                RecordId::NONE => Some((*revision, RecordChange::Removed(self.removals.get(revision)?))),
+                id => Some((*revision, RecordChange::Written(id))),
+            })
         })
     }
 
@@ -108,10 +110,9 @@ impl RecordChangelog {
     ) -> impl Iterator<Item = (Revision, RecordId)> {
         let after = Revision(from.0.saturating_add(1)).min(through);
         let range = self.by_revision.range(after..=through);
-        range.filter_map(move |(revision, change)| match change {
-            RecordChange::Written(id) if *revision > from => Some((*revision, *id)),
-            _ => None,
-        })
+        range
+            .map(|(revision, id)| (*revision, *id))
+            .filter(move |(revision, id)| *revision > from && *id != RecordId::NONE)
     }
 }
 
@@ -180,8 +181,8 @@ mod tests {
         assert_eq!(
             all,
             [
-                (Revision(2), &RecordChange::Written(RecordId(2))),
-                (Revision(4), &RecordChange::Removed(Box::new(key(1))))
+                (Revision(2), RecordChange::Written(RecordId(2))),
+                (Revision(4), RecordChange::Removed(&key(1)))
             ]
         );
         assert_eq!(changes.changes_since_revision(Revision(2)).unwrap().count(), 1);

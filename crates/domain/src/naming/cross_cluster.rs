@@ -147,12 +147,19 @@ impl Registry {
     ) -> impl Iterator<Item = (&'a Endpoint, &'a InstanceEntry)> {
         use std::ops::Bound::{Excluded, Unbounded};
         let same = |place: &(&Endpoint, &InstanceEntry)| place.0.ip == here.ip && place.0.port == here.port;
-        let entries = self.services.get(service).map(|service| &service.entries);
+        let is_ipv6 = here.ip.contains(':');
+        let service = self.services.get(service).filter(|service| {
+            let first = service.endpoints().next();
+            is_ipv6
+                || service.had_several_clusters
+                || first.is_some_and(|first| first.cluster != here.cluster)
+        });
+        let entries = service.map(|service| &service.entries);
         entries.into_iter().flat_map(move |entries| {
             let below = entries.range::<Endpoint, _>((Unbounded, Excluded(here)));
             let above = entries.range::<Endpoint, _>((Excluded(here), Unbounded));
             let below = below.rev().take_while(same);
-            let all = here.ip.contains(':').then_some(entries).into_iter().flatten();
+            let all = is_ipv6.then_some(entries).into_iter().flatten();
             let spelled = all.filter(|(place, _)| {
                 place.port == here.port && place.ip != here.ip && address::same_host(&place.ip, &here.ip)
             });

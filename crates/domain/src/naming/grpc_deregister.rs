@@ -33,7 +33,7 @@ impl Registry {
         let me = self.local_origin;
         let records = self
             .instance_entry(service, endpoint)
-            .map(|entry| entry.records.as_slice());
+            .map(|entry| &*entry.records);
         let live = records
             .unwrap_or_default()
             .iter()

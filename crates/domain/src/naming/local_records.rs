@@ -157,7 +157,7 @@ impl Registry {
         }
         let me = self.local_origin;
         self.update_instance_entry(now_ms, service, endpoint, Timestamp::default(), |entry| {
-            entry.records.retain(|record| {
+            entry.retain_records(|record| {
                 record.origin != me || (record.owner != *owner && !is_bug_enabled(Bug::DisconnectTakesAll))
             });
         });

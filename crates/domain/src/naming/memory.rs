@@ -46,7 +46,7 @@ impl InstanceEntry {
             RecordBody::Live { instance, .. } => instance_memory_bytes(instance),
             RecordBody::Tombstone { .. } => RECORD_BYTES,
         });
-        let others = self.persistent.iter().chain(self.copy.as_deref());
+        let others = self.persistent.iter().chain(&self.copy);
         records
             .chain(others.map(|other| instance_memory_bytes(&other.instance)))
             .sum()

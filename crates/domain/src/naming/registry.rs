@@ -9,6 +9,8 @@ pub(super) use writes::ViewUpdater;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
+use storage::RandomSeedHashBuilder;
+
 use crate::model::{Endpoint, ServiceKey};
 
 use super::changes::{Digest, RecordChangelog};
@@ -20,7 +22,7 @@ use super::reconnecting_clients::ReconnectTracker;
 use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::replica::ReplicaState;
 use super::service::InstanceEntry;
-use super::service_table::{SeededHashBuilder, ServiceTable};
+use super::service_table::ServiceTable;
 use super::timer_wheel::TimerWheel;
 use super::timestamp::{RegistryClocks, Timestamp};
 
@@ -124,7 +126,7 @@ pub struct Registry {
     /// Services that appear in service lists.
     pub(super) index: service_index::ServiceIndex,
     /// The instance records that each client connection of this node keeps alive.
-    pub(super) connections: HashMap<Arc<str>, BTreeSet<RecordId>, SeededHashBuilder>,
+    pub(super) connections: HashMap<Arc<str>, BTreeSet<RecordId>, RandomSeedHashBuilder>,
     /// Keys of this node's instance records.
     pub(super) own: LocalRecordKeys,
     pub(super) changes: RecordChangelog,
@@ -162,7 +164,7 @@ pub struct Registry {
 #[derive(Clone, Debug)]
 pub struct Registration {
     /// Weight, metadata and the other settings of the instance.
-    pub instance: Instance,
+    pub instance: Arc<Instance>,
     /// Whether the client reports the instance as healthy.
     pub healthy: bool,
     /// The highest timestamp of the instance known to the forwarding node. The new instance record must get a higher
@@ -174,7 +176,7 @@ impl Registration {
     /// Creates a registration that was not forwarded by another node.
     fn new(instance: Instance, healthy: bool) -> Registration {
         Registration {
-            instance,
+            instance: Arc::new(instance),
             healthy,
             highest_known_timestamp: Timestamp::default(),
         }
@@ -276,10 +278,7 @@ impl Registry {
             highest_known_timestamp,
         }: Registration,
     ) {
-        let body = RecordBody::Live {
-            instance: Arc::new(instance),
-            healthy,
-        };
+        let body = RecordBody::Live { instance, healthy };
         let entry = self.instance_entry(service, endpoint);
         let highest = entry.map(InstanceEntry::highest_timestamp).unwrap_or_default();
         let wins = |record: &&Record| record.origin == self.local_origin && record.owner == *owner;
@@ -347,7 +346,7 @@ impl Registry {
     pub(super) fn write_tombstone(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         let records = self
             .instance_entry(service, endpoint)
-            .map(|entry| entry.records.as_slice());
+            .map(|entry| &*entry.records);
         let records = records.unwrap_or_default();
         let live: Vec<_> = records.iter().filter(|record| record.is_live()).collect();
         let known = !live.is_empty();

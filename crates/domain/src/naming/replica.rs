@@ -116,8 +116,8 @@ impl Registry {
             }
             let delta = match change {
                 RecordChange::Removed(_) if is_bug_enabled(Bug::RemovalsAreNotSent) => continue,
-                RecordChange::Removed(key) => self.record_delta((**key).clone(), revision, None),
-                RecordChange::Written(id) => match self.own.get(*id) {
+                RecordChange::Removed(key) => self.record_delta(key.clone(), revision, None),
+                RecordChange::Written(id) => match self.own.get(id) {
                     Some(key) => self.local_record_delta(key, revision),
                     None => continue,
                 },
@@ -442,9 +442,7 @@ impl Registry {
             &key.endpoint,
             Timestamp::default(),
             |entry| {
-                entry
-                    .records
-                    .retain(|record| record.origin != origin || record.owner != key.owner);
+                entry.retain_records(|record| record.origin != origin || record.owner != key.owner);
             },
         );
     }

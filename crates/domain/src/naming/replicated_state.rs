@@ -93,7 +93,7 @@ impl Registry {
     ) {
         if persistent.is_some() || self.services.contains_key(service) {
             self.update_instance_entry(now_ms, service, endpoint, Timestamp::default(), |entry| {
-                entry.persistent = persistent;
+                entry.persistent = persistent.map(Box::new);
             });
         }
     }

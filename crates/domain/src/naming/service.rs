@@ -39,8 +39,8 @@ pub struct StoredInstance {
 #[derive(Debug, Default)]
 pub(crate) struct InstanceEntry {
     /// Instance records of all origin nodes. There is nearly always exactly one.
-    pub(super) records: Vec<Record>,
-    pub(super) persistent: Option<StoredInstance>,
+    pub(super) records: Box<[Record]>,
+    pub(super) persistent: Option<Box<StoredInstance>>,
     /// An ephemeral instance mirrored from a remote registry (`crate::follow`). It is visible as long as no
     /// client has registered the instance locally.
     pub(super) copy: Option<Box<StoredInstance>>,
@@ -71,10 +71,30 @@ impl InstanceEntry {
         match self.record_mut(record.origin, &record.owner) {
             Some(old) => *old = record,
             None => {
-                // Most entries never get a second record, so no spare capacity is allocated.
-                self.records.reserve_exact(1);
-                self.records.push(record);
+                let mut records = std::mem::take(&mut self.records).into_vec();
+                records.reserve_exact(1);
+                records.push(record);
+                self.records = records.into();
             }
+        }
+    }
+
+    pub(super) fn retain_records(&mut self, keep: impl FnMut(&Record) -> bool) {
+        let mut records = std::mem::take(&mut self.records).into_vec();
+        records.retain(keep);
+        self.records = records.into();
+    }
+
+    /// Stores the weight and metadata of two instances once if they are identical, as is usual within a service.
+    fn share_settings_with(&mut self, other: &InstanceEntry) {
+        if let Some((own, other)) = self.records.first_mut().zip(other.records.first())
+            && let RecordBody::Live { instance: own, .. } = &mut own.body
+            && let RecordBody::Live { instance: other, .. } = &other.body
+            // 0 and -0 are equal, but have different digests.
+            && own.weight.to_bits() == other.weight.to_bits()
+            && own == other
+        {
+            *own = Arc::clone(other);
         }
     }
 
@@ -114,6 +134,8 @@ pub(super) struct Service {
     /// [`Registry::take_changed_timestamps`](super::registry::Registry::take_changed_timestamps).
     pub(super) is_restamped: bool,
     pub(super) entries: BTreeMap<Endpoint, InstanceEntry>,
+    /// False as long as all entries have been in one cluster.
+    pub(super) had_several_clusters: bool,
     /// Number of entries with an instance that consumers may see, as opposed to only a tombstone.
     pub(super) live: usize,
     /// Number of entries with a persistent instance.
@@ -133,6 +155,7 @@ impl Service {
             content_timestamp: stamp,
             is_restamped: false,
             entries: BTreeMap::new(),
+            had_several_clusters: false,
             live: 0,
             persistent: 0,
             overlay: OperatorSettings::default(),
@@ -172,6 +195,10 @@ impl Service {
             None => {
                 let mut entry = InstanceEntry::default();
                 edit(&mut entry);
+                if let Some((first, first_entry)) = entries.first_key_value() {
+                    entry.share_settings_with(first_entry);
+                    self.had_several_clusters |= first.cluster != endpoint.cluster;
+                }
                 (stood, stands) = (false, entry.persistent.is_some());
                 let after = build_instance_view(overlay, endpoint, &entry);
                 entry.record_health_change(now_ms, None, after.as_ref());

@@ -5,7 +5,8 @@
 //! quarter of a million, so that resizing one causes no noticeable pause.
 
 use std::collections::{BTreeSet, HashMap, hash_map::Entry};
-use std::hash::{BuildHasher, Hasher, RandomState};
+
+use storage::RandomSeedHashBuilder;
 
 use crate::model::ServiceKey;
 
@@ -14,18 +15,18 @@ use super::service::Service;
 
 #[derive(Debug)]
 pub(super) struct ServiceTable {
-    /// Exactly [`BUCKET_COUNT`] maps.
-    buckets: Vec<HashMap<ServiceKey, Service, SeededHashBuilder>>,
+    /// Exactly [`BUCKET_COUNT`] maps. A third of their slots is unused on average, so the services are boxed.
+    buckets: Vec<HashMap<ServiceKey, Box<Service>, RandomSeedHashBuilder>>,
     /// All service keys in order, for pagination.
     names: BTreeSet<ServiceKey>,
 }
 
 impl Default for ServiceTable {
     fn default() -> ServiceTable {
-        let hashing = SeededHashBuilder::default();
-        let empty = || HashMap::with_hasher(hashing);
         ServiceTable {
-            buckets: std::iter::repeat_with(empty).take(BUCKET_COUNT).collect(),
+            buckets: std::iter::repeat_with(HashMap::default)
+                .take(BUCKET_COUNT)
+                .collect(),
             names: BTreeSet::new(),
         }
     }
@@ -33,11 +34,14 @@ impl Default for ServiceTable {
 
 impl ServiceTable {
     pub(super) fn get(&self, key: &ServiceKey) -> Option<&Service> {
-        self.buckets.get(bucket_index(key))?.get(key)
+        self.buckets.get(bucket_index(key))?.get(key).map(Box::as_ref)
     }
 
     pub(super) fn get_mut(&mut self, key: &ServiceKey) -> Option<&mut Service> {
-        self.buckets.get_mut(bucket_index(key))?.get_mut(key)
+        self.buckets
+            .get_mut(bucket_index(key))?
+            .get_mut(key)
+            .map(Box::as_mut)
     }
 
     pub(super) fn contains_key(&self, key: &ServiceKey) -> bool {
@@ -52,7 +56,7 @@ impl ServiceTable {
             Entry::Occupied(found) => found.into_mut(),
             Entry::Vacant(free) => {
                 self.names.insert(key.clone());
-                free.insert(make())
+                free.insert(Box::new(make()))
             }
         }
     }
@@ -68,13 +72,17 @@ impl ServiceTable {
 
     /// Services of a bucket, in no particular order.
     pub(super) fn services_in_bucket(&self, bucket: usize) -> impl Iterator<Item = &Service> {
-        self.buckets.get(bucket).into_iter().flat_map(HashMap::values)
+        self.buckets
+            .get(bucket)
+            .into_iter()
+            .flat_map(HashMap::values)
+            .map(Box::as_ref)
     }
 
     /// Removes the services of a bucket for which `keep` returns false.
     pub(super) fn retain_in_bucket(&mut self, bucket: usize, mut keep: impl FnMut(&mut Service) -> bool) {
         let ServiceTable { buckets, names } = self;
-        let Some(bucket) = buckets.get_mut(bucket) else {
+        let Some(bucket) = buckets.get_mut(bucket).filter(|bucket| !bucket.is_empty()) else {
             return;
         };
         bucket.retain(|key, service| {
@@ -86,44 +94,6 @@ impl ServiceTable {
         });
         // `shrink_to` does nothing unless it halves the table. `capacity` cannot decide that: deletions lower it.
         bucket.shrink_to(bucket.len() * 2);
-    }
-}
-
-/// Hashes keys with XXH3 and a secret random seed. This costs a fifth as much as the standard library's hasher, and
-/// clients cannot construct colliding names. Used for maps that are read several times per operation.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct SeededHashBuilder(u64);
-
-impl Default for SeededHashBuilder {
-    fn default() -> SeededHashBuilder {
-        SeededHashBuilder(RandomState::new().hash_one(0))
-    }
-}
-
-impl BuildHasher for SeededHashBuilder {
-    type Hasher = ChainedHasher;
-
-    fn build_hasher(&self) -> ChainedHasher {
-        ChainedHasher(self.0)
-    }
-}
-
-/// A hasher that uses the hash of all previous chunks as the seed for the next one.
-pub(super) struct ChainedHasher(u64);
-
-impl Hasher for ChainedHasher {
-    fn write(&mut self, bytes: &[u8]) {
-        self.0 = xxhash_rust::xxh3::xxh3_64_with_seed(bytes, self.0);
-    }
-
-    /// Mixes in the terminator byte that `Hash` writes after a string. A key that is a single string does not need the
-    /// terminator.
-    fn write_u8(&mut self, end: u8) {
-        self.0 = self.0.rotate_left(8) ^ u64::from(end);
-    }
-
-    fn finish(&self) -> u64 {
-        self.0
     }
 }
 

@@ -754,3 +754,58 @@ fn isolated_node_postpones_heartbeat_timeouts_for_one_minute() {
         "it must not override the record of another node"
     );
 }
+
+#[test]
+fn only_identical_instance_settings_are_shared() {
+    let (mut here, mut there) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
+    let (name, owner) = (service("s"), Owner::Heartbeats);
+    let in_zone = Instance {
+        metadata: [("zone", "a")].into_iter().collect(),
+        ..instance(0.0)
+    };
+    let all = [instance(0.0), instance(0.0), instance(-0.0), in_zone];
+    for (port, one) in (1..).zip(all) {
+        here.register(0, &owner, &name, &endpoint_with_port(port), one, true)
+            .unwrap();
+    }
+    replicate_changes(0, &here, &mut there);
+    let stored = |registry: &Registry, port| {
+        registry
+            .instance(&name, &endpoint_with_port(port))
+            .unwrap()
+            .instance
+    };
+    for registry in [&here, &there] {
+        let is_shared = |port| Arc::ptr_eq(&stored(registry, 1), &stored(registry, port));
+        assert_eq!([2, 3, 4].map(is_shared), [true, false, false]);
+    }
+    register(&mut here, 1, &owner, "s", 1);
+    assert_eq!(*stored(&here, 1), instance(1.0));
+    assert_eq!(*stored(&here, 2), instance(0.0));
+}
+
+#[test]
+fn address_is_found_in_other_clusters_after_any_changes() {
+    use rand::{RngExt as _, SeedableRng as _};
+    for seed in 0..200 {
+        let mut random = rand::rngs::StdRng::seed_from_u64(seed);
+        let (mut registry, name) = (registry(LOCAL_ORIGIN), service("s"));
+        let mut model = std::collections::BTreeSet::<Endpoint>::new();
+        for _ in 0..12 {
+            let here = Endpoint::new(
+                "10.0.0.1",
+                random.random_range(1..3),
+                ["a", "b", "c"][random.random_range(0..3)],
+            );
+            let mut found = registry.persistent_instances_in_other_clusters(&name, &here);
+            found.sort();
+            let expected = model.iter().filter(|it| it.port == here.port && **it != here);
+            assert!(found.iter().eq(expected), "seed {seed}");
+            let stored = (!model.remove(&here) && model.insert(here.clone())).then(|| StoredInstance {
+                instance: Arc::default(),
+                healthy: true,
+            });
+            registry.set_persistent_instance(0, &name, &here, stored);
+        }
+    }
+}

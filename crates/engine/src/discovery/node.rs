@@ -832,7 +832,7 @@ fn execute_on_registry(
     match kind {
         OperationKind::Register { instance, healthy } => {
             let registration = Registration {
-                instance: Instance::clone(&instance),
+                instance,
                 healthy,
                 highest_known_timestamp,
             };

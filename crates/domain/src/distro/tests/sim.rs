@@ -543,7 +543,7 @@ impl DistroSimulation {
                 let node = self.nodes.get_mut(&handler).expect("one of them");
                 if beat == HeartbeatResult::Unknown {
                     let registration = crate::naming::Registration {
-                        instance: Instance::default(),
+                        instance: Instance::default().into(),
                         healthy: true,
                         highest_known_timestamp,
                     };

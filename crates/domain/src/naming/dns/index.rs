@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::xxh3_128_with_seed;
 use crate::model::dns::{self, Namespaces};
 use crate::model::{NamespaceId, ServiceKey};
 
-use super::super::service_table::{SeededHashBuilder, ServiceTable};
+use super::super::service_table::ServiceTable;
 use super::super::view::Filter;
 use super::targets::DnsService;
 
@@ -24,7 +24,7 @@ pub(in crate::naming) struct DnsIndex {
     seed: u64,
     /// Keyed by a 128-bit hash of the DNS name. With names as keys, each query would cost an additional cache
     /// miss, and growing the map would read all names.
-    nodes: HashMap<u128, DnsNameNode, SeededHashBuilder>,
+    nodes: HashMap<u128, DnsNameNode, storage::RandomSeedHashBuilder>,
 }
 
 /// A DNS name. It exists while it has services or child names.
