@@ -136,7 +136,9 @@ impl Payload {
     pub fn header(&self, name: &str) -> Option<&str> {
         let mut backwards = self.headers.iter().rev();
         backwards
-            .find(|(key, _)| self.str_at(key).eq_ignore_ascii_case(name))
+            .find(|(key, _)| {
+                key.len() == name.len() && self.bytes_at(key).eq_ignore_ascii_case(name.as_bytes())
+            })
             .map(|(_, value)| self.str_at(value))
     }
 
@@ -149,7 +151,7 @@ impl Payload {
     /// The unvalidated JSON body; may be empty.
     #[must_use]
     pub fn json(&self) -> &[u8] {
-        self.bytes.get(self.json.clone()).unwrap_or_default()
+        self.bytes_at(&self.json)
     }
 
     /// Size of the entire message, in bytes.
@@ -178,8 +180,11 @@ impl Payload {
     /// Returns the string at a byte range of the message. The range was already validated as UTF-8, but skipping the
     /// repeated validation would need `unsafe` and save only nanoseconds.
     fn str_at(&self, range: &Range<usize>) -> &str {
-        let bytes = self.bytes.get(range.clone()).unwrap_or_default();
-        std::str::from_utf8(bytes).unwrap_or_default()
+        std::str::from_utf8(self.bytes_at(range)).unwrap_or_default()
+    }
+
+    fn bytes_at(&self, range: &Range<usize>) -> &[u8] {
+        self.bytes.get(range.clone()).unwrap_or_default()
     }
 }
 
