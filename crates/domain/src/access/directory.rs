@@ -1,5 +1,7 @@
 //! All users, roles and permissions of a cluster, and the rules for changing them.
 
+mod name_map;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -10,6 +12,7 @@ use super::resource::{Action, Actions, Kind, Resource, normalize_pattern};
 use super::secrets::{SigningSecretsChange, TokenSecrets};
 use super::visibility::VisibilityFilter;
 use crate::model::wildcard::matches;
+use name_map::NameMap;
 
 /// The role with all permissions.
 pub const ADMINISTRATOR_ROLE: &str = "ROLE_ADMIN";
@@ -242,12 +245,12 @@ type PermissionRule = (Arc<str>, Actions);
 /// Users, roles and permissions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Directory {
-    users: BTreeMap<Arc<str>, Arc<User>>,
+    users: NameMap<Arc<User>>,
     /// Role names by user, omitting users without roles. The sets are shared with the previous version of the
     /// directory and copied on a change.
-    roles: BTreeMap<Arc<str>, Arc<BTreeSet<Arc<str>>>>,
+    roles: NameMap<Arc<BTreeSet<Arc<str>>>>,
     /// Resource patterns and actions by role, omitting roles without permissions.
-    permissions: BTreeMap<Arc<str>, Arc<BTreeSet<PermissionRule>>>,
+    permissions: NameMap<Arc<BTreeSet<PermissionRule>>>,
     initialized: bool,
     secret: Option<Arc<str>>,
     /// The configured and retired token signing secrets.
@@ -720,7 +723,7 @@ impl Directory {
 
     /// Whether a user has a role, bound directly or mapped.
     pub fn has_role(&self, user: &str, role: &str) -> bool {
-        self.user_roles(user).any(|own| own == role)
+        self.has_binding(user, role) || self.mapped_roles(user).any(|own| own == role)
     }
 
     /// The roles bound directly to a user.
@@ -762,18 +765,21 @@ impl Directory {
 
 /// Adds a value to, or removes it from, the set under a map key. A map entry whose set is empty is removed.
 fn update_set_membership<T: Ord + Clone>(
-    sets: &mut BTreeMap<Arc<str>, Arc<BTreeSet<T>>>,
+    sets: &mut NameMap<Arc<BTreeSet<T>>>,
     key: Arc<str>,
     value: T,
     there: bool,
 ) {
-    if there {
-        Arc::make_mut(sets.entry(key).or_default()).insert(value);
-    } else if let Some(set) = sets.get_mut(&key) {
-        Arc::make_mut(set).remove(&value);
-        if set.is_empty() {
-            sets.remove(&key);
+    match (sets.get_mut(&key), there) {
+        (Some(set), true) => drop(Arc::make_mut(set).insert(value)),
+        (None, true) => drop(sets.insert(key, Arc::new(BTreeSet::from([value])))),
+        (Some(set), false) => {
+            Arc::make_mut(set).remove(&value);
+            if set.is_empty() {
+                sets.remove(&key);
+            }
         }
+        (None, false) => {}
     }
 }
 

@@ -39,7 +39,7 @@ pub struct Store {
     /// The index of each namespace, which defines the order of lists. Changes only when a config is created or removed.
     index: RwLock<HashMap<NamespaceId, Index>>,
     /// Gray versions by config. A config can have gray versions without a stable version.
-    grays: RwLock<HashMap<ConfigKey, GrayVersions>>,
+    grays: RwLock<HashMap<ConfigKey, GrayVersions, RandomSeedHashBuilder>>,
     /// Number of keys in `grays`. While it is 0, which is usual, reads skip the gray version lookup.
     grays_len: AtomicUsize,
     /// The configs whose stable version pins a secret.

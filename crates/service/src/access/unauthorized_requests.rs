@@ -80,7 +80,7 @@ pub struct UnauthorizedRequestSummary {
 /// Unauthorized requests recorded on this node.
 #[derive(Debug)]
 pub struct UnauthorizedRequestLog {
-    shards: [Mutex<LruCache<u64, UnauthorizedRequestSummary>>; SHARDS],
+    shards: [Mutex<LruCache<u64, UnauthorizedRequestSummary, RandomSeedHashBuilder>>; SHARDS],
     hasher: RandomSeedHashBuilder,
     /// Number of served requests that would be rejected if logins were required.
     would_reject: AtomicU64,
@@ -93,7 +93,9 @@ pub struct UnauthorizedRequestLog {
 impl Default for UnauthorizedRequestLog {
     fn default() -> UnauthorizedRequestLog {
         UnauthorizedRequestLog {
-            shards: std::array::from_fn(|_| Mutex::new(LruCache::unbounded())),
+            shards: std::array::from_fn(|_| {
+                Mutex::new(LruCache::unbounded_with_hasher(RandomSeedHashBuilder::default()))
+            }),
             hasher: RandomSeedHashBuilder::default(),
             would_reject: AtomicU64::new(0),
             rejected: AtomicU64::new(0),
