@@ -5,10 +5,11 @@
 
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::LazyLock;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Poll;
 
+use memchr::memmem::Finder;
 use serde::Deserialize;
 
 use super::dispatch::{self, Call, EncodedResponse, HandlerEntry};
@@ -16,7 +17,7 @@ use super::guard;
 use engine::error::{Error, Result};
 use engine::metrics::GrpcMetrics;
 use rnacos_service::clients::admission::{
-    AdmissionPermit, Client, ConnectionSlot, ExemptRequest, PendingRequest, Request,
+    Admission, AdmissionPermit, Client, ConnectionSlot, ExemptRequest, PendingRequest, Request,
 };
 use rnacos_service::clients::request_stats::ClientCounterKey;
 
@@ -24,12 +25,12 @@ use rnacos_service::clients::request_stats::ClientCounterKey;
 pub(super) async fn admit_and_run(
     row: &'static HandlerEntry,
     mut call: Call,
+    admission: &Admission,
     slot: &ConnectionSlot,
     counter_key: ClientCounterKey,
     is_full: bool,
 ) -> EncodedResponse {
-    let services = Arc::clone(call.services());
-    let admission = &services.clients.admission;
+    let services = call.services();
     let exemption = classify_exempt_request(row.name, call.payload.json());
     let exemption = exemption.filter(|exemption| admission.try_exempt(slot, *exemption));
     let credentials = guard::request_credentials(&call.payload);
@@ -116,13 +117,13 @@ fn classify_exempt_request(name: &str, json: &[u8]) -> Option<ExemptRequest> {
         #[serde(rename = "lockOperationEnum")]
         of_lock: Option<&'a str>,
     }
+    static DEREGISTRATION: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new("deregisterInstance"));
     let operation = || serde_json::from_slice::<OperationFields<'_>>(json).ok();
     let is_upkeep = match name {
         "HealthCheckRequest" => return Some(ExemptRequest::Probe),
         // The search spares registrations, which are most of these requests, from being parsed twice.
         "InstanceRequest" | "PersistentInstanceRequest" => {
-            memchr::memmem::find(json, b"deregisterInstance").is_some()
-                && operation()?.kind? == "deregisterInstance"
+            DEREGISTRATION.find(json).is_some() && operation()?.kind? == "deregisterInstance"
         }
         "McpServerEndpointRequest" | "AgentEndpointRequest" => operation()?.kind? == "deregisterEndpoint",
         "LockOperationRequest" => matches!(operation()?.of_lock?, "RELEASE" | "RENEW" | "CANCEL_WAIT"),

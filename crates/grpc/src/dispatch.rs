@@ -377,7 +377,17 @@ pub(super) async fn dispatch_request(
     );
     let response = match is_full || clients.admission.is_throttling_active() || slot.has_queued_requests() {
         // Boxed to keep the future small, because few requests go through admission control.
-        true => Box::pin(admission::admit_and_run(row, call, slot, tally, is_full)).await,
+        true => {
+            Box::pin(admission::admit_and_run(
+                row,
+                call,
+                &clients.admission,
+                slot,
+                tally,
+                is_full,
+            ))
+            .await
+        }
         false => run_handler_catching_panic(row, call).await,
     };
     clients

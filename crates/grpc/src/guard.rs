@@ -208,6 +208,8 @@ fn check_config_access(
     action: Action,
     check: &mut PermissionCheck<'_>,
 ) -> Result<(), AccessDenied> {
+    // An anonymous client is denied without parsing the key.
+    check(AccessRequirement::Login)?;
     let part = |text| Some(text).filter(|text: &&str| !text.is_empty());
     let asked = RawConfigName {
         namespace: part(tenant),
@@ -231,6 +233,7 @@ fn check_service_access(
     action: Action,
     check: &mut PermissionCheck<'_>,
 ) -> Result<(), AccessDenied> {
+    check(AccessRequirement::Login)?;
     let asked = ServiceName {
         namespace: Some(namespace),
         group: Some(group),

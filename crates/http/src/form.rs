@@ -6,9 +6,10 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::str::FromStr;
+use std::sync::OnceLock;
 
 use super::multipart::MultipartFields;
-use domain::model::{ConfigKey, NamespaceId};
+use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use engine::error::Error;
 use rnacos_service::api_code::truncate_input;
 
@@ -78,6 +79,9 @@ pub(super) struct Params<'a> {
     version: ApiVersion,
     /// Names of the parameters that were sent as files.
     files: Vec<Cow<'a, str>>,
+    /// The requested config or service, if the permission check has parsed its name.
+    pub(super) checked_config: OnceLock<ConfigKey>,
+    pub(super) checked_service: OnceLock<ServiceKey>,
     /// Records the names that a handler reads, which a test compares with docs/openapi.json.
     pub(super) recorder: super::param_recorder::ParameterRecorder,
 }

@@ -81,8 +81,7 @@ pub(super) fn is_audited(route: &Route) -> bool {
     }
 }
 
-/// Checks the permissions for a route. Names are parsed by the same functions as in the handlers, so that both refer to
-/// the same resource.
+/// Checks the permissions for a route. The handler gets the key that was checked.
 fn check_route_permissions(
     access: &service::Access,
     who: &Identity,
@@ -93,20 +92,17 @@ fn check_route_permissions(
     let one_config = |action| {
         let name = names::raw_config_name(params);
         match name.key() {
-            Ok(key) => permit(AccessRequirement::Resource(Resource::config(&key), action)),
+            Ok(key) => {
+                let key = params.checked_config.get_or_init(|| key);
+                permit(AccessRequirement::Resource(Resource::config(key), action))
+            }
             // The resource name is incomplete or invalid. A missing part (such as the group) then requires
             // permission for all its possible values.
             Err(_) => {
-                let given = |text: Option<&'_ str>| {
-                    text.map(str::trim)
-                        .filter(|text| !text.is_empty())
-                        .map(str::to_owned)
-                };
-                let (group, data_id) = (given(name.group), given(name.data_id));
                 let namespace = NamespaceId::from(name.namespace);
                 let resource = Resource {
-                    group: group.as_deref(),
-                    name: data_id.as_deref(),
+                    group: non_blank(name.group),
+                    name: non_blank(name.data_id),
                     ..Resource::all_in_namespace(Kind::Config, namespace.as_str())
                 };
                 permit(AccessRequirement::Resource(resource, action))
@@ -114,15 +110,14 @@ fn check_route_permissions(
         }
     };
     let service = |action| match names::raw_service_name(params).key() {
-        Ok(key) => permit(AccessRequirement::Resource(Resource::service(&key), action)),
+        Ok(key) => {
+            let key = params.checked_service.get_or_init(|| key);
+            permit(AccessRequirement::Resource(Resource::service(key), action))
+        }
         Err(_) => {
             let namespace = NamespaceId::from(params.get("namespaceId"));
-            let group = params
-                .get("groupName")
-                .map(str::trim)
-                .filter(|text| !text.is_empty());
             let resource = Resource {
-                group,
+                group: non_blank(params.get("groupName")),
                 ..Resource::all_in_namespace(Kind::Naming, namespace.as_str())
             };
             permit(AccessRequirement::Resource(resource, action))
@@ -130,6 +125,7 @@ fn check_route_permissions(
     };
     match class {
         RouteAccess::Open => Ok(()),
+        _ if *who == Identity::Anonymous => permit(AccessRequirement::Login),
         RouteAccess::ConfigRead => one_config(Action::Read),
         RouteAccess::ConfigWrite => one_config(Action::Write),
         RouteAccess::ConfigReadOrList if names::is_list_request(params) => permit(AccessRequirement::Login),
@@ -149,6 +145,10 @@ fn check_route_permissions(
         | RouteAccess::OperatorWrite
         | RouteAccess::Users => permit(AccessRequirement::Administrator),
     }
+}
+
+fn non_blank(text: Option<&str>) -> Option<&str> {
+    text.map(str::trim).filter(|text| !text.is_empty())
 }
 
 /// True if only the handler knows which permissions the request needs.
@@ -190,7 +190,7 @@ async fn authenticate_and_authorize(
 ) -> std::result::Result<(Identity, bool), Box<Reply>> {
     let access = &services.access;
     let is_observed = area == ApiArea::Applications && access.is_recording_unauthorized_requests();
-    let is_open = !access.requires_auth(area) && !is_observed;
+    let is_open = !is_observed && !access.requires_auth(area);
     if is_open && !services.configs.releases.resolver.is_enabled() {
         return Ok((Identity::Anonymous, false));
     }
@@ -265,20 +265,9 @@ fn request_credentials<'a>(
     params: &'a Params<'_>,
     basic: Option<&'a (String, String)>,
 ) -> Credentials<'a> {
-    const BEARER: &str = "Bearer ";
-    let bearer = request
-        .headers
-        .get(AUTHORIZATION)
-        .and_then(|value| value.to_str().ok());
-    let bearer = bearer.map(|text| text.strip_prefix(BEARER).unwrap_or(text));
-    let token = params
-        .get("accessToken")
-        .or_else(|| request.header("accessToken"))
-        .or(bearer.filter(|_| basic.is_none()))
-        .or_else(|| cookie::session_token(services, request));
     let identity = services.access.identity_header();
     Credentials {
-        token: token.filter(|token| !token.is_empty()),
+        token: find_token(services, request, params, basic.is_some()),
         login: match basic {
             Some((user, password)) => Credentials::user_and_password(Some(user), Some(password)),
             None => Credentials::user_and_password(
@@ -290,9 +279,28 @@ fn request_credentials<'a>(
     }
 }
 
+/// `is_basic` means that the `Authorization` header contains a user and password.
+fn find_token<'a>(
+    services: &Services,
+    request: &'a Request,
+    params: &'a Params<'_>,
+    is_basic: bool,
+) -> Option<&'a str> {
+    let bearer = || {
+        let text = request.headers.get(AUTHORIZATION)?.to_str().ok()?;
+        (!is_basic).then(|| text.strip_prefix("Bearer ").unwrap_or(text))
+    };
+    params
+        .get("accessToken")
+        .or_else(|| request.header("accessToken"))
+        .or_else(bearer)
+        .or_else(|| cookie::session_token(services, request))
+        .filter(|token| !token.is_empty())
+}
+
 /// The token of a request, whether or not its route needs one.
 pub(super) fn request_token<'a>(call: &'a Call<'_>) -> Option<&'a str> {
-    request_credentials(call.services, call.request, &call.params, None).token
+    find_token(call.services, call.request, &call.params, false)
 }
 
 /// The response to a client without permission. API v1 and v2 use the error page of Nacos 2; v3 uses

@@ -55,8 +55,15 @@ impl Call<'_> {
     /// read and deleted.
     pub(super) fn config_key(&self) -> Result<ConfigKey> {
         let name = raw_config_name(&self.params);
+        let key = || {
+            self.params
+                .checked_config
+                .get()
+                .cloned()
+                .map_or_else(|| name.key(), Ok)
+        };
         if self.route.dialect.version() != ApiVersion::V3 {
-            return name.key();
+            return key();
         }
         name.check_characters()?;
         for (text, name) in [(name.group, "groupName"), (name.data_id, "dataId")] {
@@ -64,7 +71,7 @@ impl Call<'_> {
                 return Err(Error::Missing { name, kind: "" });
             }
         }
-        let key = name.key()?;
+        let key = key()?;
         match reserved_names::check(&key) {
             Err(invalid)
                 if self
@@ -81,7 +88,9 @@ impl Call<'_> {
 
     /// Parses the key of the requested service.
     pub(super) fn service_key(&self) -> Result<ServiceKey> {
-        raw_service_name(&self.params).key()
+        let name = raw_service_name(&self.params);
+        let checked = self.params.checked_service.get().cloned();
+        checked.map_or_else(|| name.key(), Ok)
     }
 
     /// Like [`Call::service_key`], for v1 and v2 routes where the Java server's framework reports a missing name with a

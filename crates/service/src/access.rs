@@ -249,6 +249,9 @@ impl Access {
     /// The identity that a token represents, whether or not logins are required. [`Identity::Anonymous`] if the token
     /// is invalid.
     pub async fn token_identity(&self, token: Option<&str>, from: IpAddr) -> Identity {
+        if token.is_none() {
+            return Identity::Anonymous;
+        }
         let credentials = Credentials {
             token,
             ..Credentials::default()
@@ -258,10 +261,13 @@ impl Access {
 
     /// True for administrators, and for CLI commands that run on this node's machine.
     pub fn is_administrator(&self, who: &Identity) -> bool {
-        *who != Identity::Anonymous
-            && self
+        match who {
+            Identity::Anonymous => false,
+            Identity::User(user) => self.state.borrow_access_directory().is_administrator(user),
+            _ => self
                 .check_permission(who, &AccessRequirement::Administrator)
-                .is_ok()
+                .is_ok(),
+        }
     }
 
     /// Checks that a client has the permission that a request requires.

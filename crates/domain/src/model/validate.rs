@@ -368,6 +368,9 @@ fn is_name_character(character: char) -> bool {
 /// Returns whether the character is allowed in names. Whitespace, control characters and the basic Chinese characters
 /// (U+4E00 to U+9FA5) are not allowed, as in Nacos.
 fn is_visible_character(character: char) -> bool {
+    if character.is_ascii() {
+        return character.is_ascii_graphic();
+    }
     !character.is_whitespace() && !character.is_control() && !('\u{4e00}'..='\u{9fa5}').contains(&character)
 }
 

@@ -24,7 +24,10 @@ pub(super) async fn wait_for_admission(
     counter_key: ClientCounterKey,
 ) -> Result<Duration, Box<Reply>> {
     let (access, admission) = (&call.services.access, &call.services.clients.admission);
-    let exemption = classify_exempt_request(call).filter(|exemption| admission.try_exempt(slot, *exemption));
+    // An exempt request only waits for earlier ones on its connection, and HTTP/1 has none.
+    if classify_exempt_request(call).is_some_and(|exemption| admission.try_exempt(slot, exemption)) {
+        return Ok(Duration::ZERO);
+    }
     let client = admission_client_key(call.request);
     let who = match &call.identity {
         Identity::Anonymous => {
@@ -37,10 +40,7 @@ pub(super) async fn wait_for_admission(
     // Login routes are treated like administrator requests, so that administrators cannot lock themselves out. Failed
     // logins have a separate limit.
     let is_administrator = access.is_administrator(&who) || is_login(call.route);
-    if exemption.is_none()
-        && !is_administrator
-        && let Err(error) = admission.check_connection_limit(slot, || counter_key)
-    {
+    if !is_administrator && let Err(error) = admission.check_connection_limit(slot, || counter_key) {
         let mut reply = error_reply(call.route.dialect, &error);
         reply
             .headers_mut()
@@ -54,7 +54,7 @@ pub(super) async fn wait_for_admission(
             is_administrator,
             is_write: is_write(call.route),
         },
-        exemption,
+        exemption: None,
         bytes: call.request.body.len(),
         counter_key,
     };

@@ -300,11 +300,10 @@ async fn admit_and_handle(
         };
     let mut call = build_call_context(services, route, &request, params, who, authorization);
     rejection = rejection.or_else(|| crate::cross_site::cross_site_rejection(&call));
-    // A flood of unauthorized requests is throttled like any other traffic. This rare path is boxed to keep
-    // the future small.
+    // A flood of unauthorized requests is throttled like any other traffic.
     let admission = &services.clients.admission;
     if admission.is_throttling_active() {
-        let waited = Box::pin(admission::wait_for_admission(&call, slot, tally)).await;
+        let waited = admission::wait_for_admission(&call, slot, tally).await;
         rejection = rejection.or(waited.map(|waited| call.queue_time = waited).err());
     }
     if let Some(rejection) = rejection {

@@ -223,7 +223,8 @@ impl Admission {
             AdmissionDecision::Wait(wait, reason) => (Some(wait), Some(reason)),
             AdmissionDecision::Reject(reason) => (None, Some(reason)),
         };
-        let turn = self.wait_for_permit(slot, arrival, arrived, wait).await;
+        // Boxed to keep the future small, because few requests wait.
+        let turn = Box::pin(self.wait_for_permit(slot, arrival, arrived, wait)).await;
         turn.ok_or_else(|| self.rejection_error(reason))
     }
 
