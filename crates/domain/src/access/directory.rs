@@ -475,7 +475,7 @@ impl Directory {
         stays: impl Fn(&str) -> bool,
     ) -> Result<(), DirectoryError> {
         let counts = |name: &&str| {
-            let user = self.users.get(*name);
+            let user = self.users.get(name);
             user.is_none_or(|user| user.external.is_none() && !user.locked)
         };
         let mut administrators = self.users_with_role(ADMINISTRATOR_ROLE).filter(counts).peekable();
