@@ -93,7 +93,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rnacos
-          image: "rnacos:0.6.0"
+          image: "rnacos:0.7.0"
           imagePullPolicy: IfNotPresent
           env:
             - name: POD_NAME

@@ -77,6 +77,11 @@ fn backup_of_feature_level_5_restores_intact() {
     assert_backup_restores_intact("1cf278ec", "level-5.backup");
 }
 
+#[test]
+fn backup_of_feature_level_6_restores_intact() {
+    assert_backup_restores_intact("0c5b23ee", "level-6.backup");
+}
+
 fn assert_backup_restores_intact(release: &str, backup: &str) {
     let unpacked = unpack_release_fixture(release);
     let dir = unpacked.path().join("one");

@@ -29,6 +29,9 @@ pub(crate) fn mismatched_responses(node: &Node, stored: &Map<String, Value>) -> 
         responses.insert("administrator".into(), administrator.clone());
     }
     responses.extend(feature_levels::collect_responses(node, &token, stored));
+    if stored.contains_key("level 6 escape") {
+        responses.extend(feature_levels::level_6_responses(node));
+    }
     for RecordedRequest {
         name,
         target,

@@ -8,12 +8,13 @@ use serde_json::Value;
 use super::pages::{headings, read, text_files};
 
 /// The released versions and their commits, oldest first.
-const RELEASES: [(&str, &str); 5] = [
+const RELEASES: [(&str, &str); 6] = [
     ("0.1", "64e7c5f"),
     ("0.2", "3f045f5"),
     ("0.3", "c6013ff"),
     ("0.4", "f9e5643"),
     ("0.5.0", "1cf278ec"),
+    ("0.6.0", "0c5b23ee"),
 ];
 
 const CURRENT_VERSION: &str = env!("CARGO_PKG_VERSION");

@@ -99,6 +99,14 @@ impl Request {
         try_exchange(socket.map_err(ExchangeError::Unsent)?, &self.encode()).await
     }
 
+    /// Sends the request from another loopback address.
+    pub async fn send_from(self, source: std::net::Ipv4Addr) -> HttpResponse {
+        let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
+        socket.bind((source, 0).into()).expect("a loopback address");
+        let stream = socket.connect(self.address).await.expect("a connection");
+        exchange(stream, &self.encode()).await
+    }
+
     /// Sends the request from a test that is not asynchronous.
     pub fn send_blocking(self) -> HttpResponse {
         block_on(self.into_future())

@@ -91,3 +91,19 @@ fn secret_responses(node: &Node, token: &str) -> Vec<(String, Value)> {
     }
     responses
 }
+
+/// The content that 20 addresses read from each gray release by percent, and a config with an escaped secret.
+pub(super) fn level_6_responses(node: &Node) -> Vec<(String, Value)> {
+    let token = super::permissions::login(node, &json!(["user1", "Long-enough-1"]));
+    let read = |data_id: &str, host: u8| {
+        let target = format!("/nacos/v1/cs/configs?tenant=team-b&group=S&dataId={data_id}");
+        let request = support::http::request(node.http_address(), "GET", &target).token(&token);
+        support::wait::block_on(request.send_from([127, 0, 1, host].into())).body
+    };
+    let mut responses = vec![("level 6 escape".to_owned(), read("quoted.json", 1).into())];
+    for percent in [10, 50, 90] {
+        let contents = (1..=20).map(|host| read(&format!("p{percent}.yaml"), host));
+        responses.push((format!("level 6 percent {percent}"), contents.collect()));
+    }
+    responses
+}
