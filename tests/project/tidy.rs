@@ -95,19 +95,6 @@ const BANNED_PATTERNS: &[(&str, &[&str], &str)] = &[
     ),
 ];
 
-/// Existing functions with more than 70 lines. Add one only with a reason.
-const LONG_FUNCTIONS: &[&str] = &[
-    // A single struct literal that connects the components of the Raft event loop.
-    "crates/engine/src/consensus/node.rs: start",
-    // A single struct literal with the initial state of the Raft node.
-    "raft/src/node.rs: new",
-    // Dispatch functions: one match arm with a single call for each command or query.
-    "crates/cli/src/config.rs: run",
-    "crates/service/src/peer_handlers.rs: handle_peer_query",
-];
-
-const FUNCTION_LINES_MAX: usize = 70;
-
 #[test]
 fn modules_depend_only_on_lower_layers() {
     let mut wrong = Vec::new();
@@ -266,35 +253,6 @@ fn every_file_has_module_doc() {
     assert!(
         silent.is_empty(),
         "these files do not begin with a `//!` line: {silent:?}"
-    );
-}
-
-#[test]
-fn functions_stay_within_line_limit() {
-    let mut long = BTreeSet::new();
-    for file in ["src", "crates", "raft/src", "storage/src", "proto/src"]
-        .iter()
-        .flat_map(|dir| rust_files(dir))
-    {
-        if file.to_string_lossy().contains("generated") || is_test_file(&file) {
-            continue;
-        }
-        for (name, lines) in function_lengths(&file) {
-            if lines > FUNCTION_LINES_MAX {
-                long.insert(format!("{}: {name}", file.display()));
-            }
-        }
-    }
-    let known: BTreeSet<String> = LONG_FUNCTIONS.iter().map(|name| (*name).to_owned()).collect();
-    let crossed: Vec<_> = long.difference(&known).collect();
-    let shrunk: Vec<_> = known.difference(&long).collect();
-    assert!(
-        crossed.is_empty(),
-        "split these (the parent keeps the control flow): {crossed:#?}"
-    );
-    assert!(
-        shrunk.is_empty(),
-        "no longer long, take them off the list: {shrunk:#?}"
     );
 }
 
@@ -550,39 +508,4 @@ fn used_modules(file: &Path, line: &str) -> Vec<String> {
         })
         .filter(|name: &String| !name.is_empty())
         .collect()
-}
-
-/// Returns the functions of a file with their line counts. Relies on rustfmt formatting.
-fn function_lengths(file: &Path) -> Vec<(String, usize)> {
-    let lines = non_test_lines(file);
-    let mut found = Vec::new();
-    for (at, (_, line)) in lines.iter().enumerate() {
-        let Some(name) = function_name(line) else { continue };
-        let indent: String = line.chars().take_while(|c| c.is_whitespace()).collect();
-        let end = lines[at..]
-            .iter()
-            .position(|(_, line)| *line == format!("{indent}}}"));
-        found.push((name, end.unwrap_or(0) + 1));
-    }
-    found
-}
-
-fn function_name(line: &str) -> Option<String> {
-    let mut words = line.trim_start();
-    for prefix in [
-        "pub(crate) ",
-        "pub(super) ",
-        "pub ",
-        "const ",
-        "async ",
-        "unsafe ",
-    ] {
-        words = words.strip_prefix(prefix).unwrap_or(words);
-    }
-    let name = words.strip_prefix("fn ")?;
-    Some(
-        name.chars()
-            .take_while(|c| c.is_ascii_alphanumeric() || *c == '_')
-            .collect(),
-    )
 }

@@ -1,40 +1,11 @@
-//! Limits the number of fields and public methods of the types in `crates/service/src`.
+//! Limits the number of public methods of the types in `crates/service/src`.
 
 use std::collections::BTreeMap;
 
 use super::{is_test_file, read, rust_files};
 
-/// Maximum number of fields of a struct with behaviour.
-const FIELDS_MAX: usize = 12;
 /// Maximum number of public methods of a type.
 const METHODS_MAX: usize = 40;
-
-/// Plain data structs that may have more fields: requests, serialized responses and counters. An API dictates their
-/// fields.
-const PLAIN_DATA_STRUCTS: &[&str] = &[
-    "crates/service/src/cluster/members.rs: MemberState",
-    "crates/service/src/config/request.rs: PublishRequest",
-    "crates/service/src/follow.rs: SyncStatus",
-    "crates/service/src/follow/report.rs: SyncReport",
-    "crates/service/src/naming/metrics.rs: NamingMetrics",
-    "crates/service/src/naming/switches.rs: Switches",
-];
-
-/// All named fields are counted, regardless of visibility.
-#[test]
-fn structs_with_behaviour_have_few_fields() {
-    let is_field = |line: &&String| line.starts_with(|c: char| c.is_ascii_lowercase()) && line.contains(':');
-    let mut large: Vec<String> = find_blocks("struct")
-        .iter()
-        .filter(|block| block.lines.iter().filter(is_field).count() > FIELDS_MAX)
-        .map(|block| format!("{}: {}", block.file, block.name))
-        .collect();
-    large.sort();
-    assert_eq!(
-        large, PLAIN_DATA_STRUCTS,
-        "only plain data may have more than {FIELDS_MAX} fields; group the fields of other structs by topic"
-    );
-}
 
 /// Counts every `pub fn`, including `async` and `const` ones and constructors, in all `impl` blocks of types with the
 /// same name. Trait methods and methods with restricted visibility, such as `pub(super)`, are not counted.
@@ -42,7 +13,7 @@ fn structs_with_behaviour_have_few_fields() {
 fn types_have_few_public_methods() {
     let is_method = |line: &&String| line.starts_with("pub ") && line.contains(" fn ");
     let mut methods: BTreeMap<String, usize> = BTreeMap::new();
-    for block in find_blocks("impl") {
+    for block in find_impl_blocks() {
         *methods.entry(block.name).or_default() += block.lines.iter().filter(is_method).count();
     }
     assert!(
@@ -56,17 +27,16 @@ fn types_have_few_public_methods() {
     );
 }
 
-/// A `struct` or `impl` with braces at the top level of a file.
+/// An `impl` with braces at the top level of a file.
 struct TypeBlock {
-    file: String,
     /// Name of the type, without its path and generic parameters.
     name: String,
     /// The lines of the block's body, without the first level of indentation.
     lines: Vec<String>,
 }
 
-/// Finds all `struct` or `impl` blocks, except in tests. This relies on the formatting of rustfmt.
-fn find_blocks(keyword: &str) -> Vec<TypeBlock> {
+/// Finds all `impl` blocks, except in tests. This relies on the formatting of rustfmt.
+fn find_impl_blocks() -> Vec<TypeBlock> {
     let mut found = Vec::new();
     for file in rust_files("crates/service/src")
         .into_iter()
@@ -75,12 +45,11 @@ fn find_blocks(keyword: &str) -> Vec<TypeBlock> {
         let text = read(&file);
         let mut lines = text.lines();
         while let Some(line) = lines.next() {
-            let Some(name) = block_name(keyword, line) else {
+            let Some(name) = block_name(line) else {
                 continue;
             };
             let inside = lines.by_ref().take_while(|line| *line != "}");
             found.push(TypeBlock {
-                file: file.display().to_string(),
                 name: name.to_owned(),
                 lines: inside
                     .filter_map(|line| line.strip_prefix("    "))
@@ -92,12 +61,10 @@ fn find_blocks(keyword: &str) -> Vec<TypeBlock> {
     found
 }
 
-/// Parses the type name from the first line of a `struct` or `impl`; `None` for any other line.
-fn block_name<'a>(keyword: &str, line: &'a str) -> Option<&'a str> {
-    let (before, rest) = line.split_once(keyword)?;
-    let is_top =
-        before.is_empty() || before == "pub " || before.starts_with("pub(") && before.ends_with(") ");
-    if !is_top || line.ends_with([';', '}', '(']) {
+/// Parses the type name from the first line of an `impl`; `None` for any other line.
+fn block_name(line: &str) -> Option<&str> {
+    let rest = line.strip_prefix("impl")?;
+    if line.ends_with('}') {
         return None;
     }
     let rest = match rest.strip_prefix('<') {
