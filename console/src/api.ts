@@ -169,6 +169,8 @@ export interface Session {
   permissions?: Permission[];
   /** Which health checks this node makes of persistent instances. */
   healthChecks?: 'off' | 'tcp' | 'all';
+  /** Whether deleting a label of an instance restores the registered value. */
+  restoresLabels?: boolean;
   needsLogin: boolean;
   needsSetup: boolean;
   loginsRequired: boolean;
@@ -322,6 +324,8 @@ export interface Lost {
 }
 
 export interface Instance {
+  /** False for an offline instance that is gone. Only the list of machines has these. */
+  registered?: boolean;
   ip: string;
   port: number;
   weight: number;

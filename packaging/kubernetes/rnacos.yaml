@@ -1,6 +1,6 @@
 # A cluster of three nodes. docs/operations/kubernetes.md, "Without Helm", tells how to use this file.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
-# Checksum of the chart and of the text below: 181ed2db
+# Checksum of the chart and of the text below: 9a80ca13
 ---
 # Source: rnacos/templates/disruption-budget.yaml
 # When machines are drained, one node stops at a time.
@@ -50,7 +50,7 @@ kind: StatefulSet
 metadata:
   name: rnacos
   labels: { app: rnacos, app.kubernetes.io/name: rnacos }
-  annotations: { checksum/pods: "a4a4cd059252ad82" }
+  annotations: { checksum/pods: "79721d9b11cf9237" }
 spec:
   serviceName: rnacos
   replicas: 3

@@ -1,7 +1,7 @@
 // Operator overrides for instances. They take precedence over the registered values.
 
 import i18next from 'i18next';
-import { type Instance, put } from '../api';
+import { type Instance, put, remove } from '../api';
 import { inList, punct } from './punctuation';
 
 export interface ServiceName {
@@ -10,11 +10,28 @@ export interface ServiceName {
   serviceName: string;
 }
 
-export type Change = Partial<Pick<Instance, 'weight' | 'metadata'>>;
+export interface Change {
+  weight?: number;
+  metadata: Instance['metadata'];
+}
 
-/** Other fields keep their current values, even if another user has just taken the instance offline. */
-export async function change(service: ServiceName, { ip, port, clusterName, ephemeral }: Instance, { weight, metadata }: Change): Promise<void> {
-  await put('v3/admin/ns/instance/partial', { ...service, ip, port, clusterName, ephemeral, weight, metadata: metadata && JSON.stringify(metadata) });
+/** Overrides only the values that differ from those of the instance, so that its application still controls the others. */
+export async function change(service: ServiceName, instance: Instance, { weight, metadata }: Change, restoresLabels: boolean): Promise<void> {
+  const address = { ip: instance.ip, port: instance.port, clusterName: instance.clusterName };
+  const edited = Object.entries(metadata).filter(([name, value]) => instance.metadata[name] !== value);
+  const deleted = Object.entries(instance.metadata).filter(([name]) => !Object.hasOwn(metadata, name));
+  const patch = (fields: { weight?: number; metadata?: string }): Promise<void> => put('v3/admin/ns/instance/partial', { ...service, ...address, ...fields });
+  const changeLabels = async (send: typeof put, labels: [string, string][]): Promise<void> => {
+    const params = { ...service, instances: JSON.stringify([address]), metadata: JSON.stringify(Object.fromEntries(labels)) };
+    const { updated } = await send<{ updated: string[] }>('v3/admin/ns/instance/metadata/batch', params);
+    if (updated.length === 0) throw new Error(i18next.t('The instance is no longer registered.'));
+  };
+
+  // Below feature level 7, only replacing all metadata restores a registered value.
+  if (deleted.length > 0 && !restoresLabels) return patch({ weight, metadata: JSON.stringify(metadata) });
+  if (edited.length > 0) await changeLabels(put, edited);
+  if (deleted.length > 0) await changeLabels(remove, deleted);
+  if (weight !== undefined) await patch({ weight });
 }
 
 /** An instance and its service, in one. */

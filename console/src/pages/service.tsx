@@ -5,7 +5,7 @@ import { Link, useParams } from 'react-router';
 import { type Instance, type Page, ApiError, type ServiceHit, get, getAll } from '../api';
 import { withPort } from '../lib/address';
 import { type ServiceName, change, enable, idOf, summarizeAddresses } from '../lib/instances';
-import { useRefresh, useRights } from '../session';
+import { useRefresh, useRights, useSession } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Columns } from '../ui/columns';
 import { MaskedValue } from '../ui/masked';
@@ -260,6 +260,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
 function EditInstance({ service, instance, now, onClose }: { service: ServiceName; instance: Instance; now: Instance; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
+  const { restoresLabels = false } = useSession();
   return (
     <FormDialog
       title={withPort(instance)}
@@ -268,7 +269,7 @@ function EditInstance({ service, instance, now, onClose }: { service: ServiceNam
       onDo={async form => {
         const weight = Number(form.get('weight'));
         const metadata = metadataOf(form, instance.metadata, now.metadata);
-        await change(service, instance, { weight: weight === instance.weight ? undefined : weight, metadata });
+        await change(service, now, { weight: weight === instance.weight ? undefined : weight, metadata }, restoresLabels);
         await refresh();
       }}
     >

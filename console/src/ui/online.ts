@@ -20,7 +20,9 @@ export function useBringOnline(): (all: ServiceInstance[]) => Promise<void> {
   return async all => {
     try {
       await enable(all, true);
-      notify({ text: t('Brought online: {{machines}}', { machines: summarizeAddresses(all.map(one => one.ip)) }), undo: () => takeOfflineAgain(all) });
+      // An instance that is gone cannot be taken offline again.
+      const canUndo = all.every(one => one.registered !== false);
+      notify({ text: t('Brought online: {{machines}}', { machines: summarizeAddresses(all.map(one => one.ip)) }), undo: canUndo ? () => takeOfflineAgain(all) : undefined });
     } finally {
       await refresh();
     }

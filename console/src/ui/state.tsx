@@ -13,6 +13,7 @@ export function State({ one }: { one: Instance }) {
     <span className={isFailing ? 'bad' : one.enabled && isChecked ? 'good' : 'second'}>
       {!one.enabled ? t('Offline') : !one.healthy ? t('Unhealthy') : isChecked ? t('Healthy') : t('No health check')}
       {!one.ephemeral && <span className="tag">{t('persistent')}</span>}
+      {one.registered === false && <span className="under">{t('not registered; stays offline when it returns')}</span>}
       {one.isKept && <span className="under warn">{t('retained after its proxy connection closed')}</span>}
       {isFailing && one.check?.error && <span className="under">{t('{{error}}, {{count}} times', { error: localizeMessage(one.check.error), count: one.check.failures })}</span>}
       {isFailing && !one.check && !!one.lastBeatMs && (

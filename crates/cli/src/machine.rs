@@ -15,12 +15,15 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
             let found = context.client.instances_at_address(address).await?;
             let rows: Vec<_> = found.iter().map(instance_row).collect();
             let head = ["SERVICE", "ADDRESS", "STATE", "OTHERS"];
-            let note = found
-                .is_empty()
-                .then(|| format!("no instances found at {address}"));
+            let has_no_instance = !found.iter().any(|instance| instance.is_registered);
+            let note = if found.is_empty() {
+                Some(format!("no instances found at {address}"))
+            } else {
+                absent_instances_note(address, &found)
+            };
             Ok(Output::table(context.json, &found, head, &rows)
                 .with_stderr_message(note)
-                .with_failure_exit_code(found.is_empty()))
+                .with_failure_exit_code(has_no_instance))
         }
         MachineCommand::Offline {
             address,
@@ -49,6 +52,24 @@ pub(super) async fn run(command: &MachineCommand, settings: &Settings) -> Comman
     }
 }
 
+fn absent_instances_note(address: &str, found: &[ServiceInstance]) -> Option<String> {
+    let absent = found.iter().filter(|instance| !instance.is_registered);
+    let lines: Vec<String> = absent
+        .map(|instance| {
+            format!(
+                "instance {} of {} is not registered, and will be offline when it returns\n",
+                instance.address, instance.service
+            )
+        })
+        .collect();
+    (!lines.is_empty()).then(|| {
+        format!(
+            "{}to end this, run `rnacos machine online {address}`",
+            lines.concat()
+        )
+    })
+}
+
 fn instance_row(it: &ServiceInstance) -> [String; 4] {
     let state = match (it.is_enabled, it.is_healthy) {
         (false, _) => "offline",
@@ -72,10 +93,11 @@ async fn set_instances_enabled(
             .with_stderr_message(Some(format!("rnacos: {reason}")))
             .with_failure_exit_code(true));
     }
-    // If a duration is given, instances that are already offline are included, to update the time at which they come
-    // back online.
-    let differ = |it: &&ServiceInstance| it.is_taken_out == is_enabled || time.is_some();
-    let chosen: Vec<_> = found.iter().filter(differ).collect();
+    // Instances that are already offline are taken offline again, which replaces their time limit.
+    let chosen: Vec<_> = found
+        .iter()
+        .filter(|instance| !is_enabled || instance.is_taken_out)
+        .collect();
     let mut count = context
         .client
         .set_instances_enabled(&chosen, is_enabled, time)
@@ -110,8 +132,11 @@ async fn set_instances_enabled(
         format_count(count, "instance"),
         if is_enabled { "online" } else { "offline" },
     );
+    let was_in_state = found.iter().all(|instance| instance.is_taken_out != is_enabled);
     let done = match (is_enabled, time) {
-        _ if chosen.is_empty() && others.is_empty() => format!("all instances are already {state}"),
+        _ if was_in_state && time.is_none() && others.is_empty() => {
+            format!("all instances are already {state}")
+        }
         (true, _) => format!("brought {instances} online"),
         (false, None) => format!("took {instances} offline"),
         (false, Some(time)) if time.as_secs() % 60 == 0 => format!(

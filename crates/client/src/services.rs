@@ -79,6 +79,8 @@ pub struct ServiceInstance {
     pub is_healthy: bool,
     /// Number of other instances of the service that receive traffic.
     pub others: u64,
+    /// False for an instance that is gone, but will be offline if it registers again.
+    pub is_registered: bool,
     /// The unchanged JSON from the server.
     #[serde(skip)]
     row: Value,
@@ -318,6 +320,7 @@ impl Client {
             is_taken_out: row["takenOut"].as_bool().unwrap_or(!is(row, "enabled")),
             is_healthy: is(row, "healthy"),
             others: row.get("others").and_then(Value::as_u64).unwrap_or_default(),
+            is_registered: row["registered"].as_bool().unwrap_or(true),
             row: row.clone(),
         };
         Ok(found

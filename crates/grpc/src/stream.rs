@@ -355,6 +355,13 @@ fn parse_client_setup(
 }
 
 fn read_labels(labels: &TextMap<'_>) -> ClientLabels {
+    if labels.len() > LABELS_MAX {
+        // Once, because any client can cause this with each connection.
+        static WARNING: std::sync::Once = std::sync::Once::new();
+        WARNING.call_once(|| {
+            tracing::warn!("a client sent more than {LABELS_MAX} labels; gray rules ignore the others")
+        });
+    }
     let kept = labels.iter().take(LABELS_MAX);
     kept.map(|(label, value)| {
         (

@@ -217,12 +217,13 @@ impl Configs {
             Cow::Borrowed(text) => Bytes::copy_from_slice(text.as_bytes()),
         };
         let author = source_user.filter(|user| !user.is_empty());
+        let kind = self.published_type(&key, &version, kind.unwrap_or_default());
         let publish = Publish {
             key,
             secrets: Vec::new(),
             md5: Md5::of(&content),
             content,
-            kind: ConfigType::from_name(kind.unwrap_or_default()),
+            kind,
             app_name: app_name.map(str::to_owned),
             tags: config_tags.as_deref().map(Attributes::parse_tags),
             description: given(description),
@@ -247,6 +248,17 @@ impl Configs {
             references,
             is_copy: false,
         }
+    }
+
+    /// A gray version without a type gets that of its config, because SDKs choose their parser by the type.
+    fn published_type(&self, key: &ConfigKey, version: &VersionSelector, requested: &str) -> ConfigType {
+        if *version != VersionSelector::Formal
+            && requested.trim().is_empty()
+            && let Some(stable) = self.state.get(key)
+        {
+            return stable.attributes.kind;
+        }
+        ConfigType::from_name(requested)
     }
 
     /// Validates a publish request, and returns the key of its config.

@@ -30,6 +30,7 @@ use super::base::readiness::Readiness as LogReadiness;
 use crate::base::caller::Caller;
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
 use domain::naming::{Filter, HEARTBEAT_INTERVAL_MS, Instance, InstanceKind, Metadata, Registry};
+use domain::state::Reader;
 use engine::discovery::{Discovery, InstanceOperation, OperationKind, OperationResult, Readiness};
 pub use engine::discovery::{ResponseFormat, instance_id};
 use engine::error::{Error, NamingRejection, Result};
@@ -109,6 +110,31 @@ impl NewInstance<'_> {
     /// # Errors
     /// A value is invalid.
     pub fn validate(self, metadata_max: usize) -> Result<(Endpoint, Instance)> {
+        let (endpoint, instance) = self.validate_in_batch(metadata_max)?;
+        // Underscores in cluster names are rejected only here; batches and queries accept them, as in Nacos.
+        if endpoint.cluster.contains('_') {
+            return Err(Error::Invalid(format!(
+                "Instance 'clusterName' should be characters with only 0-9a-zA-Z-. (current: {})",
+                endpoint.cluster
+            )));
+        }
+        Ok((endpoint, instance))
+    }
+
+    /// Validates the instance in a full heartbeat. Nacos does not limit its metadata, so the highest limit applies.
+    ///
+    /// # Errors
+    /// A value is invalid.
+    pub fn validate_in_heartbeat(self) -> Result<(Endpoint, Instance)> {
+        validate::metadata(self.metadata.iter(), validate::METADATA_LIMIT_MAX).map_err(illegal_name_error)?;
+        self.validate(validate::METADATA_LIMIT_MAX)
+    }
+
+    /// Like [`NewInstance::validate`], for an instance in a batch registration.
+    ///
+    /// # Errors
+    /// A value is invalid.
+    pub fn validate_in_batch(self, metadata_max: usize) -> Result<(Endpoint, Instance)> {
         let endpoint = self.endpoint()?;
         validate::host(&endpoint.ip).map_err(illegal_name_error)?;
         let mut instance = Instance {
@@ -119,13 +145,6 @@ impl NewInstance<'_> {
         };
         bugs::inject_instance_bug(&mut instance);
         check_metadata(&instance.metadata, metadata_max)?;
-        // Underscores in cluster names are rejected only at registration; queries accept them.
-        if endpoint.cluster.contains('_') {
-            return Err(Error::Invalid(format!(
-                "Instance 'clusterName' should be characters with only 0-9a-zA-Z-. (current: {})",
-                endpoint.cluster
-            )));
-        }
         let interval_ms = instance.heartbeat_interval_ms().unwrap_or(HEARTBEAT_INTERVAL_MS);
         if instance.heartbeat_timeout_ms() < interval_ms || instance.delete_timeout_ms() < interval_ms {
             return Err(Error::Invalid(
@@ -218,6 +237,7 @@ pub fn parse_cluster_filter(clusters: &str, healthy_only: bool) -> Result<Filter
 #[derive(Debug)]
 pub struct ServiceRegistry {
     log: ReplicatedLog,
+    state: Arc<Reader>,
     /// The in-memory service registry of this node.
     pub(super) discovery: Arc<Discovery>,
     /// Runtime naming switches (Nacos `SwitchDomain`).
@@ -238,6 +258,7 @@ impl ServiceRegistry {
     ) -> ServiceRegistry {
         ServiceRegistry {
             log: shared.log.clone(),
+            state: Arc::clone(&shared.state),
             discovery,
             switch_store,
             readiness: Arc::clone(&shared.readiness),
@@ -303,6 +324,11 @@ impl ServiceRegistry {
                     .map(drop)
             }
             InstanceKind::Persistent => {
+                let is_known = |registry: &Registry, _| registry.instance(&service, &endpoint).is_some();
+                if !self.discovery.with_registry(is_known) {
+                    // Another node may just have registered the address in another cluster.
+                    self.log.catch_up().await?;
+                }
                 let look = |registry: &Registry, _| registry.find_in_any_cluster(&service, &endpoint, kind);
                 for place in self.discovery.with_registry(look) {
                     self.deregister_persistent(service.clone(), place, caller).await?;
@@ -362,6 +388,12 @@ impl ServiceRegistry {
             OperationResult::Beat { interval_ms } => Ok(Some(interval_ms)),
             _ => Ok(None),
         }
+    }
+
+    /// Whether a heartbeat belongs to a persistent instance. The kind of an existing service overrides a wrong claim.
+    pub fn is_persistent_heartbeat(&self, service: &ServiceKey, claimed: Option<InstanceKind>) -> bool {
+        claimed == Some(InstanceKind::Persistent)
+            && self.listed_service_kind(service) != Some(InstanceKind::Ephemeral)
     }
 
     /// Handles a heartbeat for an instance that the client considers persistent. It has no effect. Returns the time

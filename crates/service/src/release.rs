@@ -35,7 +35,7 @@ use super::secret_resolver::SecretResolver;
 use super::syntax::SyntaxChecker;
 use domain::access::{Action, Resource};
 use domain::config::GrayError;
-use domain::config::batch::{BatchStepError, BatchStepOperation, implied_gray_removals};
+use domain::config::batch::{BatchStepError, BatchStepOperation};
 use domain::model::ConfigKey;
 use domain::proposal::{Edit, ScheduledTime};
 use domain::state::{BATCH_STEPS_MAX, Command, Feature, Outcome, ProposalEdit, Reader};
@@ -125,11 +125,11 @@ impl Releases {
             return Ok(released);
         }
         self.check_release_permissions(caller, &release)?;
-        if caller.release_options.proposal.is_some() && self.state.has_feature(Feature::GrayRemoval) {
+        if caller.release_options.proposal.is_some() {
             // Reviewers must see everything that is deleted.
-            release.steps.extend(implied_gray_removals(&release.steps, |key| {
-                self.state.all_versions(key)
-            }));
+            release
+                .steps
+                .extend(self.state.implied_gray_removals(&release.steps));
         }
         let reason = attach_reason(caller, &mut release)?;
         if self.may_involve_secrets(&release) {

@@ -1354,8 +1354,11 @@ pub struct NamingOverridePut {
     /// Only instances whose `until_ms` is not later than this are changed. From feature level 2 on.
     #[prost(int64, optional, tag = "9")]
     pub over_ms: ::core::option::Option<i64>,
+    /// The instances are taken offline for maintenance, without a time limit. From feature level 7 on.
+    #[prost(bool, tag = "11")]
+    pub maintenance: bool,
     /// Metadata update; unchanged if absent.
-    #[prost(oneof = "naming_override_put::Metadata", tags = "5, 6, 7")]
+    #[prost(oneof = "naming_override_put::Metadata", tags = "5, 6, 7, 10")]
     pub metadata: ::core::option::Option<naming_override_put::Metadata>,
 }
 /// Nested message and enum types in `NamingOverridePut`.
@@ -1372,6 +1375,9 @@ pub mod naming_override_put {
         /// Hides these metadata keys, whether a client or an operator set them.
         #[prost(message, tag = "7")]
         Remove(super::Names),
+        /// Removes these keys from the metadata that operators have set. From feature level 7 on.
+        #[prost(message, tag = "10")]
+        Unset(super::Names),
     }
 }
 /// An unused service to remove. A service with `awaits_instances` is listed once it has instances, only to clear that flag.

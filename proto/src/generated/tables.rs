@@ -261,6 +261,9 @@ pub struct NamingOverrideRow {
     /// Time at which the instance is re-enabled, in milliseconds since the epoch; absent if not scheduled.
     #[prost(int64, optional, tag = "6")]
     pub until_ms: ::core::option::Option<i64>,
+    /// The instance is offline for maintenance, so the row outlives it for a day. From feature level 7 on.
+    #[prost(bool, tag = "7")]
+    pub maintenance: bool,
 }
 /// The newest session of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -4,8 +4,11 @@
 //!
 //! Imported settings are kept until their service has had an instance, because its applications may migrate weeks
 //! later. The same command ends that exemption.
+//!
+//! A machine under maintenance may be down for a long time, and must not receive traffic as soon as it returns. Its
+//! overrides are kept until their time limit, or for a day if they have none.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,6 +26,8 @@ use engine::discovery::{Discovery, Readiness};
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How long the settings of an empty service are kept, in milliseconds (Nacos: `empty-service.expired-time`).
 const UNUSED_SETTINGS_RETENTION_MS: u64 = 60_000;
+/// How long an instance that is offline for maintenance may be absent before its override ends, in milliseconds.
+const MAINTENANCE_RETENTION_MS: u64 = 24 * 3_600_000;
 /// Timeout for applying the removal of unused service settings. When it expires, the next check retries.
 const SWEEP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Number of services, and of instances, in one cleanup command. Each service costs the Raft apply thread
@@ -34,30 +39,40 @@ const LOOKUP_BATCH_SIZE: usize = 256;
 /// Unused service settings or instance overrides, with the time at which they became unused and the log index
 /// of their last change.
 #[derive(Debug)]
-struct IdleTracker<T>(HashMap<T, (u64, Index)>);
+struct IdleTracker<T> {
+    since: HashMap<T, (u64, Index)>,
+    retention_ms: u64,
+}
 
 impl<T: Clone + Eq + Hash> IdleTracker<T> {
+    fn new(retention_ms: u64) -> IdleTracker<T> {
+        IdleTracker {
+            since: HashMap::new(),
+            retention_ms,
+        }
+    }
+
     /// Records the settings or overrides that are unused now. Returns those that have been unused and unchanged for the
     /// retention period.
     fn update(&mut self, now_ms: u64, idle: Vec<(T, Index)>) -> Vec<(T, Index)> {
         let mut since = HashMap::with_capacity(idle.len());
         let mut due = Vec::new();
         for (thing, changed) in idle {
-            let began_ms = match self.0.get(&thing) {
+            let began_ms = match self.since.get(&thing) {
                 Some((began_ms, before)) if *before == changed => *began_ms,
                 _ => now_ms,
             };
-            if now_ms >= began_ms + UNUSED_SETTINGS_RETENTION_MS {
+            if now_ms >= began_ms + self.retention_ms {
                 due.push((thing.clone(), changed));
             }
             since.insert(thing, (began_ms, changed));
         }
-        self.0 = since;
+        self.since = since;
         due
     }
 
     fn clear(&mut self) {
-        self.0.clear();
+        self.since.clear();
     }
 }
 
@@ -69,8 +84,9 @@ pub(crate) async fn remove_unused_settings(
     discovery: Arc<Discovery>,
     keep_services: bool,
 ) {
-    let mut services = IdleTracker(HashMap::new());
-    let mut instances = IdleTracker(HashMap::new());
+    let mut services = IdleTracker::new(UNUSED_SETTINGS_RETENTION_MS);
+    let mut instances = IdleTracker::new(UNUSED_SETTINGS_RETENTION_MS);
+    let mut machines = IdleTracker::new(MAINTENANCE_RETENTION_MS);
     let reading = FailureLog::new("searching for empty services");
     let writing = FailureLog::new("removing empty services");
     loop {
@@ -79,6 +95,7 @@ pub(crate) async fn remove_unused_settings(
         if !handle.status().leads() || discovery.readiness() != Readiness::Ready {
             services.clear();
             instances.clear();
+            machines.clear();
             continue;
         }
         let (state, registry) = (Arc::clone(&reader), Arc::clone(&discovery));
@@ -89,6 +106,7 @@ pub(crate) async fn remove_unused_settings(
             empty,
             populated,
             orphaned_overrides,
+            in_maintenance,
         }) = found
         else {
             continue;
@@ -96,7 +114,8 @@ pub(crate) async fn remove_unused_settings(
         let now_ms = discovery.now_ms();
         let mut empty = services.update(now_ms, empty);
         empty.extend(populated);
-        let orphaned_overrides = instances.update(now_ms, orphaned_overrides);
+        let mut orphaned_overrides = instances.update(now_ms, orphaned_overrides);
+        orphaned_overrides.extend(machines.update(now_ms, in_maintenance));
         propose_settings_cleanup(&handle, empty, orphaned_overrides, &writing).await;
     }
 }
@@ -112,6 +131,8 @@ struct SweepCandidates {
     populated: ServicesWithLogIndex,
     /// Operator overrides whose instance no longer exists.
     orphaned_overrides: RemovedInstanceOverrides,
+    /// Likewise, for instances that are offline for maintenance.
+    in_maintenance: RemovedInstanceOverrides,
 }
 
 fn find_sweep_candidates(
@@ -136,16 +157,27 @@ fn find_sweep_candidates(
             }
         });
     }
+
+    let mut overrides = reader.naming_overrides()?;
+    // Removing a service would also remove the overrides of its instances.
+    let retained = overrides.iter().filter(|stored| stored.outlives_instance());
+    let retained_services: HashSet<_> = retained.map(|stored| &stored.service).collect();
+    empty.retain(|(service, _)| !retained_services.contains(service));
+
     let mut orphaned_overrides = Vec::new();
-    let mut overridden = reader.naming_overrides()?;
-    // Keep the overrides of temporarily offline instances: their machines are under maintenance, may be down for a long
-    // time, and must not receive traffic as soon as they return.
-    overridden.retain(|set| set.until_ms.is_none());
-    for part in overridden.chunks(LOOKUP_BATCH_SIZE) {
+    let mut in_maintenance = Vec::new();
+    overrides.retain(|stored| stored.until_ms.is_none());
+    for batch in overrides.chunks(LOOKUP_BATCH_SIZE) {
         discovery.with_registry(|registry, _| {
-            for set in part {
-                if registry.instance(&set.service, &set.endpoint).is_none() {
-                    orphaned_overrides.push(((set.service.clone(), set.endpoint.clone()), set.changed));
+            for stored in batch {
+                if registry.instance(&stored.service, &stored.endpoint).is_some() {
+                    continue;
+                }
+                let candidate = ((stored.service.clone(), stored.endpoint.clone()), stored.changed);
+                if stored.is_maintenance {
+                    in_maintenance.push(candidate);
+                } else {
+                    orphaned_overrides.push(candidate);
                 }
             }
         });
@@ -154,6 +186,7 @@ fn find_sweep_candidates(
         empty,
         populated,
         orphaned_overrides,
+        in_maintenance,
     })
 }
 
@@ -192,7 +225,7 @@ mod tests {
 
     #[test]
     fn idle_time_counts_from_latest_change() {
-        let mut idle = IdleTracker(HashMap::new());
+        let mut idle = IdleTracker::new(UNUSED_SETTINGS_RETENTION_MS);
         let one = |index| vec![("a", Index(index))];
         assert_eq!(idle.update(0, one(1)), []);
         assert_eq!(idle.update(59_999, one(1)), []);

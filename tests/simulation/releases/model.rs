@@ -116,7 +116,7 @@ impl Model {
                 for (slot, new) in all {
                     *self.writes.entry(slot.0).or_default() += 1;
                     let old = self.versions.remove(slot);
-                    if old.is_some() && new.is_none() {
+                    if new.is_none() {
                         let gray = (slot.0, GRAY);
                         self.previous.extend(self.versions.remove_entry(&gray));
                     }

@@ -174,4 +174,6 @@ export const services: Record<string, string> = {
   'Possible cause: {{name}} listens to this config.': '可能的原因：{{name}} 正在监听此配置。',
   'Possible cause: a process on the same host as {{name}} listens to this config.': '可能的原因：与 {{name}} 同一主机上的进程正在监听此配置。',
   'These instances currently receive no traffic.': '所选实例当前不承接流量。',
+  'The instance is no longer registered.': '该实例已不再注册。',
+  'not registered; stays offline when it returns': '未注册，重新注册后仍保持下线',
 };

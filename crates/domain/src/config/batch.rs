@@ -251,8 +251,10 @@ impl BatchStep {
 }
 
 /// The removals of the gray versions whose stable version a batch deletes, except those that the batch names itself.
+/// With `includes_gray_only`, the config need not have a stable version.
 pub fn implied_gray_removals(
     steps: &[BatchStep],
+    includes_gray_only: bool,
     stored: impl Fn(&ConfigKey) -> StoredConfigVersions,
 ) -> Vec<BatchStep> {
     let last: HashMap<_, _> = steps
@@ -264,10 +266,8 @@ pub fn implied_gray_removals(
     for (at, step) in steps.iter().enumerate() {
         if let BatchStepOperation::Remove(removal) = &step.change
             && last.get(&(&removal.key, None)) == Some(&at)
-            && let StoredConfigVersions {
-                formal: Some(_),
-                grays,
-            } = stored(&removal.key)
+            && let StoredConfigVersions { formal, grays } = stored(&removal.key)
+            && (formal.is_some() || includes_gray_only)
         {
             let unnamed = grays
                 .as_slice()

@@ -72,6 +72,8 @@ pub const CLUSTER_NAME_MAX: usize = 64;
 pub const HOST_LENGTH_MAX: usize = 128;
 /// Default limit for the metadata of an instance or service: characters of all names and values together.
 pub const METADATA_MAX: usize = 1_024;
+/// The highest value to which operators can raise [`METADATA_MAX`].
+pub const METADATA_LIMIT_MAX: usize = 32_768;
 /// Maximum length of a config's content: `maxContent` in Nacos.
 pub const CONTENT_MAX: usize = 10 << 20;
 

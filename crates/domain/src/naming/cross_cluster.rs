@@ -29,17 +29,28 @@ impl Registry {
             }
             InstanceKind::Persistent => entry.persistent.is_some(),
         };
-        if self.instance_entry(service, there).is_some_and(is_of_kind) {
-            return vec![there.clone()];
-        }
-        let others = self.entries_in_other_clusters(service, there);
-        let found = others.filter(|(_, entry)| is_of_kind(entry));
-        let found: Vec<Endpoint> = found.map(|(endpoint, _)| endpoint.clone()).collect();
+        let found = self.find_at_address(service, there, is_of_kind);
         if found.is_empty() {
             vec![there.clone()]
         } else {
             found
         }
+    }
+
+    /// The lookup of every deregistration: the exact endpoint if it matches, otherwise the same address in any cluster.
+    pub(super) fn find_at_address(
+        &self,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+        matches: impl Fn(&InstanceEntry) -> bool,
+    ) -> Vec<Endpoint> {
+        if self.instance_entry(service, endpoint).is_some_and(&matches) {
+            return vec![endpoint.clone()];
+        }
+        self.entries_in_other_clusters(service, endpoint)
+            .filter(|(_, entry)| matches(entry))
+            .map(|(endpoint, _)| endpoint.clone())
+            .collect()
     }
 
     /// Finds the instance at the endpoint `there` or, failing that, at the same address in another cluster of the
@@ -59,7 +70,7 @@ impl Registry {
     /// specifies. Recently deregistered instances also match, so that a late heartbeat does not recreate them. Returns
     /// `there` if nothing matches.
     pub fn heartbeat_target(&self, now_ms: u64, service: &ServiceKey, there: &Endpoint) -> Endpoint {
-        let is_live = |entry: &InstanceEntry| entry.winning_record().is_some_and(Record::is_live);
+        let is_live = |entry: &InstanceEntry| entry.heartbeat_record().is_some_and(Record::is_live);
         if self.instance_entry(service, there).is_some_and(is_live) {
             return there.clone();
         }

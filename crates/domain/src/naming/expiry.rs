@@ -159,6 +159,10 @@ impl Registry {
             ExpiryAction::Remove => {
                 return self.remove_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats);
             }
+            // An unhealthy record would take the connected provider out of service.
+            ExpiryAction::Unhealthy if entry.is_connected() => {
+                return self.remove_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats);
+            }
             ExpiryAction::Unhealthy => {
                 let (mut stamp, body) = (record.stamp, record.body.clone());
                 if is_bug_enabled(Bug::TimerDrawsStamp) {

@@ -1,6 +1,7 @@
 //! The instance records that this node owns and writes.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
@@ -30,6 +31,17 @@ impl Registry {
         let keys = kept.filter_map(|id| self.own.get(*id));
         let services: BTreeSet<_> = keys.map(|key| &key.service).collect();
         services.into_iter().cloned().collect()
+    }
+
+    /// Whether a connection has registered an instance of a service.
+    pub fn has_instance_of_connection(&self, connection: &Arc<str>, service: &ServiceKey) -> bool {
+        let owner = Owner::Connection(Arc::clone(connection));
+        let mut entries = self
+            .services
+            .get(service)
+            .into_iter()
+            .flat_map(|service| service.entries.values());
+        entries.any(|entry| entry.record(self.local_origin, &owner).is_some())
     }
 
     /// Instances of a service that a connection has registered, sorted. The cost depends on the smaller of two numbers:

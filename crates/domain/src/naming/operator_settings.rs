@@ -52,8 +52,9 @@ pub struct InstanceOverride {
     pub metadata: Metadata,
     /// Expiry of the `enabled` override, as Unix time in milliseconds; `None` if it lasts until an operator changes it.
     pub until_ms: Option<i64>,
-    /// Keys of the client's metadata that are hidden from consumers. (Nacos 2.5 reports them as removed but still
-    /// returns them.)
+    /// Whether the instance was taken offline for maintenance, without a time limit. Requires feature level 7.
+    pub is_maintenance: bool,
+    /// Keys of the client's metadata that are hidden from consumers; see [`MetadataPatch::Remove`].
     pub hidden: BTreeSet<Box<str>>,
 }
 
@@ -69,6 +70,18 @@ impl InstanceOverride {
             metadata: self.merged_metadata(&instance.metadata),
             id: instance.id.clone(),
         })
+    }
+
+    /// Whether the override must outlive its instance, because the machine may be down during maintenance.
+    pub fn outlives_instance(&self) -> bool {
+        self.is_maintenance || self.until_ms.is_some()
+    }
+
+    fn metadata_without(&self, names: &BTreeSet<Box<str>>) -> Metadata {
+        self.metadata
+            .iter()
+            .filter(|(name, _)| !names.contains(*name))
+            .collect()
     }
 
     fn merged_metadata(&self, clients: &Metadata) -> Metadata {
@@ -94,11 +107,13 @@ impl InstanceOverride {
             }
             MetadataPatch::Remove(names) => {
                 hidden.extend(names.iter().cloned());
-                let kept = self.metadata.iter().filter(|(name, _)| !names.contains(*name));
-                kept.collect()
+                self.metadata_without(names)
             }
+            MetadataPatch::Unset(names) => self.metadata_without(names),
         };
+        let keeps_maintenance = patch.enabled != Some(true) && patch.until_ms.is_none();
         InstanceOverride {
+            is_maintenance: keeps_maintenance && (self.is_maintenance || patch.is_maintenance),
             weight: patch.weight.or(self.weight),
             enabled: patch.enabled.or(self.enabled),
             until_ms: if patch.enabled.is_some() {
@@ -127,6 +142,8 @@ pub struct OverridePatch {
     pub enabled: Option<bool>,
     /// Expiry of the `enabled` override, as Unix time in milliseconds.
     pub until_ms: Option<i64>,
+    /// Sets [`InstanceOverride::is_maintenance`].
+    pub is_maintenance: bool,
     /// The patch applies only if the current override has expired by this Unix time in milliseconds.
     pub if_expired_by_ms: Option<i64>,
     /// The change to the metadata.
@@ -145,6 +162,9 @@ pub enum MetadataPatch {
     Merge(Metadata),
     /// Hides these metadata keys from consumers, whether the client or an operator set them.
     Remove(BTreeSet<Box<str>>),
+    /// Removes the values that operators have set for these keys, so that those of the client apply again. Requires
+    /// feature level 7.
+    Unset(BTreeSet<Box<str>>),
 }
 
 /// All settings of a service, its clusters and its instances.
@@ -196,6 +216,8 @@ mod tests {
         let set = less.with_patch(&patch(MetadataPatch::Set([("d", "6")].into_iter().collect())));
         assert_eq!(seen(&set), ["a=1", "b=2", "d=6"]);
         assert_eq!(set.metadata_bytes(), 2);
+        let unset = less.with_patch(&patch(MetadataPatch::Unset(names(&["a", "b"]))));
+        assert_eq!(seen(&unset), ["b=2"], "a hidden key stays hidden");
     }
 
     #[test]

@@ -294,7 +294,8 @@ impl Registry {
         self.write_local_record(now_ms, service, endpoint, owner, stamp, body);
     }
 
-    /// Replaces all instances that a connection has registered in a service with the given instances.
+    /// Replaces all instances that a connection has registered in a service with the given instances. Returns those
+    /// that were removed.
     ///
     /// # Errors
     /// The service contains persistent instances; nothing is changed.
@@ -304,22 +305,22 @@ impl Registry {
         connection: &Arc<str>,
         service: &ServiceKey,
         set: Vec<(Endpoint, Instance, bool)>,
-    ) -> Result<(), InstanceKindMismatch> {
+    ) -> Result<Vec<Endpoint>, InstanceKindMismatch> {
         self.check_accepts_ephemeral(service, set.iter().map(|(endpoint, ..)| endpoint))?;
         let mut gone = self.instances_of_connection(connection, service);
         if !gone.is_empty() {
             let kept: BTreeSet<&Endpoint> = set.iter().map(|(endpoint, _, _)| endpoint).collect();
             gone.retain(|before| !kept.contains(before));
         }
-        for endpoint in gone {
-            self.deregister_via_grpc(now_ms, connection, service, &endpoint);
+        for endpoint in &gone {
+            self.deregister_via_grpc(now_ms, connection, service, endpoint);
         }
         let owner = Owner::Connection(Arc::clone(connection));
         for (endpoint, instance, healthy) in set {
             let registration = Registration::new(instance, healthy);
             self.register_unchecked(now_ms, &owner, service, &endpoint, registration);
         }
-        Ok(())
+        Ok(gone)
     }
 
     /// Deregisters an instance and hides its records on other nodes. Returns false if this node does not know the
@@ -387,15 +388,14 @@ impl Registry {
     ) -> HeartbeatResult {
         let winner = self
             .instance_entry(service, endpoint)
-            .and_then(InstanceEntry::winning_record);
+            .and_then(InstanceEntry::heartbeat_record);
         let (instance, fresh) = match winner {
             Some(Record {
                 origin,
-                owner,
                 body: RecordBody::Live { instance, healthy },
                 ..
             }) => {
-                let own = *origin == self.local_origin && *owner == Owner::Heartbeats;
+                let own = *origin == self.local_origin;
                 let below = is_bug_enabled(Bug::BeatStaysBelow)
                     && self.local_record(service, endpoint, &Owner::Heartbeats).is_some();
                 let fresh = (own || below) && (*healthy || is_bug_enabled(Bug::NoRevival));

@@ -55,6 +55,26 @@ impl InstanceEntry {
         self.records.iter().max_by_key(|record| record.precedence_key())
     }
 
+    /// The newest record of an HTTP client, or a newer tombstone. Records of connections belong to other clients.
+    pub(super) fn heartbeat_record(&self) -> Option<&Record> {
+        let records = self
+            .records
+            .iter()
+            .filter(|record| record.owner == Owner::Heartbeats);
+        records.max_by_key(|record| record.precedence_key())
+    }
+
+    /// Whether a connection keeps the instance alive, and no tombstone hides its record.
+    pub(super) fn is_connected(&self) -> bool {
+        let records = self
+            .records
+            .iter()
+            .filter(|record| record.owner != Owner::Heartbeats || !record.is_live());
+        records
+            .max_by_key(|record| record.precedence_key())
+            .is_some_and(Record::is_live)
+    }
+
     /// The instance record of an origin node with this owner.
     pub(super) fn record(&self, origin: Origin, owner: &Owner) -> Option<&Record> {
         let mut records = self.records.iter();

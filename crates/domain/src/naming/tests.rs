@@ -269,6 +269,26 @@ fn connections_hidden_by_tombstone(registry: &mut Registry) -> Vec<String> {
 }
 
 #[test]
+fn expired_heartbeats_do_not_degrade_provider_connected_to_any_node() {
+    let mut peer = registry(PEER_ORIGIN);
+    let mut local = registry(LOCAL_ORIGIN);
+    register(&mut local, 0, &connection("local"), "s", 1);
+    register(&mut peer, 0, &connection("remote"), "s", 2);
+    replicate_changes(0, &peer, &mut local);
+    for port in [1, 2] {
+        register(&mut local, 10, &Owner::Heartbeats, "s", port);
+    }
+    for second in 1..40 {
+        local.tick(second * 1_000);
+        assert_eq!(
+            visible_instances(&local, "s"),
+            [(1, true), (2, true)],
+            "second {second}"
+        );
+    }
+}
+
+#[test]
 fn delayed_record_does_not_restore_grpc_deregistered_instance() {
     let (mut other, mut registry) = (registry(PEER_ORIGIN), registry(LOCAL_ORIGIN));
     register(&mut other, 0, &connection("old"), "s", 1);

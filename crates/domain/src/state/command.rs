@@ -39,6 +39,7 @@ use crate::config::{
 use crate::kinds::StoredKind;
 use crate::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use crate::namespace::NamespaceFields;
+use crate::naming::MetadataPatch;
 use crate::secret::SecretId;
 use crate::state::Feature;
 
@@ -273,7 +274,7 @@ impl Command {
 
     /// The lowest feature level at which this command can be applied.
     fn required_feature_level(&self, author: Option<&Author>) -> u32 {
-        if let Some(feature) = self.level_6_feature() {
+        if let Some(feature) = self.level_7_feature().or_else(|| self.level_6_feature()) {
             return feature.level();
         }
         match (author, self) {
@@ -334,6 +335,16 @@ impl Command {
                 Feature::TimedMaintenance.level()
             }
             (None, _) => Feature::Core.level(),
+        }
+    }
+
+    fn level_7_feature(&self) -> Option<Feature> {
+        match self {
+            Command::Naming(NamingCommand::OverridePut { patch, .. }) => match patch.metadata {
+                MetadataPatch::Unset(_) => Some(Feature::LabelRemoval),
+                _ => patch.is_maintenance.then_some(Feature::LastingMaintenance),
+            },
+            _ => None,
         }
     }
 

@@ -71,6 +71,9 @@ features! {
     InstanceIds = 6, "Persistent instances keep the ID that their application sets";
     PercentGrayReleases = 6, "Gray releases by percent";
     GrayRemoval = 6, "Deleting a config deletes its gray versions";
+    GrayOnlyRemoval = 7, "Deleting a config without a stable version also deletes its gray versions";
+    LabelRemoval = 7, "Deleting an instance's label restores the value that its application registered";
+    LastingMaintenance = 7, "A machine that was taken offline stays offline after a reboot";
 }
 
 impl Feature {

@@ -12,8 +12,7 @@ mod secret;
 mod trim;
 
 pub use audit::AuditRows;
-#[cfg(test)]
-pub(super) use naming::OverrideInfo;
+pub use naming::OverrideInfo;
 pub use trim::HistoryTrimEstimate;
 
 use std::collections::HashMap;

@@ -16,7 +16,7 @@ use domain::model::validate::METADATA_MAX;
 
 /// Upper limit in characters for the configurable size of metadata. A batch of 256 instance records must fit into
 /// one message between nodes.
-const METADATA_LIMIT_MAX: u64 = 32_768;
+const METADATA_LIMIT_MAX: u64 = domain::model::validate::METADATA_LIMIT_MAX as u64;
 /// Minimum of `RNACOS_MEMORY`. A lower value is assumed to be missing its unit.
 const MEMORY_BYTES_MIN: u64 = 64 << 20;
 /// File descriptors not available to HTTP connections, reserved for logs, tables, peers and gRPC.

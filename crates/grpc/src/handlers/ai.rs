@@ -194,7 +194,7 @@ async fn handle_mcp_endpoint<'a>(
         let registered = client.registered_services();
         for service in call.services().ai.mcp.registration_services(&namespace, name)? {
             if registered.contains(&service) {
-                client.deregister(&service, instance.0.clone());
+                client.deregister_address(&service, instance.0.clone());
             }
         }
     } else {
@@ -240,7 +240,7 @@ fn apply_endpoint_operation(
 ) -> Result<(), Failure> {
     let client = &NamingClientState::get_or_create(call)?.client;
     match wish {
-        EndpointOperation::Register => client.register(service, vec![instance])?,
+        EndpointOperation::Register => client.register(service, instance)?,
         EndpointOperation::Deregister => client.deregister(service, instance.0),
     }
     Ok(())
@@ -362,7 +362,7 @@ async fn handle_agent_endpoint_batch<'a>(
     let set = set.into_iter().map(|(_, instance)| instance).collect();
     NamingClientState::get_or_create(call)?
         .client
-        .register(&service, set)?;
+        .register_batch(&service, set)?;
     Ok(AgentEndpointResponse {
         kind: "batchRegisterEndpoint".into(),
         ..AgentEndpointResponse::ok()

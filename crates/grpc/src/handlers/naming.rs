@@ -17,18 +17,17 @@ use crate::gateway::Gateway;
 use crate::guard::PermissionCheck;
 use crate::permissions::ClientPermissions;
 use domain::access::{Action, Kind, Resource};
-use domain::model::{Endpoint, PageRequest, ServiceKey};
-use domain::naming::Instance;
+use domain::model::{Endpoint, ServiceKey};
+use domain::naming::{Instance, InstanceKind};
 use rnacos_service::Services;
 use rnacos_service::access::AccessRequirement;
 use rnacos_service::access::permission_recheck::PermissionRecheckCounts;
-use rnacos_service::naming::{NewInstance, ServiceName};
+use rnacos_service::naming::lists::ListRange;
+use rnacos_service::naming::{Deregistration, NewInstance, ServiceName};
 
 /// Name of the field that contains the service in responses and pushes.
 const SERVICE_INFO_FIELD: &str = "serviceInfo";
 const INSTANCE_ID_BYTES_MAX: usize = 1_024;
-/// Maximum number of services on a page.
-const PAGE_SIZE_MAX: i32 = 500;
 
 /// The handler table entries for naming requests.
 pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
@@ -107,10 +106,10 @@ async fn handle_instance_request<'a>(
     let kind = request.kind;
     match &*kind {
         "registerInstance" => {
-            let instance = validate_instance(call, request.instance)?;
+            let instance = validate_instance(call, request.instance, NewInstance::validate)?;
             NamingClientState::get_or_create(call)?
                 .client
-                .register(&service, vec![instance])?;
+                .register(&service, instance)?;
         }
         "deregisterInstance" => {
             let endpoint = new_instance(request.instance)?.endpoint()?;
@@ -138,11 +137,11 @@ async fn handle_batch_instance_request<'a>(
     let set = request
         .instances
         .into_iter()
-        .map(|sent| validate_instance(call, sent));
+        .map(|sent| validate_instance(call, sent, NewInstance::validate_in_batch));
     let set = set.collect::<Result<Vec<_>, Failure>>()?;
     NamingClientState::get_or_create(call)?
         .client
-        .register(&service, set)?;
+        .register_batch(&service, set)?;
     Ok(BatchInstanceResponse {
         kind: request.kind,
         ..BatchInstanceResponse::ok()
@@ -158,7 +157,8 @@ async fn handle_persistent_instance_request<'a>(
     let (kind, services) = (request.kind, call.services());
     match &*kind {
         "registerInstance" => {
-            let (endpoint, instance, healthy) = validate_instance(call, request.instance)?;
+            let (endpoint, instance, healthy) =
+                validate_instance(call, request.instance, NewInstance::validate)?;
             services
                 .naming
                 .registry
@@ -166,11 +166,14 @@ async fn handle_persistent_instance_request<'a>(
                 .await?;
         }
         "deregisterInstance" => {
-            let endpoint = new_instance(request.instance)?.endpoint()?;
+            let deregistration = Deregistration {
+                endpoint: new_instance(request.instance)?.endpoint()?,
+                kind: Some(InstanceKind::Persistent),
+            };
             services
                 .naming
                 .registry
-                .deregister_persistent(service, endpoint, &call.caller())
+                .deregister(service, deregistration, &call.caller())
                 .await?;
         }
         other => return Err(unknown_request_type_error(other)),
@@ -188,25 +191,19 @@ async fn list_services<'a>(
     ensure_registry_ready(call).await?;
     // The service name is a placeholder: only the namespace and group of this key are used.
     let like = parse_service_key(&request.namespace, &request.group_name, "any")?;
-    let number = |asked: i32| usize::try_from(asked.clamp(0, PAGE_SIZE_MAX)).unwrap_or_default();
-    // Some clients count pages from 0. Pages below 1 are treated as the first one, as over HTTP.
-    let page = usize::try_from(request.page_no.max(1))
-        .ok()
-        .and_then(|page| PageRequest::new(page, number(request.page_size)))
-        .ok_or_else(|| Failure::invalid_parameter("Param check invalid:pageSize must be at least 1"))?;
-    let visible = call.visibility_filter(Kind::Naming, &like.namespace_id())?;
-    let found = call
-        .services()
-        .naming
-        .registry
-        .services_of_group(&like, page, &visible);
+    if request.page_size < 0 {
+        return Err(Failure::invalid_parameter(
+            "Param check invalid:pageSize must not be negative",
+        ));
+    }
+    let range = ListRange::from_page(request.page_no.into(), request.page_size.into());
+    let namespace = like.namespace_id();
+    let visible = call.visibility_filter(Kind::Naming, &namespace)?;
+    let registry = &call.services().naming.registry;
+    let (count, services) = registry.service_names(&namespace, like.group(), range, &visible);
     Ok(ServiceListResponse {
-        count: i32::try_from(found.total).unwrap_or(i32::MAX),
-        service_names: found
-            .items
-            .iter()
-            .map(|key| key.name().to_owned().into())
-            .collect(),
+        count: i32::try_from(count).unwrap_or(i32::MAX),
+        service_names: services.iter().map(|key| key.name().to_owned().into()).collect(),
         ..ServiceListResponse::ok()
     })
 }
@@ -253,12 +250,18 @@ pub(crate) fn parse_service_key(namespace: &str, group: &str, name: &str) -> Res
     Ok(name.key()?)
 }
 
-fn validate_instance(call: &Call, sent: Sent<'_>) -> Result<(Endpoint, Instance, bool), Failure> {
+fn validate_instance<'a>(
+    call: &Call,
+    sent: Sent<'a>,
+    validate: impl Fn(NewInstance<'a>, usize) -> engine::error::Result<(Endpoint, Instance)>,
+) -> Result<(Endpoint, Instance, bool), Failure> {
     // A registration with a longer ID succeeds with a generated one.
     let id = Instance::parse_id(sent.instance_id.to_string()).filter(|id| id.len() <= INSTANCE_ID_BYTES_MAX);
     let healthy = sent.healthy;
-    let (endpoint, instance) =
-        new_instance(sent)?.validate(call.services().naming.registry.metadata_length_max())?;
+    let (endpoint, instance) = validate(
+        new_instance(sent)?,
+        call.services().naming.registry.metadata_length_max(),
+    )?;
     Ok((endpoint, Instance { id, ..instance }, healthy))
 }
 

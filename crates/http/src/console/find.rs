@@ -341,6 +341,8 @@ pub(super) struct FoundInstanceJson<'a> {
     others: usize,
     until_ms: Option<i64>,
     taken_out: bool,
+    /// False for an instance that is gone, but will be offline if it registers again.
+    registered: bool,
 }
 
 fn instance_hit_json<'a>(found: &'a HostInstance, site: Option<&'a str>) -> FoundInstanceJson<'a> {
@@ -360,5 +362,6 @@ fn instance_hit_json<'a>(found: &'a HostInstance, site: Option<&'a str>) -> Foun
         others: found.available_elsewhere,
         until_ms: found.until_ms,
         taken_out: found.is_offline,
+        registered: found.is_registered,
     }
 }

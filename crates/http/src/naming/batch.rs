@@ -32,10 +32,10 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
     patch_metadata(&call, MetadataPatch::Merge)
 }
 
-/// DELETE: removes metadata from the selected instances.
+/// DELETE: removes the metadata that operators have set for the selected instances.
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     patch_metadata(&call, |metadata| {
-        MetadataPatch::Remove(metadata.iter().map(|(name, _)| name.into()).collect())
+        MetadataPatch::Unset(metadata.iter().map(|(name, _)| name.into()).collect())
     })
 }
 

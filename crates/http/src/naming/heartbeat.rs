@@ -16,7 +16,7 @@ use crate::handler_output::HandlerOutput;
 use crate::reply::{self, JSON, Reply};
 use crate::routes::{Call, Route, route_table};
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{Instance, Metadata};
+use domain::naming::{Instance, InstanceKind, Metadata};
 use engine::error::{Error, Result};
 use rnacos_service::Services;
 use rnacos_service::base::readiness::use_another_node_error;
@@ -38,9 +38,14 @@ const UNKNOWN_INSTANCE_CODE: &str = "20404";
 fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
     let service = call.service_key()?;
-    let (endpoint, full) = parse_heartbeat(params, services.naming.registry.metadata_length_max())?;
+    let (endpoint, full) = parse_heartbeat(params)?;
     check_no_forwarding_loop(services, call.request, &service)?;
-    if flag_with_aliases(params, &["ephemeral"]) == Some(false) {
+    let claimed_kind = flag_with_aliases(params, &["ephemeral"]).map(InstanceKind::from_ephemeral);
+    if services
+        .naming
+        .registry
+        .is_persistent_heartbeat(&service, claimed_kind)
+    {
         let (services, allows_failover) = (Arc::clone(services), allows_failover(&call));
         return Ok(HandlerOutput::deferred(async move {
             if allows_failover {
@@ -95,11 +100,7 @@ pub(super) fn count_heartbeat(
 
 /// Whether the request is a heartbeat of a registered instance.
 pub(crate) fn is_for_registered_instance(call: &Call<'_>) -> bool {
-    let registry = &call.services.naming.registry;
-    let named = call
-        .service_key()
-        .ok()
-        .zip(parse_heartbeat(&call.params, registry.metadata_length_max()).ok());
+    let named = call.service_key().ok().zip(parse_heartbeat(&call.params).ok());
     named
         .is_some_and(|(service, (endpoint, _))| call.services.naming.health.has_instance(&service, &endpoint))
 }
@@ -129,7 +130,7 @@ fn heartbeat_reply(services: &Services, interval_ms: Option<u64>) -> Reply {
 }
 
 /// The instance in a request and, for a full heartbeat, its description.
-fn parse_heartbeat(params: &Params<'_>, metadata_max: usize) -> Result<(Endpoint, Option<Instance>)> {
+fn parse_heartbeat(params: &Params<'_>) -> Result<(Endpoint, Option<Instance>)> {
     let port = instance_port(params)?.unwrap_or(0);
     let ip = params.get("ip").unwrap_or_default();
     let cluster = params
@@ -144,14 +145,15 @@ fn parse_heartbeat(params: &Params<'_>, metadata_max: usize) -> Result<(Endpoint
     match params.get("beat").filter(|beat| !beat.trim().is_empty()) {
         None => Ok((place.endpoint()?, None)),
         Some(beat) => {
-            let (endpoint, instance) = parse_full_heartbeat(beat, cluster)?.validate(metadata_max)?;
+            let (endpoint, instance) = parse_full_heartbeat(beat, place)?.validate_in_heartbeat()?;
             Ok((endpoint, Some(instance)))
         }
     }
 }
 
-/// Parses the description in a full heartbeat (`RsInfo`). Unknown fields are ignored.
-fn parse_full_heartbeat<'a>(beat: &str, cluster: &'a str) -> Result<NewInstance<'a>> {
+/// Parses the description in a full heartbeat (`RsInfo`). Unknown fields are ignored. The address and cluster
+/// default to those that the request parameters have `named`.
+fn parse_full_heartbeat<'a>(beat: &str, named: NewInstance<'a>) -> Result<NewInstance<'a>> {
     let unreadable = || {
         Error::Invalid(format!(
             "beat must be a JSON object that describes an instance: {beat}"
@@ -162,10 +164,12 @@ fn parse_full_heartbeat<'a>(beat: &str, cluster: &'a str) -> Result<NewInstance<
     let metadata = raw.remove("metadata").map(metadata::from_json);
     let metadata = metadata.map_or(Some(Metadata::default()), |read| read);
     let fields: serde_json::Map<String, Value> = serde_json::from_str(beat).map_err(|_| unreadable())?;
-    let text = |name: &str| fields.get(name).and_then(Value::as_str).unwrap_or_default();
-    let own_cluster = text("cluster");
+    let text = |name: &str| {
+        let text = fields.get(name)?.as_str()?;
+        (!text.trim().is_empty()).then(|| text.to_owned().into())
+    };
     let port = match fields.get("port") {
-        None | Some(Value::Null) => 0,
+        None | Some(Value::Null) => named.port,
         Some(Value::String(text)) => parse_number(text)?,
         Some(port) => port
             .as_u64()
@@ -174,17 +178,14 @@ fn parse_full_heartbeat<'a>(beat: &str, cluster: &'a str) -> Result<NewInstance<
     };
     let weight = match fields.get("weight") {
         None | Some(Value::Null) => None,
+        Some(Value::String(text)) if text.trim().is_empty() => None,
         Some(Value::String(text)) => Some(parse_number(text)?),
         Some(weight) => Some(weight.as_f64().ok_or_else(unreadable)?),
     };
     Ok(NewInstance {
-        ip: text("ip").to_owned().into(),
+        ip: text("ip").unwrap_or(named.ip),
         port,
-        cluster: if own_cluster.trim().is_empty() {
-            cluster.into()
-        } else {
-            own_cluster.to_owned().into()
-        },
+        cluster: text("cluster").unwrap_or(named.cluster),
         weight,
         enabled: None,
         metadata: metadata.ok_or_else(unreadable)?,
@@ -196,7 +197,7 @@ mod tests {
     use super::*;
 
     fn parse_heartbeat_query(query: &str) -> Result<(Endpoint, Option<Instance>)> {
-        parse_heartbeat(&Params::parse(query.as_bytes(), b"").expect("parameters"), 1_024)
+        parse_heartbeat(&Params::parse(query.as_bytes(), b"").expect("parameters"))
     }
 
     #[test]

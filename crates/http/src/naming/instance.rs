@@ -155,13 +155,12 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key()?;
     let (endpoint, instance) =
         new_instance(&call.params)?.validate(call.services.naming.registry.metadata_length_max())?;
-    let kind = flag_with_aliases(&call.params, &["ephemeral"]).map(InstanceKind::from_ephemeral);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
         services
             .naming
             .registry
-            .set_instance(service, endpoint, instance, kind, &caller)
+            .set_instance(service, endpoint, instance, &caller)
             .await
     };
     call.await_and_reply_success(updated, "ok")

@@ -18,7 +18,7 @@ use domain::naming::{
     Checker, ClusterMetadata, Filter, Instance, InstanceKind, MetadataPatch, OverridePatch, Registry,
     ServiceMetadata, ServiceRejection, StoredInstance,
 };
-use domain::state::{Command, NAMING_BATCH_MAX, NamingCommand, Outcome};
+use domain::state::{Command, Feature, NAMING_BATCH_MAX, NamingCommand, Outcome};
 use engine::error::{Error, NamingRejection, Result};
 use engine::settings::HealthChecks;
 
@@ -85,7 +85,7 @@ impl ServiceRegistry {
         // Until all nodes can store the ID, the instance gets a generated one.
         instance.id.take_if(|_| {
             self.log
-                .require_feature(domain::state::Feature::InstanceIds, "instance IDs")
+                .require_feature(Feature::InstanceIds, "instance IDs")
                 .is_err()
         });
         let named = service.grouped_name().to_owned();
@@ -127,7 +127,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// The Raft write fails.
-    pub async fn deregister_persistent(
+    pub(crate) async fn deregister_persistent(
         &self,
         service: ServiceKey,
         mut endpoint: Endpoint,
@@ -295,25 +295,19 @@ impl ServiceRegistry {
     }
 
     /// Sets weight, `enabled` and metadata of an instance, which override the client's values. The instance need not
-    /// exist yet. `meant` is the instance kind (ephemeral or persistent) in the request, if any.
+    /// exist yet.
     ///
     /// # Errors
-    /// The service does not exist or has instances of the other kind, or the Raft write fails.
+    /// The service does not exist, or the Raft write fails.
     pub async fn set_instance(
         &self,
         service: ServiceKey,
         endpoint: Endpoint,
         instance: Instance,
-        meant: Option<InstanceKind>,
+
         caller: &Caller,
     ) -> Result<()> {
-        let kind = self.listed_service_kind(&service);
-        if let (Some(holds), Some(meant)) = (kind, meant)
-            && holds != meant
-        {
-            return Err(instance_kind_mismatch_error(service.grouped_name(), holds));
-        }
-        if kind.is_none() {
+        if self.listed_service_kind(&service).is_none() {
             let namespace = service.namespace_id();
             // The error message is copied from Nacos, including the Java class fields that it prints.
             return Err(naming_rejection_error(
@@ -382,6 +376,11 @@ impl ServiceRegistry {
         Ok(())
     }
 
+    /// Whether deleting a label restores the registered value. Otherwise, it hides the key.
+    pub fn restores_labels(&self) -> bool {
+        self.state.has_feature(Feature::LabelRemoval)
+    }
+
     /// Changes the metadata of several instances. Returns those that exist, with their kind.
     ///
     /// # Errors
@@ -394,6 +393,10 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<Vec<(Endpoint, InstanceKind)>> {
         let updated = self.selected_instances(&service, &chosen);
+        let metadata = match metadata {
+            MetadataPatch::Unset(names) if !self.restores_labels() => MetadataPatch::Remove(names),
+            supported => supported,
+        };
         let patch = OverridePatch {
             metadata,
             ..OverridePatch::default()
@@ -519,7 +522,7 @@ impl ServiceRegistry {
 
     /// Whether a listed service is ephemeral or persistent; an empty service has the kind of its last
     /// instance.
-    fn listed_service_kind(&self, service: &ServiceKey) -> Option<InstanceKind> {
+    pub(super) fn listed_service_kind(&self, service: &ServiceKey) -> Option<InstanceKind> {
         self.discovery
             .with_registry(|registry, _| registry.last_known_service_kind(service))
     }

@@ -2,9 +2,10 @@
 //! the services that they subscribe to.
 
 mod denied_subscriptions;
+mod registrations;
 
-use std::collections::HashMap;
 use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU32};
@@ -14,13 +15,11 @@ use std::time::Duration;
 use storage::RandomSeedHashBuilder;
 use tokio::time::Instant;
 
-use super::instance_kind_mismatch_error;
 use super::proxied_clients::ProxiedClients;
 use super::subscribers::Subscribers;
 use crate::base::bugs;
-use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{Filter, Instance, Timestamp};
-use engine::capacity::LOCAL_RECORD_CAPACITY_MIN;
+use domain::model::ServiceKey;
+use domain::naming::{Filter, Timestamp};
 use engine::clock;
 pub use engine::discovery::ResponseFormat;
 use engine::discovery::{Discovery, Readiness};
@@ -69,6 +68,8 @@ pub struct NamingClient {
     has_deregistered: AtomicBool,
     /// The end of the last request to move to another node, in seconds since [`NamingClient::opened`].
     moving_until_s: AtomicU32,
+    /// The services in which a deregistration must name the right address. Locked after the registry.
+    address_rules: Mutex<BTreeMap<ServiceKey, registrations::AddressRule>>,
     subscriptions: Mutex<HashMap<ServiceKey, Subscription, RandomSeedHashBuilder>>,
     /// Subscriptions for which the client has no permission. This lock is never held together with the `subscriptions`
     /// lock.
@@ -138,51 +139,10 @@ impl NamingClient {
             watch: push.register_client(who),
             has_deregistered: AtomicBool::new(false),
             moving_until_s: AtomicU32::new(0),
+            address_rules: Mutex::default(),
             subscriptions: Mutex::default(),
             withheld: Mutex::default(),
         }
-    }
-
-    /// Replaces all instances that this connection has registered in a service.
-    ///
-    /// # Errors
-    /// The service has persistent instances, or there are too many instances; nothing is changed.
-    pub fn register(&self, service: &ServiceKey, mut set: Vec<(Endpoint, Instance, bool)>) -> Result<()> {
-        if set.len() > BATCH_INSTANCES_MAX {
-            return Err(Error::Invalid(format!(
-                "a batch can contain at most {BATCH_INSTANCES_MAX} instances, got {}",
-                set.len()
-            )));
-        }
-        self.discovery.update_registry(|registry, now_ms| {
-            registry.extend_reconnect_window(now_ms, &self.id);
-            let room = registry.remaining_capacity(LOCAL_RECORD_CAPACITY_MIN);
-            let room = room.min(
-                INSTANCES_PER_CONNECTION_MAX.saturating_sub(registry.instance_count_of_connection(&self.id)),
-            );
-            // Repeated registrations do not count against the instance limit.
-            let is_new =
-                |(endpoint, ..): &&(Endpoint, Instance, bool)| registry.instance(service, endpoint).is_none();
-            if set.len() > room && set.iter().filter(is_new).count() > room {
-                return Err(Error::Overloaded(
-                    "this node or this connection has reached its instance limit".to_owned(),
-                ));
-            }
-            if bugs::inject_batch_registration_bug(registry, now_ms, &self.id, service, &mut set) {
-                return Ok(());
-            }
-            let done = registry.register_instance_batch(now_ms, &self.id, service, set);
-            done.map_err(|wrong| instance_kind_mismatch_error(service.grouped_name(), wrong.holds))
-        })
-    }
-
-    /// Deregisters an instance, even if this node does not know it.
-    pub fn deregister(&self, service: &ServiceKey, mut endpoint: Endpoint) {
-        bugs::inject_deregistration_bug(&mut endpoint);
-        self.has_deregistered.store(true, Relaxed);
-        self.discovery.update_registry(|registry, now_ms| {
-            registry.deregister_via_grpc(now_ms, &self.id, service, &endpoint)
-        });
     }
 
     /// Re-registers this connection's instances that tombstones from other nodes have marked as deregistered. Call this

@@ -3,9 +3,11 @@
 use std::fmt::Write as _;
 
 use super::ServiceRegistry;
+use crate::base::error_mapping::table_read_error;
 use domain::access::{Resource, VisibilityFilter};
 use domain::model::{Endpoint, NamespaceId, ServiceKey, address};
-use domain::naming::{InstanceView, Registry};
+use domain::naming::{Instance, InstanceView, Registry};
+use domain::state::OverrideInfo;
 use engine::error::{Error, Result};
 
 use super::lists::{ListRange, ListedService, ServiceFilter, ServiceState};
@@ -29,6 +31,8 @@ pub struct HostInstance {
     pub until_ms: Option<i64>,
     /// Whether the instance was disabled by an operator rather than by its application.
     pub is_offline: bool,
+    /// False for an instance that is gone, but will be offline if it registers again.
+    pub is_registered: bool,
 }
 
 /// Result of a service search.
@@ -169,6 +173,7 @@ impl ServiceRegistry {
                     found.push(HostInstance {
                         until_ms: set.and_then(|set| set.until_ms),
                         is_offline: set.is_some_and(|set| set.enabled == Some(false)),
+                        is_registered: true,
                         service: service.clone(),
                         endpoint: endpoint.clone(),
                         available_elsewhere,
@@ -177,6 +182,7 @@ impl ServiceRegistry {
                 }
             }
         });
+        found.extend(self.absent_offline_instances(machines, visible)?);
         if found.len() > max && machines.text.is_empty() {
             return Err(Error::Invalid(format!(
                 "more than {INSTANCES_MAX} instances are offline: filter by part of the address"
@@ -190,4 +196,49 @@ impl ServiceRegistry {
         }
         Ok(found)
     }
+
+    /// Instances that were taken offline and are no longer registered, as during a reboot. Reads from storage.
+    fn absent_offline_instances(
+        &self,
+        machines: HostFilter<'_>,
+        visible: &VisibilityFilter,
+    ) -> Result<Vec<HostInstance>> {
+        let mut buffer = String::new();
+        let mut overrides = self.state.naming_overrides().map_err(table_read_error)?;
+        overrides.retain(|stored| {
+            stored.outlives_instance()
+                && machines.matches(&stored.endpoint, &mut buffer)
+                && visible.is_visible(&Resource::service(&stored.service))
+        });
+        let describe = |stored| {
+            self.discovery
+                .with_registry(|registry, _| absent_instance(registry, stored))
+        };
+        Ok(overrides.into_iter().filter_map(describe).collect())
+    }
+}
+
+/// `None` if the instance is registered.
+fn absent_instance(registry: &Registry, stored: OverrideInfo) -> Option<HostInstance> {
+    if registry.instance(&stored.service, &stored.endpoint).is_some() {
+        return None;
+    }
+    let instance = Instance {
+        enabled: false,
+        ..Instance::default()
+    };
+    Some(HostInstance {
+        view: InstanceView {
+            instance: instance.into(),
+            healthy: false,
+            ephemeral: true,
+            is_copy: false,
+        },
+        available_elsewhere: registry.service_counts(&stored.service).serving,
+        service: stored.service,
+        endpoint: stored.endpoint,
+        until_ms: stored.until_ms,
+        is_offline: true,
+        is_registered: false,
+    })
 }

@@ -6,6 +6,7 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use regex::{Regex, RegexBuilder};
@@ -14,7 +15,7 @@ use super::ServiceRegistry;
 use crate::base::bugs;
 use domain::access::{Resource, VisibilityFilter};
 use domain::model::address;
-use domain::model::{Endpoint, NamespaceId, Page, PageRequest, ServiceKey};
+use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{ClusterMetadata, InstanceView, Registry, ServiceCounts, ServiceMetadata};
 use engine::error::{Error, NamingRejection, Result};
 
@@ -137,36 +138,39 @@ impl ServiceRegistry {
         visible: &VisibilityFilter,
     ) -> (usize, Vec<ServiceKey>) {
         bugs::inject_paging_bug(&mut window.skip);
-        self.discovery.with_registry(|registry, _| {
-            let Some(services) = registry.listed_services_in_group(namespace, group) else {
-                return (0, Vec::new());
-            };
-            if !visible.is_unrestricted() {
-                let seen = services
-                    .iter()
-                    .filter(|service| visible.is_visible(&Resource::service(service)));
-                let seen: Vec<_> = seen.collect();
-                let shown = seen.iter().skip(window.skip).take(window.take);
-                return (seen.len(), shown.copied().cloned().collect());
-            }
-            let shown = services.iter().skip(window.skip).take(window.take);
-            (services.len(), shown.cloned().collect())
-        })
+        if window.take <= SCAN_BATCH_SIZE && visible.is_unrestricted() {
+            return self.discovery.with_registry(|registry, _| {
+                let Some(services) = registry.listed_services_in_group(namespace, group) else {
+                    return (0, Vec::new());
+                };
+                let page = services.iter().skip(window.skip).take(window.take);
+                (services.len(), page.cloned().collect())
+            });
+        }
+        let mut services = self.services_in_group(namespace, group);
+        services.retain(|service| visible.is_visible(&Resource::service(service)));
+        let count = services.len();
+        let page = services.into_iter().skip(window.skip).take(window.take);
+        (count, page.collect())
     }
 
-    /// A page of the names of the services in a group, and their total number.
-    pub fn services_of_group(
-        &self,
-        like: &ServiceKey,
-        page: PageRequest,
-        visible: &VisibilityFilter,
-    ) -> Page<ServiceKey> {
-        let window = ListRange {
-            skip: page.offset(),
-            take: page.size,
-        };
-        let (count, names) = self.service_names(&like.namespace_id(), like.group(), window, visible);
-        Page::new(page, count, names)
+    /// Copies the names in batches, so that heartbeats are served in between.
+    fn services_in_group(&self, namespace: &NamespaceId, group: &str) -> Vec<ServiceKey> {
+        let mut services: Vec<ServiceKey> = Vec::new();
+        loop {
+            let start = services.last().map_or(Bound::Unbounded, Bound::Excluded);
+            let batch: Vec<ServiceKey> = self.discovery.with_registry(|registry, _| {
+                let listed = registry.listed_services_in_group(namespace, group).into_iter();
+                let remaining =
+                    listed.flat_map(|listed| listed.range::<ServiceKey, _>((start, Bound::Unbounded)));
+                remaining.take(SCAN_BATCH_SIZE).cloned().collect()
+            });
+            let is_last = batch.len() < SCAN_BATCH_SIZE;
+            services.extend(batch);
+            if is_last {
+                return services;
+            }
+        }
     }
 
     /// Services that match and that the client may see, and their total number. Scans the whole namespace

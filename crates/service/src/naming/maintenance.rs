@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use super::ServiceRegistry;
 use crate::base::caller::Caller;
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::OverridePatch;
+use domain::naming::{InstanceOverride, OverridePatch};
 use domain::state::{Feature, NAMING_BATCH_MAX};
 use engine::error::Result;
 
 impl ServiceRegistry {
     /// Enables or disables instances, until `until_ms` (Unix time in milliseconds) if given. Returns how many of them
-    /// exist.
+    /// exist, or are absent and still offline.
     ///
     /// # Errors
     /// The Raft write fails; some instances may have been changed.
@@ -28,25 +28,42 @@ impl ServiceRegistry {
                 "requests to take instances offline for a limited time",
             )?;
         }
+        let is_unlimited = !enabled && until_ms.is_none();
+        let patch = OverridePatch {
+            enabled: Some(enabled),
+            until_ms,
+            is_maintenance: is_unlimited && self.state.has_feature(Feature::LastingMaintenance),
+            ..OverridePatch::default()
+        };
+
+        let mut count = 0;
         let mut services = BTreeMap::<ServiceKey, Vec<Endpoint>>::new();
         self.discovery.with_registry(|registry, _| {
-            for (service, endpoint) in chosen {
-                let place = registry.find_endpoint(&service, &endpoint);
-                if registry.instance(&service, &place).is_some() {
-                    services.entry(service).or_default().push(place);
+            for (service, named) in chosen {
+                let current =
+                    |endpoint: &Endpoint| registry.operator_settings(&service)?.instances.get(endpoint);
+                let is_retained = current(&named).is_some_and(InstanceOverride::outlives_instance);
+                let endpoint = if is_retained {
+                    named
+                } else {
+                    registry.find_endpoint(&service, &named)
+                };
+                if !is_retained && registry.instance(&service, &endpoint).is_none() {
+                    continue;
+                }
+                count += 1;
+                let is_unchanged =
+                    current(&endpoint).is_some_and(|current| current.with_patch(&patch) == *current);
+                if !is_unchanged {
+                    services.entry(service).or_default().push(endpoint);
                 }
             }
         });
-        let mut count = 0;
-        for (service, places) in services {
-            for part in places.chunks(NAMING_BATCH_MAX) {
-                let patch = OverridePatch {
-                    enabled: Some(enabled),
-                    until_ms,
-                    ..OverridePatch::default()
-                };
-                self.put_overrides(&service, part.to_vec(), patch, caller).await?;
-                count += part.len();
+
+        for (service, endpoints) in services {
+            for batch in endpoints.chunks(NAMING_BATCH_MAX) {
+                self.put_overrides(&service, batch.to_vec(), patch.clone(), caller)
+                    .await?;
             }
         }
         Ok(count)

@@ -150,9 +150,11 @@ pub(super) fn arbitrary_command(kind: usize, input: &mut FuzzInput<'_>) -> Comma
             patch: OverridePatch {
                 weight: input.read_bool().then(|| arbitrary_weight(input)),
                 enabled: input.read_bool().then(|| input.read_bool()),
+                is_maintenance: input.read_bool(),
                 until_ms: input.read_bool().then(|| i64::from(input.read_u16())),
                 if_expired_by_ms: input.read_bool().then(|| i64::from(input.read_u16())),
-                metadata: match input.number_below(4) {
+                metadata: match input.number_below(5) {
+                    4 => MetadataPatch::Unset([input.read_string().into()].into()),
                     0 => MetadataPatch::Keep,
                     1 => MetadataPatch::Set(arbitrary_metadata(input)),
                     2 => MetadataPatch::Merge(arbitrary_metadata(input)),

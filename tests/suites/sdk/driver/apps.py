@@ -12,7 +12,7 @@ class App(Sdk):
     """A program with the two roles `provider` and `consumer`. Cases start any number of each."""
 
     tools = ("java", "javac", "mvn")
-    domains = ("app",)
+    domains: tuple[str, ...] = ("app",)
     stands = False
     # Directory in `apps/`, if it is not the name, and additional arguments for Maven.
     source = ""
@@ -90,6 +90,7 @@ class Dubbo(App):
 class Gateway(Spring):
     """The consumer is Spring Cloud Gateway. It creates a route for each service of the registry."""
 
+    domains = ("app", "gateway")
     configured = False
 
     def start(self, scratch: str, role: str, name: str, service: str, servers: list[str]) -> list[str]:

@@ -70,6 +70,18 @@ def meet(run):
     run.note(f"exchanged {group.until(consumer, {greeting('third', word)}):.1f} s")
 
 
+def many_services(run):
+    """The gateway routes to the last of 2,000 services. It requests all their names as one page."""
+    group = AppGroup(run)
+    long_lived = json.dumps({"preserved.heart.beat.timeout": "600000", "preserved.ip.delete.timeout": "600000"})
+    for number in range(1999):
+        instance = {"serviceName": f"api-{number:04}", "ip": "127.0.0.1", "port": 9, "metadata": long_lived}
+        run.cluster.nodes[0].request("POST", "/v1/ns/instance", **instance)
+    group.start_app("provider", "last")
+    consumer = group.start_app("consumer", "consumer")
+    run.note(f"routed {group.until(consumer, {greeting('last')}, 60):.1f} s after the start")
+
+
 def lose(run):
     """Three nodes are killed and started in turn. Meanwhile the consumer must always find the providers."""
     group = AppGroup(run)
@@ -135,5 +147,6 @@ CASES = [
     ("meet", meet, "full", 0),
     ("lose", lose, "full", 3),
 ]
+GATEWAY = [("many-services", many_services, "full", 1)]
 SENTINEL = [("rules", rules, "full", 0)]
 SEATA = [("transactions", transactions, "full", 0)]

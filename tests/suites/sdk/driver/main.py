@@ -38,6 +38,7 @@ DOMAINS: dict[str, list] = {
     "naming": cases_naming.CASES + cases_naming_faults.CASES + cases_naming_growth.CASES + cases_naming_storm.CASES,
     "ai": cases_ai.CASES,
     "app": cases_apps.CASES,
+    "gateway": cases_apps.GATEWAY,
     "sentinel": cases_apps.SENTINEL,
     "seata": cases_apps.SEATA,
     "maintainer": cases_maintainer.CASES,

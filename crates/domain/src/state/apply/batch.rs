@@ -33,7 +33,8 @@ impl State {
         index: Index,
     ) -> Result<Outcome, ApplyError> {
         if Feature::GrayRemoval.is_enabled_at_level(self.level) {
-            steps.extend(batch::implied_gray_removals(&steps, |key| {
+            let includes_gray_only = Feature::GrayOnlyRemoval.is_enabled_at_level(self.level);
+            steps.extend(batch::implied_gray_removals(&steps, includes_gray_only, |key| {
                 self.current_config_versions(pending, key)
             }));
         }

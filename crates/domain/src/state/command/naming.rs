@@ -256,10 +256,14 @@ fn override_put_to_wire(
         enabled: patch.enabled,
         until_ms: patch.until_ms,
         over_ms: patch.if_expired_by_ms,
+        maintenance: patch.is_maintenance,
         metadata: match &patch.metadata {
             MetadataPatch::Keep => None,
             MetadataPatch::Set(metadata) => Some(Wire::Set(pairs(metadata))),
             MetadataPatch::Merge(metadata) => Some(Wire::Merge(pairs(metadata))),
+            MetadataPatch::Unset(names) => Some(Wire::Unset(wire::Names {
+                names: names.iter().map(|name| name.to_string()).collect(),
+            })),
             MetadataPatch::Remove(names) => Some(Wire::Remove(wire::Names {
                 names: names.iter().map(|name| name.to_string()).collect(),
             })),
@@ -274,6 +278,9 @@ fn override_put_from_wire(put: wire::NamingOverridePut) -> Result<NamingCommand,
         None => MetadataPatch::Keep,
         Some(Wire::Set(metadata)) => MetadataPatch::Set(metadata_from_wire(metadata.pairs)),
         Some(Wire::Merge(metadata)) => MetadataPatch::Merge(metadata_from_wire(metadata.pairs)),
+        Some(Wire::Unset(names)) => {
+            MetadataPatch::Unset(names.names.into_iter().map(String::into_boxed_str).collect())
+        }
         Some(Wire::Remove(names)) => {
             MetadataPatch::Remove(names.names.into_iter().map(String::into_boxed_str).collect())
         }
@@ -286,6 +293,7 @@ fn override_put_from_wire(put: wire::NamingOverridePut) -> Result<NamingCommand,
             enabled: put.enabled,
             until_ms: put.until_ms,
             if_expired_by_ms: put.over_ms,
+            is_maintenance: put.maintenance,
             metadata,
         },
     })

@@ -307,6 +307,10 @@ fn naming_commands() -> Vec<(&'static str, Command)> {
             }),
         ),
         ("naming-override-put", patch(MetadataPatch::Set(metadata.clone()))),
+        (
+            "level-7-override-unset",
+            patch(MetadataPatch::Unset([Box::from("a")].into())),
+        ),
         ("naming-override-merge", patch(MetadataPatch::Merge(metadata))),
         (
             "naming-override-remove",
@@ -359,7 +363,9 @@ fn commands_round_trip() {
         let expected = Envelope {
             operation: Some(operation()),
             low_watermark: 69_000,
-            level: if name.starts_with("level-6") {
+            level: if name.starts_with("level-7") {
+                7
+            } else if name.starts_with("level-6") {
                 6
             } else if name.contains("secret") {
                 5

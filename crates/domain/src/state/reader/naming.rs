@@ -21,6 +21,15 @@ pub struct OverrideInfo {
     pub changed: Index,
     /// Time at which the instance comes back online, as Unix time in milliseconds.
     pub until_ms: Option<i64>,
+    /// See [`InstanceOverride::is_maintenance`].
+    pub is_maintenance: bool,
+}
+
+impl OverrideInfo {
+    /// See [`InstanceOverride::outlives_instance`].
+    pub fn outlives_instance(&self) -> bool {
+        self.is_maintenance || self.until_ms.is_some()
+    }
 }
 
 impl Reader {
@@ -168,6 +177,7 @@ impl Reader {
                 endpoint,
                 changed,
                 until_ms: set.until_ms,
+                is_maintenance: set.is_maintenance,
             });
         }
         self.check_not_reloading(found)

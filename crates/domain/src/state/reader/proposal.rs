@@ -178,7 +178,7 @@ impl Reader {
         let first_id = crate::state::first_id_for_log_index(raft::Index(proposal.id));
         one.deletes_config()
             && self.has_feature(Feature::GrayRemoval)
-            && self.get(&one.key()).is_some()
+            && (self.get(&one.key()).is_some() || self.has_feature(Feature::GrayOnlyRemoval))
             && self
                 .gray_versions(&one.key())
                 .as_slice()

@@ -6,6 +6,7 @@ use super::{ReadError, Reader, history_error, read_history_rows};
 use crate::config::ConfigHistoryRow;
 use crate::config::batch::{self, BatchStep, BatchStepError, BatchStepPrecondition};
 use crate::model::{ConfigKey, NamespaceId};
+use crate::state::Feature;
 use crate::state::apply::allocate_ids;
 use crate::state::command::Command;
 use crate::state::outcome::Outcome;
@@ -40,6 +41,15 @@ impl Reader {
         self.check_not_reloading(())
     }
 
+    /// The removals of gray versions that the state would add to a batch that deletes configs.
+    pub fn implied_gray_removals(&self, steps: &[BatchStep]) -> Vec<BatchStep> {
+        if !self.has_feature(Feature::GrayRemoval) {
+            return Vec::new();
+        }
+        let includes_gray_only = self.has_feature(Feature::GrayOnlyRemoval);
+        batch::implied_gray_removals(steps, includes_gray_only, |key| self.all_versions(key))
+    }
+
     /// Returns the outcome with which the current state would reject a config change; `None` if the change would be
     /// applied.
     pub fn predict_rejection(&self, command: &Command) -> Option<Outcome> {
@@ -52,10 +62,6 @@ impl Reader {
             )
             .err()
         };
-        let implied = |steps| match self.has_feature(crate::state::Feature::GrayRemoval) {
-            true => batch::implied_gray_removals(steps, |key| self.all_versions(key)),
-            false => Vec::new(),
-        };
         match command {
             Command::ConfigPut(publish) => {
                 let step = BatchStep::publish((**publish).clone(), BatchStepPrecondition::Any);
@@ -65,14 +71,11 @@ impl Reader {
                     BatchStepError::PreconditionFailed | BatchStepError::TooLarge => Outcome::CasMismatch,
                 })
             }
-            Command::ConfigBatch(steps) => {
-                decide(&[&steps[..], &implied(steps)].concat()).map(|(position, reason)| {
-                    Outcome::BatchRefused {
-                        position: u32::try_from(position).unwrap_or(u32::MAX),
-                        reason,
-                    }
-                })
-            }
+            Command::ConfigBatch(steps) => decide(&[&steps[..], &self.implied_gray_removals(steps)].concat())
+                .map(|(position, reason)| Outcome::BatchRefused {
+                    position: u32::try_from(position).unwrap_or(u32::MAX),
+                    reason,
+                }),
             _ => None,
         }
     }

@@ -141,6 +141,7 @@ pub(in crate::state) fn encode_instance_override(set: &InstanceOverride, changed
         hidden: set.hidden.iter().map(|name| name.to_string()).collect(),
         changed_index: changed.0,
         until_ms: set.until_ms,
+        maintenance: set.is_maintenance,
     };
     row.encode_to_vec().into()
 }
@@ -184,6 +185,7 @@ pub(in crate::state) fn read_instance_override(row: Bytes) -> Result<(InstanceOv
         metadata: metadata_from_wire(row.metadata),
         hidden: row.hidden.into_iter().map(String::into_boxed_str).collect(),
         until_ms: row.until_ms,
+        is_maintenance: row.maintenance,
     };
     Ok((set, Index(row.changed_index)))
 }

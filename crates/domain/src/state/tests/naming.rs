@@ -71,6 +71,7 @@ fn random_patch(random: &mut Random) -> OverridePatch {
         weight: random.one_in_n_chance(2).then_some(7.0),
         enabled: random.one_in_n_chance(2).then_some(false),
         until_ms: None,
+        is_maintenance: false,
         if_expired_by_ms: None,
         metadata: match random.random_index(4) {
             0 => MetadataPatch::Keep,
@@ -455,6 +456,7 @@ fn assert_lookups_match_model(node: &Node, model: &Model, seed: u64) {
             endpoint: endpoint.clone(),
             changed: *index,
             until_ms: set.until_ms,
+            is_maintenance: set.is_maintenance,
         })
         .collect();
     assert_eq!(

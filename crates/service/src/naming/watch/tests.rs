@@ -222,23 +222,17 @@ impl NamingPusher for FakePusher {
 async fn subscriber_is_notified_only_of_changes() {
     let world = TestNode::new().await;
     let publisher = world.client("p");
-    publisher
-        .register(&service(), vec![instance_on_port(1)])
-        .expect("room");
+    publisher.register(&service(), instance_on_port(1)).expect("room");
     let (subscriber, pusher) = world.connect_with_push_loop("s");
     pusher.set_ack_delay(Some(MILLISECOND));
     let response = subscriber.subscribe(&service(), Filter::default()).expect("room");
     assert_eq!(parse_instance_ports(&response.into_bytes()), [1]);
     tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0], "it knows that");
-    publisher
-        .register(&service(), vec![instance_on_port(2)])
-        .expect("room");
+    publisher.register(&service(), instance_on_port(2)).expect("room");
     tokio::time::sleep(5 * MILLISECOND).await;
     assert_eq!(pusher.take(), [[2]], "at once");
-    publisher
-        .register(&service(), vec![instance_on_port(2)])
-        .expect("room");
+    publisher.register(&service(), instance_on_port(2)).expect("room");
     tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0], "a redo changes nothing");
     subscriber.unsubscribe(&service());
@@ -259,17 +253,13 @@ async fn denied_subscription_resumes_once_permitted() {
     assert_eq!(counts(subscriber.recheck_permissions(&mut |_| true)), (0, 0, 0));
     assert_eq!(counts(subscriber.recheck_permissions(&mut |_| false)), (1, 0, 1));
     assert_eq!(subscriber.subscription_count(), 0);
-    publisher
-        .register(&service(), vec![instance_on_port(1)])
-        .expect("room");
+    publisher.register(&service(), instance_on_port(1)).expect("room");
     tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0]);
     assert_eq!(counts(subscriber.recheck_permissions(&mut |_| true)), (0, 1, 0));
     tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[1]], "the present list");
-    publisher
-        .register(&service(), vec![instance_on_port(2)])
-        .expect("room");
+    publisher.register(&service(), instance_on_port(2)).expect("room");
     tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[2]]);
 
@@ -292,9 +282,7 @@ async fn push_waits_for_subscribe_response() {
     let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
-    publisher
-        .register(&service(), vec![instance_on_port(1)])
-        .expect("room");
+    publisher.register(&service(), instance_on_port(1)).expect("room");
     tokio::time::sleep(POST_RESPONSE_DELAY - 2 * MILLISECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0]);
     tokio::time::sleep(5 * MILLISECOND).await;
@@ -316,7 +304,7 @@ async fn burst_is_coalesced_into_few_pushes() {
     let mut set = Vec::new();
     for port in 1..=500 {
         set.push(instance_on_port(port));
-        publisher.register(&service(), set.clone()).expect("room");
+        publisher.register_batch(&service(), set.clone()).expect("room");
         tokio::time::sleep(2 * MILLISECOND).await;
     }
     tokio::time::sleep(SECOND).await;
@@ -342,7 +330,7 @@ async fn slow_subscriber_gets_latest_list_and_delays_no_other() {
     tokio::time::sleep(SECOND).await;
     for port in 1..=40 {
         publisher
-            .register(&service(), vec![instance_on_port(port)])
+            .register(&service(), instance_on_port(port))
             .expect("room");
         tokio::time::sleep(500 * MILLISECOND).await;
     }
@@ -375,7 +363,7 @@ async fn large_lists_are_pushed_serially_and_small_ones_concurrently() {
                 ..Instance::default()
             };
             let instances = vec![(Endpoint::new("10.0.0.1", 1, ""), instance, true)];
-            publisher.register(service, instances).expect("room");
+            publisher.register_batch(service, instances).expect("room");
         }
         for round in 1..=5 / at_a_time {
             tokio::time::sleep(SECOND).await;
@@ -392,7 +380,7 @@ async fn nothing_is_pushed_before_registry_is_ready() {
     let world = TestNode::new().await;
     world
         .client("p")
-        .register(&service(), vec![instance_on_port(1)])
+        .register(&service(), instance_on_port(1))
         .expect("room");
     // The watermark file, which records that this node has had instances, is written by another thread.
     let mark = storage::WatermarkFile::in_directory(world.dir.path());
@@ -408,9 +396,7 @@ async fn nothing_is_pushed_before_registry_is_ready() {
     let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
-    publisher
-        .register(&service(), vec![instance_on_port(1)])
-        .expect("room");
+    publisher.register(&service(), instance_on_port(1)).expect("room");
     tokio::time::sleep(SECOND).await;
     assert!(!subscriber.is_service_loaded(&service()));
     while !subscriber.is_service_loaded(&service()) {
@@ -439,9 +425,7 @@ fn deregister_on_other_node(world: &TestNode, node: u64) {
 async fn only_live_clients_are_reregistered() {
     let world = TestNode::new().await;
     let (publisher, pusher) = world.connect_with_push_loop("p");
-    publisher
-        .register(&service(), vec![instance_on_port(1)])
-        .expect("room");
+    publisher.register(&service(), instance_on_port(1)).expect("room");
     deregister_on_other_node(&world, 2);
     assert_eq!(world.instance_ports(), [0; 0]);
     tokio::time::sleep(500 * MILLISECOND).await;
@@ -478,8 +462,8 @@ async fn owners_of_shared_instance_are_independent() {
     let world = TestNode::new().await;
     let ((old, pusher), new) = (world.connect_with_push_loop("old"), world.client("new"));
     pusher.with_log(|carried| carried.is_alive = true);
-    old.register(&service(), vec![instance_on_port(1)]).expect("room");
-    new.register(&service(), vec![instance_on_port(1)]).expect("room");
+    old.register(&service(), instance_on_port(1)).expect("room");
+    new.register(&service(), instance_on_port(1)).expect("room");
     new.deregister(&service(), instance_on_port(1).0);
     assert_eq!(world.instance_ports(), [1], "not even for a moment");
     tokio::time::sleep(10 * MILLISECOND).await;
@@ -496,9 +480,7 @@ async fn owners_of_shared_instance_are_independent() {
 async fn stopping_node_removes_no_instances() {
     let world = TestNode::new().await;
     let publisher = world.client("p");
-    publisher
-        .register(&service(), vec![instance_on_port(1)])
-        .expect("room");
+    publisher.register(&service(), instance_on_port(1)).expect("room");
     world.stopping.begin();
     publisher.on_disconnect();
     assert_eq!(world.instance_ports(), [1]);
@@ -509,10 +491,10 @@ async fn exceeded_limits_are_reported_without_side_effects() {
     let world = TestNode::new().await;
     let client = world.client("c");
     let many = |count: u16| (1..=count).map(instance_on_port).collect::<Vec<_>>();
-    let too_many = client.register(&service(), many(10_001));
+    let too_many = client.register_batch(&service(), many(10_001));
     assert!(matches!(too_many, Err(engine::error::Error::Invalid(_))));
     assert_eq!(world.instance_ports(), [0; 0]);
-    client.register(&service(), many(10_000)).expect("room");
+    client.register_batch(&service(), many(10_000)).expect("room");
     assert_eq!(world.instance_ports().len(), 10_000);
 }
 
@@ -547,7 +529,7 @@ async fn all_subscribers_converge_to_current_list() {
                 }
                 2 | 3 => {
                     let set = (0..next(4)).map(|_| instance_on_port(next(9) as u16)).collect();
-                    publishers[who].register(&service(), set).expect("room");
+                    publishers[who].register_batch(&service(), set).expect("room");
                 }
                 _ => tokio::time::sleep(Duration::from_millis(next(700))).await,
             }
@@ -590,15 +572,13 @@ async fn pushes_are_batched_only_during_a_subscription_storm() {
     let step = (STORM_CHANGE_DELAY + STORM_DELAY_MAX) / 4 + 10 * MILLISECOND;
     node.storm_for(Duration::ZERO).await;
     for port in 1..=4 {
-        publisher
-            .register(&service(), vec![instance_on_port(port)])
-            .unwrap();
+        publisher.register(&service(), instance_on_port(port)).unwrap();
         node.storm_for(step).await;
     }
     assert_eq!(pusher.take(), [[4]]);
 
     tokio::time::sleep(STORM_DELAY_MAX).await;
-    publisher.register(&service(), vec![instance_on_port(5)]).unwrap();
+    publisher.register(&service(), instance_on_port(5)).unwrap();
     tokio::time::sleep(2 * MILLISECOND).await;
     assert_eq!(pusher.take(), [[5]]);
 }
@@ -615,7 +595,7 @@ async fn first_push_of_a_new_service_has_its_instances_during_a_storm() {
     tokio::time::sleep(SECOND).await;
     node.storm_for(Duration::ZERO).await;
     let publisher = node.client("publisher");
-    publisher.register(&service(), vec![instance_on_port(1)]).unwrap();
+    publisher.register(&service(), instance_on_port(1)).unwrap();
     node.storm_for(SECOND / 2).await;
     assert_eq!(pusher.take(), [[1]]);
 
