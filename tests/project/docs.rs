@@ -3,6 +3,7 @@
 
 mod chinese;
 mod constants;
+mod differences;
 mod index;
 mod limits;
 mod links;
