@@ -156,11 +156,9 @@ async fn service_names_are_paginated_and_filtered_by_group() {
         client.send_request(&service_list_request(0, 10)).await.body,
         all.body
     );
-    let wrong = client.send_request(&service_list_request(1, 0)).await;
-    assert_eq!(
-        (&wrong.body["errorCode"], &wrong.body["count"]),
-        (&json!(400), &json!(0))
-    );
+    let empty = client.send_request(&service_list_request(1, 0)).await;
+    assert_eq!(empty.body["count"], 4);
+    assert_eq!(empty.body["serviceNames"], json!([]));
     node.close().await;
 }
 

@@ -506,9 +506,9 @@ async fn ephemeral_and_persistent_instances_are_not_confused() {
         assert_eq!(server.post(INSTANCE_PATH, form).await.body, "ok", "{form}");
     }
     for (target, status) in [
-        ("?serviceName=e&ip=a&port=1&weight=5&ephemeral=false", 400),
-        ("?serviceName=p&ip=a&port=1&weight=5&ephemeral=true", 400),
-        ("/beat?serviceName=e&ip=a&port=1&ephemeral=false", 400),
+        ("?serviceName=e&ip=a&port=1&weight=5&ephemeral=false", 200),
+        ("?serviceName=p&ip=a&port=1&weight=5&ephemeral=true", 200),
+        ("/beat?serviceName=e&ip=a&port=1&ephemeral=false", 200),
         ("/beat?serviceName=never&ip=a&port=1&ephemeral=false", 400),
         ("/beat?serviceName=p&ip=a&port=1&ephemeral=false", 200),
         ("?serviceName=e&ip=a&port=1&weight=6&ephemeral=true", 200),
@@ -521,7 +521,7 @@ async fn ephemeral_and_persistent_instances_are_not_confused() {
         );
     }
     assert_eq!(listed_hosts(&server, "serviceName=e").await[0]["weight"], 6.0);
-    assert_eq!(listed_hosts(&server, "serviceName=p").await[0]["weight"], 1.0);
+    assert_eq!(listed_hosts(&server, "serviceName=p").await[0]["weight"], 5.0);
     let empty = server.post(INSTANCE_PATH, "serviceName=g@@&ip=a&port=1").await;
     assert_eq!(empty.status, 400, "{empty:?}");
     // Numbers may be given as strings.

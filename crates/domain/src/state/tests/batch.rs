@@ -177,7 +177,7 @@ type Model = BTreeMap<(ConfigKey, String), String>;
 
 /// Applies a batch to the model. Returns `None` if the batch must be rejected.
 fn apply_to_model(model: &Model, steps: &[BatchStep]) -> Option<Model> {
-    let (before, mut model) = (model, model.clone());
+    let mut model = model.clone();
     for step in steps {
         let variant = match &step.change {
             BatchStepOperation::Publish(publish) => publish.version.gray_name().to_owned(),
@@ -201,7 +201,7 @@ fn apply_to_model(model: &Model, steps: &[BatchStep]) -> Option<Model> {
             BatchStepOperation::Remove(_) => drop(model.remove(&name)),
         }
     }
-    for (key, _) in before.keys().filter(|(_, gray)| gray.is_empty()) {
+    for key in steps.iter().map(BatchStep::key) {
         let names_gray = steps.iter().any(|it| it.key() == key && it.gray_name().is_some());
         if !model.contains_key(&(key.clone(), String::new())) && !names_gray {
             model.retain(|name, _| name.0 != *key);
