@@ -18,6 +18,9 @@ const LIBRARY_MODULES: [&str; 8] = [
     "crates/engine/src/telemetry",
 ];
 
+/// Pinned for a type that has this attribute or a private field.
+const NON_EXHAUSTIVE: &str = "#[non_exhaustive]";
+
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|it: char| !it.is_alphanumeric() && it != '_')
         .filter(|it| !it.is_empty())
@@ -57,9 +60,23 @@ fn declarations(source: &str) -> Vec<(String, String)> {
             && line
                 .strip_prefix("    ")
                 .is_some_and(|it| it.starts_with(char::is_uppercase));
-        if text == "#[doc(hidden)]" {
-            lines.next();
-        } else if is_variant || text.starts_with("pub ") {
+        let is_field = line.starts_with(' ') && text.starts_with(char::is_lowercase) && text.contains(": ");
+        let is_variant_field = is_field && head.starts_with("pub enum");
+        let is_private_field = is_field && head.starts_with("pub struct") && !text.starts_with("pub ");
+        if is_private_field || line == NON_EXHAUSTIVE {
+            let definition = if is_private_field {
+                Some(head)
+            } else {
+                lines.clone().find(|line| !line.starts_with('#'))
+            };
+            let owner = definition.and_then(|line| words(line).nth(2));
+            found.extend(owner.map(|owner| (owner.to_owned(), NON_EXHAUSTIVE.to_owned())));
+        } else if text == "#[doc(hidden)]" {
+            // A hidden member still belongs in a literal or match.
+            if !line.starts_with(' ') || head.starts_with("impl") {
+                lines.next();
+            }
+        } else if is_variant || is_variant_field || text.starts_with("pub ") {
             while text.contains(" fn ") && !text.ends_with(['{', '}']) {
                 text += lines.next().expect("a body").trim();
             }
@@ -75,6 +92,43 @@ fn declarations(source: &str) -> Vec<(String, String)> {
         }
     }
     found
+}
+
+/// Whether a new item is a field or variant of a released type that programs can construct or match completely.
+fn extends_exhaustive_type(item: &str, pinned: &BTreeSet<String>) -> bool {
+    let (owner, text) = item.split_once(": ").expect("an owner");
+    let is_member = !words(text).any(|word| ["fn", "const", "in"].contains(&word));
+    let has = |text: &str| pinned.contains(&format!("{owner}: {text}"));
+    let is_released = has(&format!("pub struct {owner}")) || has(&format!("pub enum {owner}"));
+    is_member && is_released && !has(NON_EXHAUSTIVE)
+}
+
+#[test]
+fn new_members_of_exhaustive_types_are_breaking() {
+    let items = |source: &str| {
+        BTreeSet::from_iter(
+            declarations(source)
+                .iter()
+                .map(|(owner, text)| format!("{owner}: {text}")),
+        )
+    };
+    for (head, member, is_breaking) in [
+        ("pub struct A {", "pub b: u8,", true),
+        ("pub struct A {", "b: u8,", true),
+        ("pub struct A {", "#[doc(hidden)]\n    pub b: u8,", true),
+        ("pub struct A {\n    a: u8,", "pub b: u8,", false),
+        ("pub enum A {", "B,", true),
+        ("pub enum A {\n    B {", "    c: u8,", true),
+        ("#[non_exhaustive]\npub enum A {", "B,", false),
+    ] {
+        let pinned = items(&format!("{head}\n}}"));
+        let added = &items(&format!("{head}\n    {member}\n}}")) - &pinned;
+        assert_eq!(
+            added.iter().any(|item| extends_exhaustive_type(item, &pinned)),
+            is_breaking,
+            "{head} {member}"
+        );
+    }
 }
 
 #[test]
@@ -95,6 +149,14 @@ fn documented_library_api_only_grows() {
         pinned.is_subset(&api),
         "keep these, if necessary as deprecated aliases: {:#?}",
         &pinned - &api
+    );
+    let breaking: Vec<_> = api
+        .difference(&pinned)
+        .filter(|item| extends_exhaustive_type(item, &pinned))
+        .collect();
+    assert!(
+        breaking.is_empty(),
+        "these break the struct literals and matches of programs: {breaking:#?}"
     );
     assert_up_to_date(path, &(Vec::from_iter(api).join("\n") + "\n"));
 }
