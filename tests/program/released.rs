@@ -1,6 +1,7 @@
 //! Compatibility with released commits: their routes, settings, flags and metrics still exist.
 
 pub(crate) mod responses;
+mod running_gray;
 mod running_work;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,11 +6,15 @@
 //! | `model` | what each operation may change (R1 to R4, R7) |
 //! | `changes` | the operations that create a release, and their results (R5, R6) |
 //! | `proposals` | approving, publishing and passing time |
+//! | `gray` | a second workload: gray releases from two pipelines, checked by what each client reads (G1 to G5) |
+//! | `fleet` | the listeners of that workload |
 //! | `examples` | sequences that the model does not generate |
 
 mod changes;
 mod cluster;
 mod examples;
+mod fleet;
+mod gray;
 mod model;
 mod proposals;
 

@@ -10,7 +10,7 @@ import { server } from './zh/server';
 const SHOWN = [
   'crates/http/src',
   'crates/service/src',
-  ...['access', 'ai/resource.rs', 'ai/skill.rs', 'archive', 'config', 'kinds/document.rs', 'model', 'namespace.rs', 'naming', 'overload/limit.rs', 'proposal', 'secret', 'state/reader/proposal.rs', 'state/row_codec/proposal.rs', 'syntax'].map(name => `crates/domain/src/${name}`),
+  ...['access', 'ai/resource.rs', 'ai/skill.rs', 'archive', 'config', 'kinds/document.rs', 'model', 'namespace.rs', 'naming', 'overload/limit.rs', 'proposal', 'secret', 'state/reader/proposal.rs', 'state/reader/release.rs', 'state/row_codec/proposal.rs', 'syntax'].map(name => `crates/domain/src/${name}`),
   'crates/engine/src/capacity/usage.rs',
   'crates/engine/src/error.rs',
   'crates/engine/src/consensus/handle.rs',

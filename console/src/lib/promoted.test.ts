@@ -16,8 +16,8 @@ test.each([
   ['the texts are TOML', 'a.toml', 'new = 1\n[db]\nurl = "test" # where\n', "[db]\nurl = 'prod'\n", "new = 1\n[db]\nurl = 'prod' # where\n"],
   ['the texts are properties', 'a.properties', 'a = 1\\\n  2\nnew=2\ndb.url=test', '# x\r\na : 0\r\nold=1\r\ndb.url=prod\r\n', 'a = 1\\\n  2\nnew=2\ndb.url=prod'],
 ])('a key that may differ keeps its value: %s', (_, dataId, source, target, wanted) => {
-  const { text, kept } = bring(dataId, source, target);
-  expect([text, kept.length]).toEqual([wanted, 1]);
+  const { text, kept, missing = [] } = bring(dataId, source, target);
+  expect([text, kept.length + missing.length]).toEqual([wanted, 1]);
 });
 
 test('lists of different lengths keep their items', () => {
@@ -68,4 +68,22 @@ test.each([
 ])('promotion keeps the value or declines: %s', (_, dataId, source, target, mark, wanted) => {
   const { text, kept } = bring(dataId, source, target, [mark]);
   expect([text === null || wanted.test(text), kept]).toEqual([true, [mark]]);
+});
+
+test.each([
+  ['json', '{"db": {\n  // primary\n  "url": "ENV"}}'],
+  ['json', '{"db": {/* primary */ "url": "ENV"}, "mq": {"url": "ENV"}}'],
+  ['json', '{"db": {url:"ENV"}}'],
+  ['yaml', '{"db": {\n  // primary\n  "url": "ENV"}}'],
+  ['properties', 'db:\n  url: ENV\n'],
+  ['properties', '\uFEFFdb.url=ENV\n'],
+])('%s in which a marked key could be missed is skipped: %j', (type, content) => {
+  const version = (environment: string) => ({ dataId: 'shop', type, content: content.replaceAll('ENV', environment) });
+  expect(promotedContent(version('test'), version('prod'), ['db.url']).text).toBeNull();
+  expect(promotedContent(version('test'), null, ['db.url']).copied).toEqual(['db.url']);
+});
+
+test('a marked key that the target does not have is reported as missing', () => {
+  const version = (content: string) => ({ dataId: 'shop.yaml', type: null, content });
+  expect(promotedContent(version('sms:\n  on: true\n  host: test\n'), version('a: 1\n'), ['*.host'])).toMatchObject({ kept: [], missing: ['sms.host'] });
 });

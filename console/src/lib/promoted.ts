@@ -14,19 +14,37 @@ export interface Text {
 export interface Promoted {
   /** `null`: the keys cannot keep their values, for example because a text cannot be read. */
   text: string | null;
-  /** Keys that stay as they are in the target, or stay missing there. If `text` is null, those that would not. */
+  /** Keys that stay as they are in the target. If `text` is null, those that would not. */
   kept: string[];
   /** Environment-specific keys that get the value of the source because the config or their list item is new. */
   copied: string[];
+  /** Environment-specific keys of the source that are left out, because the target has no value for them. */
+  missing?: string[];
 }
 
-const entriesIn = ({ type, dataId, content }: Text): Entries | null => entriesOf(formatOf(type, dataId), content);
+/** JSON is read with the YAML parser, for which a comment or a colon without a space is part of a key. */
+function isLenientJson(format: string, content: string): boolean {
+  const isObject = format === 'json' || (format === 'yaml' && /^\s*([{[]|\/[/*])/.test(content));
+  return isObject && /\/[/*]|[{,]\s*\w+:\S/.test(content.replace(/"(?:\\.|[^"\\\n])*"|\$\{[^}\n]*\}/g, '""'));
+}
+
+/** `null`: the text cannot be read, or reading it could miss a marked key. */
+function entriesIn({ type, dataId, content }: Text, marks: readonly string[]): Entries | null {
+  const format = formatOf(type, dataId);
+  if (isLenientJson(format, content)) return null;
+  const entries = entriesOf(format, content);
+  if (format !== 'properties' || !entries) return entries;
+  // Any text is valid as properties, even if its type is wrong or it starts with a byte order mark.
+  const otherKeys = ['properties', 'yaml', 'toml'].flatMap(other => [...(entriesOf(other, content.trimStart())?.keys() ?? [])]);
+  const hasMark = (keys: string[], mark: string): boolean => keys.some(key => isMarked([mark], key));
+  return marks.some(mark => hasMark(otherKeys, mark) && !hasMark([...entries.keys()], mark)) ? null : entries;
+}
 
 const isMarkedInAnySpelling = (marks: readonly string[], key: string): boolean => isMarked(marks, key) || isMarked(marks.map(unescapeProperty), unescapeProperty(key));
 
 /** Returns the marks that a text has. One that cannot be read has a key only if it has each word of it. */
 export function marksIn(text: Text, marks: readonly string[]): string[] {
-  const entries = marks.length > 0 ? entriesIn(text) : null;
+  const entries = marks.length > 0 ? entriesIn(text, marks) : null;
   const keys = entries && [...entries.keys()];
   return marks.filter(mark => keys?.some(key => isMarkedInAnySpelling([mark], key)) ?? mark.split(/[.*]|\[[\d*]+\]/).every(word => text.content.includes(word)));
 }
@@ -34,8 +52,8 @@ export function marksIn(text: Text, marks: readonly string[]): string[] {
 export function promotedContent(source: Text, target: Text | null, mayDiffer: readonly string[]): Promoted {
   const whole = { text: source.content, kept: [], copied: [] };
   if (mayDiffer.length === 0 || source.content === target?.content) return whole;
-  const [type, ofSource, ofTarget] = [formatOf(source.type, source.dataId), entriesIn(source), target && entriesIn(target)];
-  if (!target) return { ...whole, copied: [...(ofSource?.keys() ?? [])].filter(key => isMarked(mayDiffer, key)) };
+  const [type, ofSource, ofTarget] = [formatOf(source.type, source.dataId), entriesIn(source, mayDiffer), target && entriesIn(target, mayDiffer)];
+  if (!target) return { ...whole, copied: ofSource ? [...ofSource.keys()].filter(key => isMarkedInAnySpelling(mayDiffer, key)) : marksIn(source, mayDiffer) };
   const skipped = (): Promoted => {
     const kept = [...new Set([target, source].flatMap(one => marksIn(one, mayDiffer)))];
     return kept.length > 0 ? { text: null, kept, copied: [] } : whole;
@@ -51,7 +69,10 @@ export function promotedContent(source: Text, target: Text | null, mayDiffer: re
     // Values of several lines and anchors depend on their place: whatever comes out must be what was meant.
     const result = entriesOf(type, text);
     const isRight = result?.size === plan.wanted.size && [...result].every(([key, one]) => one.source === plan.wanted.get(key)?.source) && (type !== 'json' || isJson(text) || !isJson(source.content));
-    return isRight ? { text: inTargetLayout(type, text, result, to) ?? text, kept: plan.kept, copied: plan.copied } : skipped();
+    if (!isRight) return skipped();
+    const kept = plan.kept.filter(key => plan.wanted.has(key));
+    const missing = plan.kept.filter(key => !plan.wanted.has(key));
+    return { text: inTargetLayout(type, text, result, to) ?? text, kept, copied: plan.copied, ...(missing.length > 0 && { missing }) };
   } catch (error) {
     if (error instanceof Uncertain) return skipped();
     throw error;

@@ -128,6 +128,10 @@ export interface PercentPlan {
   expression: string;
   listening: number;
   reached: number;
+  clients: number;
+  reachedClients: number;
+  /** Shared addresses make the rule reach far more clients than its percentage. */
+  exceedsShare: boolean;
   /** Nodes that did not report their listeners. */
   silent: number[];
 }

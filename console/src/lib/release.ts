@@ -26,6 +26,21 @@ export interface Version {
   attributes: Attributes;
 }
 
+/** A step of a gray release. The server plans and checks it. */
+export interface GrayStep {
+  action: 'start' | 'put' | 'expand' | 'promote' | 'stop' | 'restore';
+  grayName: string;
+  /** The rule by its type. */
+  clients?: Record<string, string | number>;
+  content?: string;
+  type?: string;
+  /** The gray content that the user has seen or, for a start, the stable content that the draft is based on. */
+  md5?: string;
+  baseMd5?: string;
+  historyId?: number;
+  allowSharedAddresses?: boolean;
+}
+
 export interface Change extends ConfigName {
   /** The gray version that changes; missing for the stable version. */
   grayName?: string;
@@ -34,6 +49,8 @@ export interface Change extends ConfigName {
   before: Version | null;
   /** `null`: it is deleted. */
   after: Version | null;
+  /** Sent instead of the changes, which then only serve as the preview. */
+  step?: GrayStep;
 }
 
 /** Attributes that a publish accepts. The server rejects other fields. */
@@ -74,15 +91,18 @@ export function grayKeyOf({ grayName, before, after }: Pick<Change, 'grayName' |
 }
 
 /** Converts a change to a gray release. Description, tags and application belong to the config and are not changed. */
-export function asGray(change: Change, gray: GrayKey): Change {
+export function asGray(change: Change, gray: GrayKey, allowSharedAddresses = false): Change {
   const { content, attributes } = change.after!;
   const { desc, configTags, appName } = change.before?.attributes ?? {};
-  return { ...change, grayName: gray.grayName, md5: '', after: versionOf(content, { ...attributes, desc, configTags, appName }, gray) };
+  const rule = ruleOf(gray);
+  const clients = { [rule.type]: rule.type === 'percent' ? parseInt(rule.expr) : rule.expr };
+  const step: GrayStep = { action: 'start', grayName: gray.grayName, clients, content, type: attributes['type'] as string | undefined, md5: change.md5, allowSharedAddresses };
+  return { ...change, step, grayName: gray.grayName, md5: '', after: versionOf(content, { ...attributes, desc, configTags, appName }, gray) };
 }
 
 /** The inverse changes, for display. */
 export const inverse = (changes: readonly Change[]): Change[] =>
-  changes.map(one => ({ ...one, before: one.after, after: one.md5 === '' ? null : one.before })).reverse();
+  changes.map(one => ({ ...one, step: undefined, before: one.after, after: one.md5 === '' ? null : one.before })).reverse();
 
 export interface AttributeChange {
   name: string;
@@ -136,12 +156,14 @@ export function inBatches(steps: readonly Step[]): Step[][] {
   return parts;
 }
 
+const isBelowLevel3 = (error: unknown): boolean => error instanceof ApiError && error.said.includes('together need feature level 3');
+
 /** The parts of a large release share one id. As proposals, each has its own number, and the first is returned. */
 export async function sendSteps(steps: readonly Step[], route: ReleaseOptions): Promise<Released> {
   const all: Released = {};
   for (const changes of inBatches(steps)) {
     const told = await postJson<Released>(RELEASES, {}, { ...route, changes, partOf: all.release ?? undefined }).catch((error: unknown) => {
-      if (route.propose || !(error instanceof ApiError) || !error.said.includes('together need feature level 3')) throw error;
+      if (route.propose || !isBelowLevel3(error)) throw error;
       return sendOneByOne(changes, route);
     });
     all.release ??= told.release;
@@ -165,6 +187,13 @@ async function sendOneByOne(steps: readonly Step[], { dryRun, reason }: ReleaseO
 const COMPARED_MAX = 20;
 
 export async function sendChanges(changes: readonly Change[], route: ReleaseOptions): Promise<Released> {
+  const named = changes.find(change => change.step);
+  if (named) {
+    return postJson<Released>(RELEASES, {}, { ...route, gray: { ...nameOf(named), ...named.step } }).catch((error: unknown) => {
+      if (route.propose || !isBelowLevel3(error)) throw error;
+      return sendOneByOne(changes.map(stepOf), route);
+    });
+  }
   if (route.propose && !route.dryRun) {
     // The server would open a proposal that is outdated from the start.
     const isOld = await Promise.all(changes.slice(0, COMPARED_MAX).map(async one => ((await newest(nameOf(one), one.grayName))?.md5 ?? '') !== one.md5));

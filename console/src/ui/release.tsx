@@ -244,7 +244,7 @@ function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, a
   const [only] = wanted;
   const canStartGray = !own && wanted.length === 1 && only?.before && only.after && !only.grayName && only.before.content !== only.after.content;
   const first = useFirstStep(canStartGray ? only : undefined);
-  const step = first && first.reached < first.listening ? first : null;
+  const step = first && first.reached < first.listening && !first.exceedsShare ? first : null;
   const startsGray = wantsGray && step !== null;
   const changes = frozen ?? (startsGray ? [asGray(only!, grayKeyFor('percent', step.expression))] : wanted);
   const sendRelease = own ?? ((route: ReleaseOptions) => sendChanges(changes, route) as Promise<Answer>);

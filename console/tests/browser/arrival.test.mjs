@@ -128,26 +128,34 @@ releasing('a fix during a gray release excludes the gray client, and is kept on 
 
   await trying.page.getByText('After this gray release started, nacos published a new stable version.').waitFor();
   await trying.page.getByRole('button', { name: 'Release to all clients' }).click();
-  assert.ok(await trying.page.getByLabel('Merge changes').isChecked());
+  await trying.page.getByRole('button', { name: 'Merge into the gray version…' }).click();
   await shoot(trying.page, 'together');
+  await release(trying.page, 'Update gray version');
+  await until('the gray client has both changes', async () => (await all[0].read()) === 'pool: 2\nname: shop\nhost: older');
+  await trying.page.getByRole('button', { name: 'Release to all clients' }).click();
   await release(trying.page, 'Release to all clients');
   await until('both have both changes', async () => (await Promise.all(all.map(one => one.read()))).every(text => text === 'pool: 2\nname: shop\nhost: older'));
   for (const one of all) one.end();
   assert.deepEqual([...wrong, ...trying.wrong], []);
 });
 
-test('an expansion keeps the warning about a newer stable version, and the history shows the share of each step', async () => {
+test('an expansion stops at a newer stable version, and the history shows the share of each step', async () => {
   const name = { namespaceId: 'public', groupName: GROUP, dataId: 'steps.txt' };
   await at.server.publish(name.dataId, 'stable');
   const { expression } = await at.server.ask('GET', '/v3/console/rnacos/gray/plan', { ...name, grayName: 'percent', percent: 10 });
   await at.server.ask('POST', '/v3/console/cs/config/gray', { ...name, content: 'gray', grayName: 'percent', grayType: 'percent', grayRuleExp: expression, grayPriority: 1 });
-  await at.server.publish(name.dataId, 'hotfix');
   const { page, wrong } = await visit(at, `config/public/${GROUP}/steps.txt/readers`);
+  await page.getByRole('button', { name: 'Expand…' }).waitFor();
+  await at.server.publish(name.dataId, 'hotfix');
+  await page.getByRole('button', { name: 'Expand…' }).click();
+  await page.getByRole('dialog', { name: 'The gray version is missing a change' }).getByRole('button', { name: 'Cancel' }).click();
+  await at.server.publish(name.dataId, 'stable');
   for (const percent of [50, 100]) {
     await page.getByRole('button', { name: 'Expand…' }).click();
     await confirm(page, 'Expand');
     await page.getByRole('heading', { name: `Gray release running on ${percent}% of clients` }).waitFor();
   }
+  await at.server.publish(name.dataId, 'hotfix');
   await page.reload();
   await page.getByText('After this gray release started, nacos published a new stable version.').waitFor();
   assert.equal(await page.getByRole('button', { name: 'Expand…' }).count(), 0);
@@ -167,7 +175,9 @@ test('releasing to all clients starts from the current version, and its undo sho
   await at.server.publish(name.dataId, 'pool: 1\nname: shop\nhost: new', { type: 'yaml' });
   await page.getByRole('button', { name: 'Release to all clients…' }).click();
   const dialog = page.getByRole('dialog');
-  assert.ok(await dialog.getByLabel('Merge changes').isChecked());
+  await dialog.getByRole('button', { name: 'Merge into the gray version…' }).click();
+  await confirm(page, 'Update gray version');
+  await page.getByRole('button', { name: 'Release to all clients…' }).click();
   await dialog.locator('.cm-merge-a').getByText('new').waitFor();
   await dialog.getByRole('button', { name: 'Propose or schedule…' }).click();
   await confirm(page, 'Propose');

@@ -384,11 +384,31 @@ where
     })
 }
 
+/// An empty variable counts as unset, because Compose files and CI systems pass an undefined one that way.
+fn ignore_empty_variables(command: clap::Command) -> clap::Command {
+    command
+        .mut_args(|argument| {
+            let value = argument.get_env().and_then(std::env::var_os);
+            if value.is_some_and(|value| value.is_empty()) {
+                argument.env(None)
+            } else {
+                argument
+            }
+        })
+        .mut_subcommands(ignore_empty_variables)
+}
+
 fn match_arguments(mut grammar: clap::Command, arguments: &[OsString]) -> Result<ArgMatches, ArgumentsError> {
     // The short help only replaces the top-level help, not the help of subcommands.
     if arguments.iter().any(|argument| argument == "-h") {
         let help = summary::short_help(&grammar);
         grammar = grammar.override_help(help);
+    }
+    let is_empty = |(name, value): (OsString, OsString)| {
+        value.is_empty() && name.as_encoded_bytes().starts_with(b"RNACOS_")
+    };
+    if std::env::vars_os().any(is_empty) {
+        grammar = ignore_empty_variables(grammar);
     }
     grammar
         .try_get_matches_from(arguments)

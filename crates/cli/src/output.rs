@@ -60,6 +60,15 @@ impl Output {
         self
     }
 
+    /// Adds `published` to the JSON result: whether the content is in effect. Unlike `done`, a later step such as
+    /// `--wait` does not change it.
+    pub(crate) fn with_published(mut self, is_published: bool) -> Output {
+        for result in &mut self.results {
+            result["published"] = is_published.into();
+        }
+        self
+    }
+
     pub(crate) fn text(text: impl Into<Vec<u8>>) -> Output {
         Output {
             text: text.into(),

@@ -38,42 +38,16 @@ pub struct Version {
 }
 
 impl Client {
-    /// Whether the history shows that the stable version had this content when a running gray release began.
+    /// The name of the gray version that a history entry has changed; empty if the server does not report it.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn is_base_of_gray_release(
-        &mut self,
-        key: ResourceKey<'_>,
-        gray_name: &str,
-        content: &str,
-    ) -> Result<bool> {
-        let mut first_change = None;
-        'pages: for page in 1.. {
-            let (versions, _) = self.history_page(key, page).await?;
-            for version in &versions {
-                // An undo resumes a gray release, which keeps its earlier base.
-                let is_start = version.operation == "I" && !version.message.contains("undo: ");
-                if !version.is_variant {
-                    first_change = Some(version.clone());
-                } else if is_start
-                    && let Ok(id) = version.id.parse()
-                    && self.fetch_history_row(key, id).await?["grayName"] == gray_name
-                {
-                    break 'pages;
-                }
-            }
-            if versions.len() < HISTORY_PAGE_SIZE {
-                return Ok(false);
-            }
-        }
-        let Some(change) = first_change else {
-            return Ok(true);
+    pub async fn gray_name_of_change(&mut self, key: ResourceKey<'_>, change: &Version) -> Result<String> {
+        let Ok(id) = change.id.parse() else {
+            return Ok(String::new());
         };
-        Ok(self
-            .content_before_change(key, &change)
-            .await?
-            .is_some_and(|(base, _)| base == content))
+        let row = self.fetch_history_row(key, id).await?;
+        Ok(first_field_as_string(&row, &["grayName"]))
     }
 
     /// The latest 100 versions of a config, newest first.

@@ -11,6 +11,7 @@ mod configs;
 mod encrypted;
 mod error_responses;
 mod gray_and_auth_lists;
+mod gray_steps;
 mod gray_versions;
 #[cfg(feature = "grpc")]
 mod grpc;
@@ -72,6 +73,7 @@ pub use self::watch_connection::{
     ChangeNotification, ConfigName, ConnectionModule, RequestSender, SYNC_CLIENT_VERSION, WatchConnection,
 };
 pub use domain::model::Reason;
+pub use gray_steps::{GrayBase, GrayStepResult, RunningGrayRelease};
 
 /// Reason why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

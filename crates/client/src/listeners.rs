@@ -22,6 +22,12 @@ pub struct Listeners {
     /// Number of listeners that are assigned to a gray version.
     #[serde(skip_serializing)]
     pub on_variant: usize,
+    /// Number of listeners of each gray version; empty before rnacos 0.7.
+    #[serde(skip_serializing)]
+    pub by_variant: std::collections::BTreeMap<String, usize>,
+    /// Number of listeners that never get a gray version, such as replicas.
+    #[serde(skip_serializing)]
+    pub stable_only: usize,
     /// The listening clients; truncated if there are too many.
     pub clients: Vec<Listener>,
 }
@@ -39,6 +45,9 @@ pub struct Listener {
     /// Name of the client's gray version; empty for the stable version.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub variant: String,
+    /// Whether the client never gets a gray version.
+    #[serde(skip_serializing)]
+    pub is_stable_only: bool,
     /// MD5 of the client's version.
     #[serde(skip_serializing)]
     pub md5: String,
@@ -93,10 +102,10 @@ impl Client {
         Ok(Listeners {
             md5,
             silent: Vec::new(),
-            on_variant: 0,
             listening: clients.len(),
             current: clients.iter().filter(|client| client.is_current).count(),
             clients,
+            ..Listeners::default()
         })
     }
 }

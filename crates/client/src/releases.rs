@@ -30,6 +30,11 @@ impl ReleaseOptions {
         self.is_proposed || self.at_ms.is_some()
     }
 
+    /// Whether a successful release has taken effect.
+    pub fn is_immediate(&self) -> bool {
+        !self.is_dry_run && !self.becomes_proposal()
+    }
+
     /// Whether the release involves approvals. If so, it requires an authenticated user, and only rnacos supports it.
     pub fn needs_login(&self) -> bool {
         self.becomes_proposal() || !self.emergency.is_empty()
@@ -180,7 +185,7 @@ impl Client {
             .transpose()
     }
 
-    async fn post_release(&mut self, path: &str, body: &bytes::Bytes) -> Result<Option<Value>> {
+    pub(super) async fn post_release(&mut self, path: &str, body: &bytes::Bytes) -> Result<Option<Value>> {
         if self.is_v1_only {
             return Ok(None);
         }
@@ -197,14 +202,14 @@ impl Client {
 
 /// Selects the console or admin route for releases. The console route requires a login even if the admin API
 /// is open.
-fn release_route_path(route: &ReleaseOptions) -> &'static str {
+pub(super) fn release_route_path(route: &ReleaseOptions) -> &'static str {
     match route.needs_login() {
         true => "/v3/console/rnacos/releases",
         false => "/v3/admin/rnacos/releases",
     }
 }
 
-fn release_request_body(
+pub(super) fn release_request_body(
     name: &'static str,
     what: Value,
     reason: &str,

@@ -17,6 +17,7 @@ pub mod change;
 mod client_version;
 mod entry;
 pub mod gray;
+pub mod gray_base;
 mod history;
 mod index;
 pub mod label_expression;

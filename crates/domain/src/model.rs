@@ -12,6 +12,7 @@ mod config_type;
 pub mod dns;
 mod endpoint;
 mod error_chain;
+pub mod gray_step;
 mod grouped_name;
 mod md5;
 mod namespace_id;

@@ -10,6 +10,7 @@
 mod approval;
 mod attributes;
 mod changes;
+mod gray_steps;
 mod index;
 pub mod resource;
 pub mod review;

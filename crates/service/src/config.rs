@@ -5,6 +5,7 @@ pub mod delivery_status;
 pub mod environments;
 pub mod find;
 pub mod gray_releases;
+pub mod gray_steps;
 mod history;
 pub mod listen;
 mod listeners;
@@ -35,6 +36,7 @@ use super::namespace::Namespaces;
 use super::namespace::quota::Quotas;
 use super::release::{Release, Releases, ValidatedPublish};
 use domain::access::VisibilityFilter;
+use domain::config::gray_base::BaseUpdate;
 use domain::config::{
     Authorship, Client, ConfigId, Entry, EntryWithAuthor, GrayVersion, GrayVersions, Publish,
     PublishPrecondition, Query, Removal, RuleKind, SelectedVersion, VersionSelector,
@@ -236,6 +238,7 @@ impl Configs {
                 _ => PublishPrecondition::None,
             },
             version,
+            gray_base: BaseUpdate::Keep,
             imported_history: Vec::new(),
             authorship: Authorship {
                 user: author.unwrap_or(caller.user()).to_owned(),

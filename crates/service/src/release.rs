@@ -11,6 +11,8 @@
 //!
 //! A dry run takes the same path, but instead of committing it asks the state machine what the outcome would be.
 
+pub mod gray_base;
+mod gray_checks;
 mod model;
 mod rotation;
 mod secret_references;
@@ -132,6 +134,9 @@ impl Releases {
                 .extend(self.state.implied_gray_removals(&release.steps));
         }
         let reason = attach_reason(caller, &mut release)?;
+        if self.involves_gray_versions(&release) {
+            Box::pin(self.check_gray_steps(caller, &mut release, &mut released.warnings)).await?;
+        }
         if self.may_involve_secrets(&release) {
             self.pin_secrets(caller, &mut release, &mut released.warnings)
                 .await?;
@@ -462,7 +467,7 @@ impl RejectionContext {
     }
 }
 
-fn config_display_name(key: &ConfigKey) -> String {
+pub(crate) fn config_display_name(key: &ConfigKey) -> String {
     format!("{}/{}", key.group(), key.data_id())
 }
 

@@ -899,6 +899,10 @@ pub struct ConfigPut {
     /// The secrets that the content refers to. Level 5.
     #[prost(message, repeated, tag = "16")]
     pub secrets: ::prost::alloc::vec::Vec<PinRequest>,
+    /// For a gray version: the MD5 of the stable content that it is based on. If absent or empty, an existing version keeps
+    /// its base. If empty, a new one gets the current stable version as its base. From feature level 7 on.
+    #[prost(bytes = "bytes", optional, tag = "17")]
+    pub gray_base: ::core::option::Option<::prost::bytes::Bytes>,
 }
 /// A history entry imported from another registry.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -977,6 +981,9 @@ pub struct ConfigStep {
     /// Expected MD5 of the version (16 bytes). Empty: the version must not exist. Absent: no precondition.
     #[prost(bytes = "bytes", optional, tag = "3")]
     pub expected: ::core::option::Option<::prost::bytes::Bytes>,
+    /// The MD5 that the stable version must have; that of empty content if it must not exist. From feature level 7 on.
+    #[prost(bytes = "bytes", optional, tag = "4")]
+    pub expected_stable: ::core::option::Option<::prost::bytes::Bytes>,
     /// Exactly one is set. A node stops applying entries if the kind is unknown.
     #[prost(oneof = "config_step::Change", tags = "1, 2")]
     pub change: ::core::option::Option<config_step::Change>,

@@ -114,6 +114,9 @@ pub struct GrayRow {
     /// Absent in rows written before level 3, which means that all these attributes are unset.
     #[prost(message, optional, tag = "12")]
     pub more: ::core::option::Option<MoreAttributes>,
+    /// MD5 of the stable content that this version is based on; zeros if it is unknown. From feature level 7 on.
+    #[prost(bytes = "bytes", optional, tag = "13")]
+    pub base: ::core::option::Option<::prost::bytes::Bytes>,
 }
 /// Additional attributes of a gray version or a history row. Level 3.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -193,6 +196,9 @@ pub struct HistoryRow {
     /// Id of the release that made the change: the log index of its first entry. From level 4 on.
     #[prost(uint64, tag = "17")]
     pub release: u64,
+    /// `GrayRow.base` of the recorded version. From feature level 7 on.
+    #[prost(bytes = "bytes", optional, tag = "18")]
+    pub gray_base: ::core::option::Option<::prost::bytes::Bytes>,
 }
 /// A namespace.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -192,6 +192,17 @@ impl Cluster {
         exchange(node(|it| it.connect()), request.expect("a request")).await
     }
 
+    /// Writes a file for a command, and returns its path.
+    pub(super) fn write_file(&self, content: &str) -> String {
+        let path = self.directory.path().join("content");
+        std::fs::write(&path, content).expect("a file");
+        path.display().to_string()
+    }
+
+    pub(super) fn token(&self, user: User) -> String {
+        self.tokens[user].clone()
+    }
+
     /// Returns the `data` of a successful response, or the error.
     pub(super) async fn call(
         &mut self,

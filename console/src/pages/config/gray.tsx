@@ -108,7 +108,7 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
   const known = grayVersions.find(one => one.grayName === wanted.grayName);
   const ofAddresses = kind === 'beta' ? known : undefined;
   const isTaken = known !== undefined && !ofAddresses;
-  const change = ofAddresses ? withAddresses(name, ofAddresses, [...addressesOf(ofAddresses), ...partsOf(given)]) : config && asGray(changeOf(name, config, content ?? config.content), wanted);
+  const change = ofAddresses ? withAddresses(name, ofAddresses, [...addressesOf(ofAddresses), ...partsOf(given)]) : config && asGray(changeOf(name, config, content ?? config.content), wanted, share.allowSharedAddresses);
   const changes = change && given !== '' && !isTaken && (ofAddresses || !hasConflicts) ? [change] : [];
   const error = isTaken ? t('A gray release for these clients already exists.') : rule.error;
   return (

@@ -217,11 +217,10 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
     <Release
       title={current ? t('Roll back {{name}} in {{place}} to {{time}}?', facts) : gray ? t('Restart the gray release for {{who}}?', { who: who(gray) }) : t('Restore {{name}}?', facts)}
       action={current ? t('Roll back to {{time}}', facts) : t('Restore')}
-      // An existing gray version keeps its current rule.
-      changes={[changeOf(name, current, row.content ?? '', historicalAttributes(row, current), current ? undefined : gray)]}
+      changes={[{ ...changeOf(name, current, row.content ?? '', historicalAttributes(row, current), gray), step: gray && { action: 'restore', grayName: gray.grayName, historyId: Number(row.id), md5: current?.md5 } }]}
       allowed={published.rights}
       reason={t('Roll back {{name}} to version {{version}}', { name: name.dataId, version: row.id })}
-      done={gray ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(current && 'grayName' in current ? current : gray) }) : t('Published to {{place}}.', { place })}
+      done={gray ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(gray) }) : t('Published to {{place}}.', { place })}
       onDone={onDone}
       onClose={onClose}
     >

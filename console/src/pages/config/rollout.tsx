@@ -1,6 +1,6 @@
 // A running gray release: the stable and the gray version side by side, each with its clients, and the next steps.
 
-import { useQuery } from '@tanstack/react-query';
+import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName, GrayVersion } from '../../api';
@@ -12,14 +12,14 @@ import type { Published } from '../config';
 import { StopGrayRelease, ReleaseToAll } from './ending';
 import { usePublished } from './published';
 import { Expand, canExpand } from './expand';
-import { grayHistoryOf, hasChangedSince } from './story';
+import { MissingChange, MissingChangeText, grayStateOf } from './graybase';
 
 const Diff = part(() => import('../../ui/editor'), 'Diff');
 
 /** How often the page checks for a new stable version, ms. */
 const WATCH_MS = 5_000;
 
-type Asked = { what: 'stop' | 'all' | 'next' } | null;
+type Asked = { what: 'stop' | 'all' | 'next' | 'merge' } | null;
 
 export function Rollout({ name, published, gray, found }: { name: ConfigName; published: Published; gray: GrayVersion; found: Listeners }) {
   const { t } = useTranslation();
@@ -28,8 +28,7 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
   // Keep the data stable while a dialog is open.
   usePublished(name, asked === null && WATCH_MS);
   const { config, grayVersions, canWrite, rights } = published;
-  // The times do not tell: an expansion modifies the gray version too.
-  const history = useQuery({ queryKey: ['gray history', name, gray.grayName, config?.md5], queryFn: () => grayHistoryOf(name, gray) }).data;
+  const state = useQuery({ queryKey: ['gray base', name, gray.grayName, gray.modifyTime, config?.md5], queryFn: () => grayStateOf(name, gray.grayName), retry: false, placeholderData: keepPreviousData }).data;
   const shared = { name, published, gray, onClose: () => setAsked(null) };
   return (
     <section className="release" aria-label={grayVersions.length > 1 ? t('Gray version for {{who}}', { who }) : t('Gray release')}>
@@ -51,11 +50,17 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
           </div>
         )}
       </div>
-      {config && history && hasChangedSince(history, config) && (
+      {state && !state.base.isCurrent && (
         <div className="note warn" role="status">
-          <p>{t('After this gray release started, {{user}} published a new stable version.', { user: config.createUser ?? t('another user') })}</p>
+          <p><MissingChangeText state={state} /></p>
+          {canWrite && (
+            <button type="button" className="button" onClick={() => setAsked(asked ?? { what: 'merge' })}>
+              {t('Review the change…')}
+            </button>
+          )}
         </div>
       )}
+      {asked?.what === 'merge' && state && <MissingChange name={name} state={state} rights={rights} onClose={shared.onClose} />}
       {asked?.what === 'stop' && <StopGrayRelease {...shared} />}
       {asked?.what === 'all' && <ReleaseToAll {...shared} />}
       {asked?.what === 'next' && <Expand {...shared} rights={rights} />}

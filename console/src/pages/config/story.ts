@@ -1,7 +1,6 @@
-// Reads the change messages and the base version of a gray release from the history.
+// Reads the change messages of a gray release from the history.
 
-import { type Config, type ConfigName, type HistoryRow, type Page, type GrayVersion, get } from '../../api';
-import { normalizeLineEndings } from '../../lib/ends';
+import { type ConfigName, type HistoryRow, type Page, type GrayVersion, get } from '../../api';
 import { partsOfReason } from '../../lib/reasons';
 
 /** Rows of the history that are searched; the server returns no more in one page. */
@@ -17,17 +16,8 @@ export const joined = (reasons: string[]): string =>
     return all && new TextEncoder().encode(longer).length > BYTES_MAX ? all : longer;
   }, '');
 
-export interface GrayHistory {
-  /** The change descriptions since the gray release began, oldest first. The release to all clients includes them. */
-  reason: string;
-  /** The stable content when it began; `null`: no stable version was published since. */
-  base: string | null;
-}
-
-/** Whether the stable content differs from that at the start of the gray release. */
-export const hasChangedSince = ({ base }: GrayHistory, config: Config): boolean => base !== null && normalizeLineEndings(base) !== normalizeLineEndings(config.content);
-
-export async function grayHistoryOf(name: ConfigName, gray: GrayVersion): Promise<GrayHistory> {
+/** The change descriptions since the gray release began, oldest first. The release to all clients includes them. */
+export async function grayReasonOf(name: ConfigName, gray: GrayVersion): Promise<string> {
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX, withMd5: true });
   const isOwn = (row: HistoryRow): boolean => row.grayName === gray.grayName;
   const told = (row: HistoryRow) => partsOfReason(row.changeMessage ?? '');
@@ -35,11 +25,5 @@ export async function grayHistoryOf(name: ConfigName, gray: GrayVersion): Promis
   const start = pageItems.findIndex(row => isOwn(row) && row.opType.trim() === 'I' && !told(row).undoes);
   const since = start < 0 ? pageItems : pageItems.slice(0, start + 1);
   const reasons = since.filter(row => isOwn(row) && row.opType.trim() !== 'D' && !told(row).undoes).map(row => told(row).words);
-  const reason = joined(reasons.reverse());
-  // If a later step is left but not the start, the history was truncated, and all its rows are newer than the start.
-  const hasSteps = since.some(isOwn);
-  const first = since.findLast(row => row.publishType !== 'gray' && (hasSteps || row.modifyTime > gray.modifyTime));
-  if (!first || first.opType.trim() === 'I') return { reason, base: first ? '' : null };
-  // The history row of an update or deletion contains the previous content.
-  return { reason, base: (await get<HistoryRow>('v3/console/cs/history', { ...name, nid: first.id })).content ?? '' };
+  return joined(reasons.reverse());
 }

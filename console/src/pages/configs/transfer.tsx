@@ -236,6 +236,7 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   const rights = useRights();
   const { own } = useWritable(true);
   const [selected, setGoal] = useState<Goal>({ namespaceId: '', policy: 'SKIP' });
+  const settingsOf = useNamespaceSettings();
   const [brings, setBrings] = useState(false);
   const [typed, setTyped] = useState({ dataId: '', groupName: '' });
   const isRenamed = typed.dataId !== '' || typed.groupName !== '';
@@ -255,8 +256,10 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
   const among = hasAi ? own : all.filter(one => own.includes(one) || rights.any('r', 'config', one.namespace));
   const isOwn = wanted.namespaceId === '' || rights.all('w', 'config', wanted.namespaceId);
   const goal = !isOwn && wanted.policy === 'ABORT' ? { ...wanted, policy: 'SKIP' } : wanted;
+  const sources = [source, ...others].filter(id => id !== goal.namespaceId);
+  const marks = goal.namespaceId !== '' && sources.length > 0 ? [...new Set([...sources, goal.namespaceId].flatMap(id => settingsOf(id).mayDiffer))] : [];
   // The next step shows the diffs, keeps the environment-specific keys, and proposes what the user may not write.
-  const goesOn = !hasAi && (isRenamed || goal.policy === 'OVERWRITE' || !isOwn);
+  const goesOn = !hasAi && (isRenamed || goal.policy === 'OVERWRITE' || !isOwn || (goal.policy === 'SKIP' && marks.length > 0));
   const read = async ({ group, dataId }: Item): Promise<Version> => {
     const source = await newest(nameOf(chosen.findLast(one => one.groupName === group && one.dataId === dataId)!));
     return { content: source?.content ?? '', attributes: attributesOf(source) };
@@ -285,6 +288,7 @@ export function Copy({ chosen, onClose }: { chosen: ConfigHit[]; onClose: () => 
       <GoalFields label={t('Target namespace')} among={among} canStop={isOwn} onlyNew={isRenamed} goal={goal} onChange={setGoal} />
       {!hasAi && chosen.length === 1 && rename('dataId', t('New Data ID'))}
       {!hasAi && rename('groupName', t('New group'))}
+      {marks.length > 0 && (isRenamed || !goesOn) && <p className="warn">{t('The clones get the values of the source for these environment-specific keys: {{keys}}', { keys: inList(marks) })}</p>}
       {twice && <p className="bad" role="alert">{t('Several selected configs would become {{name}}. Select only one of them.', { name: twice })}</p>}
     </Transfer>
   );

@@ -90,7 +90,13 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
   const stuck = plans?.filter(one => one.text === null) ?? [];
   const same = (plans?.length ?? 0) - changes.length - (isForced ? 0 : stuck.length);
   const overwrites = changes.some(one => one.before && one.before.content !== one.after?.content);
-  const overwritesAll = overwrites && plans?.every(one => one.kept.length === 0);
+  const overwritesAll = overwrites && plans?.every(one => one.kept.length === 0 && !one.missing);
+  /** With several configs, each list of keys names its config. */
+  const byConfig = (keysOf: (plan: Plan) => string[]): string[] =>
+    (plans ?? []).flatMap(one => {
+      const keys = keysOf(one);
+      return names.length > 1 && keys.length > 0 ? [`${nameOf(one.source)} (${inList(keys)})`] : keys;
+    });
   const notes = plans && (
     <>
       {overwritesAll && (
@@ -101,10 +107,11 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
           </Link>
         </p>
       )}
-      <Keys about={t('These environment-specific keys keep their values:')} keys={plans.flatMap(one => (one.text === null ? [] : one.kept))} />
+      <Keys about={t('These environment-specific keys keep their values:')} keys={byConfig(one => (one.text === null ? [] : one.kept))} />
+      <Keys about={t('{{to}} has no value for these environment-specific keys, so they are left out. Add them there:', facts)} keys={byConfig(one => one.missing ?? [])} isWarning />
       {overwrites && !overwritesAll && <p className="second">{t('All other values in {{to}} are overwritten.', facts)}</p>}
       {overwrites && <Keys about={t('These environment-specific keys match nothing here:')} keys={plans[0]!.absent.filter(mark => plans.every(one => one.absent.includes(mark)))} />}
-      <Keys about={t('These keys are environment-specific, but new configs and list items get the values from {{from}}:', facts)} keys={plans.flatMap(one => one.copied)} isWarning />
+      <Keys about={t('These keys are environment-specific, but new configs and list items get the values from {{from}}:', facts)} keys={byConfig(one => one.copied)} isWarning />
       {stuck.length > 0 && (
         <>
           <Keys about={t('These configs are skipped because their environment-specific keys cannot be preserved:')} keys={stuck.map(one => `${nameOf(one.source)} (${inList(one.kept)})`)} isWarning />

@@ -21,6 +21,12 @@ pub(crate) struct GrayTarget {
     /// Name of the gray version. Without another gray flag, replace the content of that version.
     #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub(crate) gray: Option<String>,
+    /// MD5 of the current stable version, to confirm that the file includes its changes.
+    #[arg(long, value_name = "MD5", requires = "gray")]
+    pub(crate) base: Option<String>,
+    /// Continue even if the percentage reaches far more clients, because they share addresses.
+    #[arg(long, requires = "percent")]
+    pub(crate) allow_shared_addresses: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
@@ -33,22 +39,25 @@ pub(crate) enum GrayCommand {
         #[command(flatten)]
         server: ConnectionArgs,
     },
-    /// Add clients to a gray release by percent. None returns to the stable version.
+    /// Add clients to a gray release by percent. Fails if the gray version is missing a stable change.
     Expand {
         /// The new share of the listeners, rounded up.
         #[arg(long, value_parser = value_parser!(u8).range(1..=100))]
         percent: u8,
+        /// Continue even if the percentage reaches far more clients, because they share addresses.
+        #[arg(long)]
+        allow_shared_addresses: bool,
         #[command(flatten)]
-        step: GrayStep,
+        step: GrayStepArgs,
     },
-    /// Release the gray version to all clients. Fails if the stable content has changed since the gray release began.
-    Promote(GrayStep),
+    /// Release the gray version to all clients. Fails if it is missing a stable change.
+    Promote(GrayStepArgs),
     /// Return the clients of a gray release to the stable version.
-    Stop(GrayStep),
+    Stop(GrayStepArgs),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
-pub(crate) struct GrayStep {
+pub(crate) struct GrayStepArgs {
     #[command(flatten)]
     pub(crate) name: ConfigName,
     /// Name of the gray version, if the config has several.

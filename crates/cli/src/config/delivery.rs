@@ -9,13 +9,16 @@ use crate::output::warn;
 use crate::progress::{Progress, Unit};
 use crate::typo_hints::missing_config_message;
 use crate::{CommandResult, Context, Output};
-use client::{Listener, Listeners, RemoteGrayVersion, ResourceKey};
+use client::{Listener, Listeners, ResourceKey};
 use domain::config::gray::{Client, GrayRule, RuleKind};
 use domain::model::Md5;
+use domain::model::gray_step::{GrayAction, GrayStepPlan};
 use engine::clock;
 
 /// Interval at which the listeners of a config are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Maximum number of clients of gray versions that the result of a stable publish names.
+const NAMED_LISTENERS_MAX: usize = 20;
 
 /// Lists the listeners of a config. Clients can listen to a config that does not exist yet.
 pub(super) async fn list_listeners(mut context: Context, name: &ConfigName) -> CommandResult {
@@ -32,133 +35,220 @@ pub(super) async fn list_listeners(mut context: Context, name: &ConfigName) -> C
     let row = |client: &Listener| {
         let connection = if client.id.is_empty() { "-" } else { &client.id };
         let version = if client.is_current { "latest" } else { "outdated" };
-        [client.ip.as_str(), connection, version].map(str::to_owned)
+        let gray = if client.variant.is_empty() {
+            "-"
+        } else {
+            &client.variant
+        };
+        [client.ip.as_str(), connection, version, gray].map(str::to_owned)
     };
     let rows: Vec<_> = found.clients.iter().map(row).collect();
     let note = match found.listening {
         0 => Some(format!("{} has no listeners", full_name(name))),
         all => (rows.len() < all).then(|| format!("showing {} of {all} listeners", rows.len())),
     };
-    let output = Output::table(context.json, &found, ["ADDRESS", "CONNECTION", "VERSION"], &rows);
+    let output = Output::table(
+        context.json,
+        &found,
+        ["ADDRESS", "CONNECTION", "VERSION", "GRAY"],
+        &rows,
+    );
     Ok(output
         .with_stderr_message(note)
         .with_failure_exit_code(is_missing && rows.is_empty()))
 }
 
-/// Waits until every listener has the new content, and lists the listeners that time out. `before` contains
-/// the listeners from before the publish; any that have since stopped listening count as not updated.
-pub(super) async fn wait_for_listeners(
+/// The content that the listeners of one version of a config should get.
+pub(super) struct Delivery {
+    /// Empty for the stable version.
+    gray_name: String,
+    md5: Md5,
+    /// The listeners from before the publish that must get the content. A long poll is not listed while its client
+    /// fetches a new version, so the present listeners alone would be too few.
+    expected: Vec<Listener>,
+}
+
+/// How far a [`Delivery`] has come.
+struct DeliveryProgress {
+    updated: usize,
+    total: usize,
+    /// Descriptions of the listeners that are not updated, as far as they are listed.
+    pending: Vec<String>,
+}
+
+impl Delivery {
+    pub(super) fn of_stable_version(content: &str, before: Listeners) -> Delivery {
+        Delivery::new("", content, before, |client| client.variant.is_empty())
+    }
+
+    pub(super) fn of_gray_step(plan: &GrayStepPlan, before: Listeners) -> Delivery {
+        let is_candidate = |client: &Listener| client.variant.is_empty() || client.variant == plan.gray_name;
+        if matches!(plan.action, GrayAction::Promote | GrayAction::Stop) {
+            return Delivery::new("", &plan.after, before, is_candidate);
+        }
+        let rule = GrayRule {
+            kind: RuleKind::from_name(&plan.gray_type),
+            ..GrayRule::beta(&plan.gray_rule_exp)
+        };
+        let is_selected = |client: &Listener| match rule.kind {
+            RuleKind::Beta | RuleKind::Percent => {
+                let properties = Client {
+                    ip: &client.ip,
+                    ..Client::default()
+                };
+                is_candidate(client) && !client.is_stable_only && rule.matches(&properties)
+            }
+            RuleKind::Tag => client.variant == plan.gray_name,
+            // Only gRPC clients have labels, and they stay listed.
+            RuleKind::Label | RuleKind::LabelTerms | RuleKind::Other(_) => false,
+        };
+        Delivery::new(&plan.gray_name, &plan.after, before, is_selected)
+    }
+
+    fn new(
+        gray_name: &str,
+        content: &str,
+        before: Listeners,
+        is_meant: impl Fn(&Listener) -> bool,
+    ) -> Delivery {
+        Delivery {
+            gray_name: gray_name.to_owned(),
+            md5: Md5::of(content.as_bytes()),
+            expected: before.clients.into_iter().filter(is_meant).collect(),
+        }
+    }
+
+    fn is_stable(&self) -> bool {
+        self.gray_name.is_empty()
+    }
+
+    fn progress(&self, now: &Listeners) -> DeliveryProgress {
+        let assigned = if self.is_stable() {
+            now.listening.saturating_sub(now.on_variant)
+        } else {
+            now.by_variant.get(&self.gray_name).copied().unwrap_or(0)
+        };
+        let md5 = self.md5.to_string();
+        let is_updated = |client: &Listener| client.is_current && (self.is_stable() || client.md5 == md5);
+        let listed = now
+            .clients
+            .iter()
+            .filter(|client| client.variant == self.gray_name);
+        let mut pending: Vec<_> = listed
+            .clone()
+            .filter(|client| !is_updated(client))
+            .map(listener_label)
+            .collect();
+
+        // The list can be truncated. Outdated clients come first, but there may be even more of them.
+        let listed_outdated = now.clients.iter().filter(|client| !client.is_current).count();
+        let unlisted_outdated = now.listening.saturating_sub(now.current + listed_outdated);
+        let updated = assigned.saturating_sub(pending.len() + unlisted_outdated);
+        if now.clients.len() == now.listening {
+            // After a gray release ends, another one may select some of its clients.
+            let present: Vec<_> = if self.is_stable() {
+                now.clients.iter().collect()
+            } else {
+                listed.collect()
+            };
+            pending.extend(disconnected_listeners(&self.expected, &present));
+        }
+        DeliveryProgress {
+            updated,
+            total: assigned.max(updated + pending.len()),
+            pending,
+        }
+    }
+
+    /// Whether clients listen, but the gray version reaches none of them.
+    fn matches_nobody(&self, now: &Listeners, progress: &DeliveryProgress) -> bool {
+        !self.is_stable() && progress.total == 0 && now.listening > now.stable_only && now.silent.is_empty()
+    }
+
+    fn is_complete(&self, now: &Listeners, progress: &DeliveryProgress) -> bool {
+        // A node that has not applied the new version yet still reports the old one as the newest.
+        let is_applied =
+            !self.is_stable() || Md5::from_hex(&now.md5).unwrap_or_else(|| Md5::of(b"")) == self.md5;
+        is_applied
+            && progress.updated == progress.total
+            && now.silent.is_empty()
+            && !self.matches_nobody(now, progress)
+    }
+
+    fn summary(&self, now: &Listeners, progress: &DeliveryProgress) -> String {
+        if self.matches_nobody(now, progress) {
+            return "the gray rule matches no listener".to_owned();
+        }
+        let mut parts = vec![format!(
+            "listeners with the new version: {} of {}",
+            progress.updated, progress.total
+        )];
+        if !progress.pending.is_empty() {
+            parts.push(format!("pending: {}", progress.pending.join(", ")));
+        }
+        if self.is_stable() && now.on_variant > 0 {
+            let others = now.clients.iter().filter(|client| !client.variant.is_empty());
+            let mut names: Vec<_> = others
+                .take(NAMED_LISTENERS_MAX)
+                .map(|client| format!("{} ({})", client.ip, client.variant))
+                .collect();
+            if names.len() < now.on_variant {
+                names.push("...".to_owned());
+            }
+            parts.push(format!(
+                "{} with a gray version instead: {}",
+                now.on_variant,
+                names.join(", ")
+            ));
+        }
+        parts.extend(
+            now.silent
+                .iter()
+                .map(|node| format!("node {node} did not report its listeners")),
+        );
+        parts.join("; ")
+    }
+}
+
+/// Waits until the listeners have the content, and lists those that time out. A failure is part of the output, because
+/// the publish has already happened.
+pub(super) async fn wait(
     mut context: Context,
     key: ResourceKey<'_>,
-    content: &str,
+    delivery: &Delivery,
     seconds: u64,
-    before: &Listeners,
-) -> CommandResult {
-    let md5 = Md5::of(content.as_bytes()).to_string();
-    let until = clock::now() + Duration::from_secs(seconds);
-    let progress = Progress::new(Some(before.listening as u64), Unit::Clients);
+) -> Output {
+    let deadline = clock::now() + Duration::from_secs(seconds);
+    let bar = Progress::new(Some(delivery.expected.len() as u64), Unit::Clients);
     loop {
-        let now = context.client.list_config_listeners(key).await?;
-        progress.set_position(now.current as u64);
-        // A node that has not applied the new version yet still reports the old one as the newest.
-        let is_applied = now.md5 == md5 || (now.md5.is_empty() && content.is_empty());
-        let late = outdated_listeners(before, &now);
-        let has_all = late.is_empty() && now.silent.is_empty() && is_applied;
-        if has_all || clock::now() >= until {
-            drop(progress);
-            return Ok(
-                Output::success(context.json, delivery_summary(&now, &late)).with_failure_exit_code(!has_all)
-            );
+        let now = match context.client.list_config_listeners(key).await {
+            Ok(now) => now,
+            Err(error) => {
+                let message = format!("failed to list the listeners: {error}");
+                return Output::success(context.json, message).with_failure_exit_code(true);
+            }
+        };
+        let progress = delivery.progress(&now);
+        bar.set_position(progress.updated as u64);
+        let is_complete = delivery.is_complete(&now, &progress);
+        if is_complete || clock::now() >= deadline {
+            return Output::success(context.json, delivery.summary(&now, &progress))
+                .with_failure_exit_code(!is_complete);
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-}
-
-/// The listeners that a gray version will reach, as far as their addresses and present versions show. A long poll is
-/// not listed while its client fetches the new version, so they must be counted before the publish.
-pub(super) fn count_gray_listeners(before: &Listeners, gray: &RemoteGrayVersion) -> usize {
-    let text = |field: &str| gray.rule[field].as_str().unwrap_or_default();
-    let rule = GrayRule {
-        kind: RuleKind::from_name(text("type")),
-        ..GrayRule::beta(text("expr"))
-    };
-    let is_reached = |it: &&Listener| match rule.kind {
-        RuleKind::Beta | RuleKind::Percent => {
-            let client = Client {
-                ip: &it.ip,
-                ..Client::default()
-            };
-            (it.variant.is_empty() || it.variant == gray.name) && rule.matches(&client)
-        }
-        RuleKind::Tag => it.variant == gray.name,
-        // Only gRPC clients have labels, and they stay listed.
-        RuleKind::Label | RuleKind::LabelTerms | RuleKind::Other(_) => false,
-    };
-    before.clients.iter().filter(is_reached).count()
-}
-
-/// Waits until all listeners of a gray version have it. They must number at least `expected`, and one if any client listens.
-pub(super) async fn wait_for_gray_listeners(
-    mut context: Context,
-    name: &ConfigName,
-    gray: &RemoteGrayVersion,
-    expected: usize,
-    seconds: u64,
-) -> CommandResult {
-    let (md5, until) = (
-        Md5::of(gray.config.content.as_bytes()).to_string(),
-        clock::now() + Duration::from_secs(seconds),
-    );
-    loop {
-        let mut now = context.client.list_config_listeners(config_key(name)).await?;
-        let late = now
-            .clients
-            .iter()
-            .filter(|it| it.variant == gray.name && !(it.is_current && it.md5 == md5));
-        let late = Vec::from_iter(late.map(listener_label));
-        // The list can be truncated, but outdated clients come first.
-        let others = now
-            .clients
-            .iter()
-            .filter(|it| !it.variant.is_empty() && it.variant != gray.name);
-        let assigned = now.on_variant.saturating_sub(others.count());
-        (now.current, now.listening) = (
-            assigned.saturating_sub(late.len()),
-            assigned.max(expected).max(now.listening.min(1)),
-        );
-        let is_done = now.current == now.listening && now.silent.is_empty();
-        if is_done || clock::now() >= until {
-            let summary = match assigned == 0 && expected == 0 && !is_done && now.silent.is_empty() {
-                true => "the gray rule matches no listener".to_owned(),
-                false => delivery_summary(&now, &late),
-            };
-            return Ok(Output::success(context.json, summary).with_failure_exit_code(!is_done));
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-}
-
-/// The clients that do not have the newest version, including those that no longer listen.
-fn outdated_listeners(before: &Listeners, now: &Listeners) -> Vec<String> {
-    let old = now.clients.iter().filter(|client| !client.is_current);
-    let mut late: Vec<_> = old.map(listener_label).collect();
-    if before.clients.len() == before.listening && now.clients.len() == now.listening {
-        late.extend(disconnected_listeners(before, now));
-    }
-    late
 }
 
 /// Returns the clients that no longer listen. A reconnected client has a new ID and a long poll has none, so clients
 /// are counted by address.
-fn disconnected_listeners(before: &Listeners, now: &Listeners) -> Vec<String> {
+fn disconnected_listeners(before: &[Listener], now: &[&Listener]) -> Vec<String> {
     let mut there: BTreeMap<&str, usize> = BTreeMap::new();
-    for client in &now.clients {
+    for client in now {
         *there.entry(&client.ip).or_default() += 1;
     }
     // Clients that are still connected with the same ID are matched first, so that the right client is reported.
-    let ids: BTreeSet<&str> = now.clients.iter().map(|client| client.id.as_str()).collect();
+    let ids: BTreeSet<&str> = now.iter().map(|client| client.id.as_str()).collect();
     let (same, other): (Vec<_>, Vec<_>) = before
-        .clients
         .iter()
         .partition(|client| !client.id.is_empty() && ids.contains(client.id.as_str()));
     let mut gone = Vec::new();
@@ -177,19 +267,6 @@ fn listener_label(client: &Listener) -> String {
     } else {
         format!("{} (connection {})", client.ip, client.id)
     }
-}
-
-fn delivery_summary(now: &Listeners, late: &[String]) -> String {
-    let without = now.listening - now.current;
-    let all = now.current + late.len().max(without);
-    let mut sentence = format!("listeners with the new version: {} of {all}", now.current);
-    if !late.is_empty() {
-        sentence.push_str(&format!("; pending: {}", late.join(", ")));
-    }
-    for node in &now.silent {
-        sentence.push_str(&format!("; node {node} did not report its listeners"));
-    }
-    sentence
 }
 
 #[cfg(test)]
@@ -213,8 +290,9 @@ mod tests {
     }
 
     fn summarize_delivery(before: &[(&str, &str, bool)], now: &[(&str, &str, bool)]) -> String {
-        let (before, now) = (listeners(before), listeners(now));
-        delivery_summary(&now, &outdated_listeners(&before, &now))
+        let delivery = Delivery::of_stable_version("", listeners(before));
+        let now = listeners(now);
+        delivery.summary(&now, &delivery.progress(&now))
     }
 
     #[test]

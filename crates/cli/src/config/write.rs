@@ -163,9 +163,8 @@ pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> Comm
     };
     let before = context.client.list_config_listeners(config_key(name)).await?;
     let output = put(&mut context, name, &new, how).await?;
-    let arrived =
-        delivery::wait_for_listeners(context, config_key(name), &file.text, seconds, &before).await?;
-    Ok(output.followed_by(arrived))
+    let delivery = delivery::Delivery::of_stable_version(&file.text, before);
+    Ok(output.followed_by(delivery::wait(context, config_key(name), &delivery, seconds).await))
 }
 
 pub(super) async fn propose_file(
@@ -215,7 +214,12 @@ async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(S
         .get_config(config_key(name))
         .await?
         .map(|it| (it.content, it.attributes));
-    for change in history.iter().filter(|change| !change.is_variant) {
+    let mut newer_gray_changes = Vec::new();
+    for change in &history {
+        if change.is_variant {
+            newer_gray_changes.push(change);
+            continue;
+        }
         // If a change has recreated the config, the previous content is stored with the preceding deletion.
         let before = context
             .client
@@ -225,16 +229,54 @@ async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(S
             let [old_pins, new_pins] = [old, new].map(|it| &it.1.secret_versions);
             old.0 == new.0 && old_pins != new_pins && old_pins.names().eq(new_pins.names())
         });
-        match before {
-            Some(version) if !is_rotation => return Ok(version),
-            _ => after = before,
+        if is_rotation {
+            newer_gray_changes.retain(|gray| gray.release != change.release);
+        } else if let Some(version) = before {
+            let same_release = history
+                .iter()
+                .filter(|gray| gray.is_variant && !gray.release.is_empty() && gray.release == change.release);
+            newer_gray_changes.extend(same_release);
+            check_no_running_gray_release(context, name, &newer_gray_changes).await?;
+            return Ok(version);
         }
+        after = before;
     }
+    check_no_running_gray_release(context, name, &newer_gray_changes).await?;
     super::get_existing_config(context, name).await?;
     Err(Failure::Failed(format!(
         "{} has no previous version in its history",
         full_name(name)
     )))
+}
+
+/// Fails if one of these changes belongs to a running gray release. The user most likely wants to revert that, whereas
+/// a rollback would only move the other clients to older content.
+async fn check_no_running_gray_release(
+    context: &mut Context,
+    name: &ConfigName,
+    changes: &[&client::Version],
+) -> Result<(), Failure> {
+    if changes.is_empty() {
+        return Ok(());
+    }
+    let running = context.client.list_gray_versions(config_key(name)).await?;
+    for change in changes {
+        let changed = context
+            .client
+            .gray_name_of_change(config_key(name), change)
+            .await?;
+        if let Some(gray) = running
+            .iter()
+            .find(|gray| changed.is_empty() || gray.name == changed)
+        {
+            return Err(Failure::Failed(format!(
+                "nothing was changed: the newest change of {} is the gray release {}; end it with `rnacos config gray stop`, or name a stable version from `rnacos config history`",
+                full_name(name),
+                gray.name
+            )));
+        }
+    }
+    Ok(())
 }
 
 pub(super) async fn remove(mut context: Context, name: &ConfigName, how: ChangeOptions<'_>) -> CommandResult {
@@ -283,7 +325,7 @@ async fn put(
                     return Err(ClientError::Conflict(reason).into());
                 }
             }
-            done => return done,
+            done => return Ok(done?.with_published(how.release_options.is_immediate())),
         }
     }
     Err(ClientError::Conflict(

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::change::{self, ConfigAndHistoryIds, PublishRejection, VersionsAfterChange, VersionsBeforeChange};
+use super::gray_base::{self, BaseUpdate};
 use super::{
     Authorship, ConfigChangeResult, Entry, GrayError, GrayVersions, Publish, Removal, SelectedVersion,
     VersionSelector,
@@ -21,6 +22,8 @@ pub struct BatchStep {
     pub change: BatchStepOperation,
     /// Precondition of the config change.
     pub expected: BatchStepPrecondition,
+    /// For a gray step: the required [`StoredConfigVersions::stable_md5`]. Requires feature level 7.
+    pub expected_stable: Option<Md5>,
 }
 
 /// The operation that a batch step performs on a config version.
@@ -83,6 +86,11 @@ impl StoredConfigVersions {
             .chain(grays)
     }
 
+    /// See [`gray_base::stable_md5`].
+    pub fn stable_md5(&self) -> Md5 {
+        gray_base::stable_md5(self.formal.as_deref())
+    }
+
     /// Whether any version pins a secret.
     pub fn uses_secrets(&self) -> bool {
         self.iter().any(|version| !version.pins().is_empty())
@@ -106,6 +114,22 @@ pub struct ValidatedBatchStep<'a> {
 }
 
 impl BatchStep {
+    /// The publish of this step; `None` for a removal.
+    pub fn as_publish(&self) -> Option<&Publish> {
+        match &self.change {
+            BatchStepOperation::Publish(publish) => Some(publish),
+            BatchStepOperation::Remove(_) => None,
+        }
+    }
+
+    /// Whether the step stores or checks the base of a gray version.
+    pub fn uses_gray_base(&self) -> bool {
+        self.expected_stable.is_some()
+            || self
+                .as_publish()
+                .is_some_and(|publish| publish.gray_base != BaseUpdate::Keep)
+    }
+
     /// Whether the batch step removes a gray version.
     pub fn removes_gray_version(&self) -> bool {
         matches!(&self.change, BatchStepOperation::Remove(removal) if removal.gray_name.is_some())
@@ -116,6 +140,7 @@ impl BatchStep {
         BatchStep {
             change: BatchStepOperation::Publish(Box::new(publish)),
             expected,
+            expected_stable: None,
         }
     }
 
@@ -149,6 +174,7 @@ impl BatchStep {
                     rule: gray.rule.clone(),
                 },
             },
+            gray_base: BaseUpdate::Keep,
             imported_history: Vec::new(),
             authorship,
         };
@@ -160,6 +186,7 @@ impl BatchStep {
         BatchStep {
             change: BatchStepOperation::Remove(removal),
             expected,
+            expected_stable: None,
         }
     }
 
@@ -214,6 +241,9 @@ impl BatchStep {
     }
 
     fn meets_precondition(&self, stored: &StoredConfigVersions) -> bool {
+        if self.expected_stable.is_some_and(|md5| md5 != stored.stable_md5()) {
+            return false;
+        }
         let found = self.current_md5(stored);
         match self.expected {
             BatchStepPrecondition::Any => true,

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::gray::{GRAY_NAME_BYTES_MAX, GRAY_VERSIONS_MAX};
+use super::gray_base::BaseUpdate;
 use super::{
     ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, GrayError, GrayRule, GrayVersion, GrayVersions,
     HistoryId, Operation, PackedHistoryRange,
@@ -116,6 +117,8 @@ pub struct Publish {
     pub precondition: PublishPrecondition,
     /// The version to publish.
     pub version: VersionSelector,
+    /// How the base of a gray version changes.
+    pub gray_base: BaseUpdate,
     /// History imported from another registry, oldest first. It is stored only if the config has no history
     /// yet. Requires feature level 3.
     pub imported_history: Vec<ImportedChange>,
@@ -148,6 +151,7 @@ impl ImportedChange {
             key: key.clone(),
             config_id: numbers.config,
             operation: self.operation,
+            gray_base: None,
             version: VersionSelector::Formal,
             content: self.content.clone(),
             md5: Md5::of(&self.content),
@@ -182,6 +186,7 @@ impl Publish {
             secrets: Vec::new(),
             precondition: PublishPrecondition::None,
             version: VersionSelector::Formal,
+            gray_base: BaseUpdate::Keep,
             imported_history: Vec::new(),
             authorship,
         }
@@ -216,6 +221,7 @@ impl Publish {
             secrets: _,
             precondition: _,
             version: _,
+            gray_base: _,
             imported_history: _,
             authorship: _,
         } = self;
@@ -441,6 +447,7 @@ fn publish_gray(
         key: publish.key.clone(),
         name: name.into(),
         rule: rule.clone(),
+        base: publish.gray_base.apply(old.map(|gray| &**gray), before.formal),
         id: old.map_or(numbers.config, |gray| gray.id),
         content: copy_content(&publish.content),
         md5: publish.md5,
@@ -485,6 +492,7 @@ fn stable_history_row(
         id: numbers.history,
         key: entry.key.clone(),
         config_id: entry.id,
+        gray_base: None,
         operation,
         version: VersionSelector::Formal,
         content: entry.content.clone(),
@@ -509,6 +517,7 @@ fn gray_history_row(
         id: numbers.history,
         key: gray.key.clone(),
         config_id: gray.id,
+        gray_base: gray.base,
         operation,
         version: VersionSelector::Gray {
             name: gray.name.clone(),

@@ -31,6 +31,8 @@ const BETA_PRIORITY: i32 = i32::MAX;
 const TAG_PRIORITY: i32 = i32::MAX - 1;
 /// Default priority of a label-based gray version.
 pub const LABEL_PRIORITY: i32 = i32::MAX - 2;
+/// The label of a connection that only reads stable versions, such as that of a replica. No gray rule matches it.
+pub const STABLE_ONLY_LABEL: &str = "rnacos.stableOnly";
 /// Prefix of application-defined labels.
 const APP_LABEL_PREFIX: &str = "app_";
 
@@ -43,6 +45,8 @@ pub struct GrayVersion {
     pub name: Box<str>,
     /// The rule that selects the clients of the gray version.
     pub rule: GrayRule,
+    /// The [base](super::gray_base) of the version; `None` if it was started below feature level 7.
+    pub base: Option<Md5>,
     /// ID of the gray version.
     pub id: ConfigId,
     /// The content in UTF-8, in its own allocation; see [`super::Entry::content`].
@@ -222,6 +226,9 @@ impl GrayRule {
 
     /// Returns whether the gray rule matches this client.
     pub fn matches(&self, client: &Client<'_>) -> bool {
+        if client.reads_only_stable() {
+            return false;
+        }
         let is_known = &*self.version == RULE_VERSION;
         match self.kind {
             RuleKind::LabelTerms => {
@@ -271,6 +278,12 @@ pub struct Client<'a> {
 pub type ClientLabels = BTreeMap<Box<str>, Box<str>>;
 
 impl Client<'_> {
+    /// Whether the client has the [`STABLE_ONLY_LABEL`].
+    pub fn reads_only_stable(&self) -> bool {
+        self.labels
+            .is_some_and(|labels| labels.contains_key(STABLE_ONLY_LABEL))
+    }
+
     /// The value of a label. Labels defined by the application are also found without the prefix `app_`.
     fn label(&self, name: &str) -> Option<&str> {
         let labels = self.labels?;

@@ -73,6 +73,8 @@ pub struct ConfigHistoryRow {
     pub operation: Operation,
     /// The changed version. Shown as publish type `formal`, or as `gray` with the name and rule of the gray version.
     pub version: VersionSelector,
+    /// The [base](super::gray_base) of the recorded gray version, if it had one.
+    pub gray_base: Option<Md5>,
     /// The config content before or after the change, depending on the [`Operation`].
     pub content: Bytes,
     /// MD5 of `content`.

@@ -63,6 +63,21 @@ impl<'a> PercentRule<'a> {
             && earlier.addresses.iter().all(|it| self.matches(it))
     }
 
+    /// The rule that selects the clients of both rules; `None` if their hashes have different seeds.
+    pub fn union(mut self, other: &PercentRule<'a>) -> Option<PercentRule<'a>> {
+        if self.seed != other.seed {
+            return None;
+        }
+        self.percent = self.percent.max(other.percent);
+        self.threshold = self.threshold.max(other.threshold);
+        for address in &other.addresses {
+            if !self.matches(address) {
+                self.addresses.push(address);
+            }
+        }
+        Some(self)
+    }
+
     /// Expands the rule to a share of the listeners, rounded up. Their addresses must be [`canonical`].
     #[must_use]
     pub fn select(mut self, percent: u8, listeners: &'a BTreeSet<String>) -> PercentRule<'a> {

@@ -44,6 +44,12 @@ pub struct ProposedChange {
     /// The secrets that the proposed content refers to. The version is 0 unless the proposal changes it.
     #[serde(skip_serializing_if = "is_default")]
     pub secret_versions: SecretPins,
+    /// For a gray step: the MD5 that the stable version must still have. Requires feature level 7.
+    #[serde(skip_serializing_if = "is_default")]
+    pub stable_md5: String,
+    /// Whether the proposed gray version has a base. False if it was proposed below feature level 7.
+    #[serde(skip_serializing_if = "is_default")]
+    pub has_gray_base: bool,
 }
 
 /// A currently published version of a config.
@@ -106,6 +112,11 @@ impl ProposedChange {
                 BatchStepOperation::Remove(_) => String::new(),
             },
             secret_versions: step.pin_requests().iter().map(requested_pin).collect(),
+            stable_md5: step
+                .expected_stable
+                .map(|md5| md5.to_string())
+                .unwrap_or_default(),
+            has_gray_base: step.uses_gray_base(),
             ..ProposedChange::default()
         }
     }

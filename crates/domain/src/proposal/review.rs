@@ -56,6 +56,16 @@ pub enum Warning {
          if that change is not published"
     )]
     DependsOn(u64),
+    /// A gray step cannot follow the proposal with this ID.
+    #[error(
+        "proposal {0} is scheduled to change the same config first, so this gray step will be outdated and fail"
+    )]
+    OutdatedBy(u64),
+    /// The gray step in the proposal with this ID cannot follow this proposal.
+    #[error(
+        "proposal {0} is a gray step that is scheduled after this change, so it will be outdated and fail"
+    )]
+    Outdates(u64),
     /// The proposal with this ID was written without this change, and is published later.
     #[error("proposal {0} is scheduled to change the same config later, and will replace this change")]
     ReplacedBy(u64),
@@ -76,6 +86,9 @@ pub struct ProposedContent {
     /// The content that the proposal is based on, if it differs from the published content and is still in
     /// the history.
     pub base: Option<String>,
+    /// For a gray version that does not exist yet: the stable content, which its clients have now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stable: Option<String>,
     /// The attributes that are published with the content.
     pub attributes: Option<ProposedAttributes>,
     /// The attributes that would differ from the published ones.

@@ -28,7 +28,7 @@ impl Escape {
     }
 
     /// Appends an escaped value, without leaving a copy of it on the heap.
-    pub(crate) fn append(self, value: &[u8], out: &mut Vec<u8>) {
+    pub fn append(self, value: &[u8], out: &mut Vec<u8>) {
         use Escape::{Json, Properties, Xml};
         if self == Escape::None {
             return out.extend_from_slice(value);

@@ -33,6 +33,7 @@ pub use secret::{SecretEdit, decode_secret, encode_secret};
 use crate::access::DirectoryEdit;
 use crate::ai::resource::AiResourceWrite;
 use crate::config::batch::{BatchStep, BatchStepOperation};
+use crate::config::gray_base::BaseUpdate;
 use crate::config::{
     Authorship, ConfigId, GrayRule, Publish, PublishPrecondition, Removal, RuleKind, VersionSelector,
 };
@@ -340,6 +341,14 @@ impl Command {
 
     fn level_7_feature(&self) -> Option<Feature> {
         match self {
+            Command::ConfigPut(publish) if publish.gray_base != BaseUpdate::Keep => Some(Feature::GrayBases),
+            Command::ConfigBatch(steps) if steps.iter().any(BatchStep::uses_gray_base) => {
+                Some(Feature::GrayBases)
+            }
+            Command::Proposal(edit) if edit.steps.iter().any(BatchStep::uses_gray_base) => {
+                Some(Feature::GrayBases)
+            }
+            Command::SyncWrite(write) => write.1.level_7_feature(),
             Command::Naming(NamingCommand::OverridePut { patch, .. }) => match patch.metadata {
                 MetadataPatch::Unset(_) => Some(Feature::LabelRemoval),
                 _ => patch.is_maintenance.then_some(Feature::LastingMaintenance),
@@ -726,6 +735,11 @@ fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
         effect: publish.effect.clone(),
         schema: publish.schema.clone(),
         encrypted_data_key: publish.encrypted_data_key.clone(),
+        gray_base: match publish.gray_base {
+            BaseUpdate::Keep => None,
+            BaseUpdate::StableIfNew => Some(Bytes::new()),
+            BaseUpdate::Set(base) => Some(base.to_bytes()),
+        },
         secrets: publish.secrets.iter().map(secret::pin_request_to_wire).collect(),
         cas_md5,
         origin: Some(authorship_to_wire(&publish.authorship)),
@@ -763,6 +777,11 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
         effect: put.effect,
         schema: put.schema,
         encrypted_data_key: put.encrypted_data_key,
+        gray_base: match put.gray_base.as_deref() {
+            None => BaseUpdate::Keep,
+            Some([]) => BaseUpdate::StableIfNew,
+            Some(base) => BaseUpdate::Set(md5_from_wire(base)?),
+        },
         secrets: secret::pin_requests_from_wire(put.secrets)?,
         precondition,
         version: version_selector_from_wire(put.variant)?,

@@ -424,6 +424,7 @@ pub(super) fn encode_gray_version(gray: &GrayVersion) -> Bytes {
         user: gray.user.as_ref().to_owned(),
         ip: gray.ip.as_ref().to_owned(),
         rule: Some(rule_to_wire(&gray.rule)),
+        base: gray.base.map(|base| base.to_bytes()),
         // Below feature level 3, gray versions do not store these additional attributes.
         more: Some(extra_attributes_to_wire(&gray.attributes))
             .filter(|more| *more != wire::MoreAttributes::default()),
@@ -449,6 +450,12 @@ pub(super) fn read_gray_version(key: &[u8], row: Bytes) -> Result<GrayVersion, R
         key,
         name: name.into(),
         rule: rule_from_wire(rule),
+        base: row
+            .base
+            .as_deref()
+            .map(md5_from_wire)
+            .transpose()
+            .map_err(row_error(table))?,
         id: ConfigId(row.id),
         content: Bytes::copy_from_slice(&row.content),
         md5,
@@ -543,6 +550,7 @@ pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool)
         config_id: row.config_id.0,
         operation: operation.into(),
         variant: version_selector_to_wire(&row.version),
+        gray_base: row.gray_base.map(|base| base.to_bytes()),
         content: if content_follows {
             Bytes::new()
         } else {
@@ -598,6 +606,12 @@ pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistoryR
         config_id: ConfigId(row.config_id),
         operation,
         version: version_selector_from_wire(row.variant).map_err(wrong)?,
+        gray_base: row
+            .gray_base
+            .as_deref()
+            .map(md5_from_wire)
+            .transpose()
+            .map_err(wrong)?,
         md5: md5_from_wire(&row.md5).map_err(wrong)?,
         content: row.content,
         attributes,

@@ -1,6 +1,8 @@
 //! `/v3/admin/cs/config/gray`, `/v3/console/cs/config/gray`: the gray versions of a config. A gray rule selects clients
 //! by `percent`, address (`beta`), tag (`tag`) or connection labels (`label`; `tagv2` in the format of Nacos 3.2).
 
+use std::sync::Arc;
+
 use super::publishing;
 use super::removal::remove_gray_version;
 use super::v3::{self, gray_version_json};
@@ -21,7 +23,7 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 };
 
 /// Returns the gray version named by `grayName`, or all gray versions in the order in which their rules are
-/// evaluated.
+/// evaluated. With `withBase=true`, a named version includes its base.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config_key()?;
     let variants = call.services.configs.gray_versions(&key);
@@ -31,7 +33,19 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
             reserved_names::check_gray_name(name).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
             return Err(Error::NotFound("Config gray version not found".to_owned()));
         };
-        return call.reply(gray_version_json(gray, Some(gray.attributes.kind)));
+        let mut json = gray_version_json(gray, Some(gray.attributes.kind));
+        if call.params.flag("withBase")? != Some(true) {
+            return call.reply(json);
+        }
+        let releases = Arc::clone(&call.services.configs.releases);
+        let gray = Arc::clone(gray);
+        return call.reply_async(async move {
+            let base = releases.describe_gray_base(&gray).await?;
+            if let Some(fields) = json.as_object_mut() {
+                fields.insert("base".to_owned(), serde_json::json!(base));
+            }
+            Ok(json)
+        });
     }
     let shown: Vec<_> = variants
         .as_slice()

@@ -9,9 +9,11 @@ use super::atomic_changes::ChangeJson;
 use crate::handler_output::HandlerOutput;
 use crate::routes::{Call, Route, route_table};
 use domain::model::NamespaceId;
+use domain::model::gray_step::GrayStep;
 use engine::error::{Error, Result};
 use rnacos_service::Caller;
 use rnacos_service::base::release_options::{MultiPartRelease, ProposalOptions, ProposalRevision};
+use rnacos_service::config::gray_steps::GrayStepResult;
 use rnacos_service::release::{Release, ReleaseResult};
 use rnacos_service::undo::{UndoResult, UndoTarget};
 
@@ -21,7 +23,7 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Post "/v3/console/rnacos/releases" Checked Leader V3 release;
 };
 
-/// A release request, with either `changes` or `undo`. Unknown fields are rejected, because a request with a misspelled
+/// A release request, with one of `changes`, `gray` and `undo`. Unknown fields are rejected, because a request with a misspelled
 /// `dryRun` would publish.
 #[derive(Debug, Default, Deserialize, schemars::JsonSchema)]
 #[schemars(rename = "ReleaseRequest")]
@@ -29,6 +31,7 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
 pub(super) struct ReleaseJson {
     changes: Vec<NamespacedChangeJson>,
     undo: Option<UndoJson>,
+    gray: Option<GrayStep>,
     reason: String,
     dry_run: bool,
     propose: bool,
@@ -72,6 +75,8 @@ pub(super) enum ReleaseOutcomeJson {
     Undone(Option<UndoResult>),
     /// The result of a request that publishes config changes.
     Released(ReleaseResult),
+    /// The result of a step of a gray release.
+    Gray(GrayStepResult),
 }
 
 /// Builds a release from the config changes in a request.
@@ -135,15 +140,19 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
     }
     let caller = caller_for_release(&call, &body)?;
     let services = Arc::clone(call.services);
-    match (body.undo, body.changes.is_empty()) {
-        (None, false) => {
+    match (body.undo, body.gray, body.changes.is_empty()) {
+        (None, Some(step), true) => call.reply_async(async move {
+            let result = services.configs.execute_gray_step(&caller, &step).await?;
+            Ok(ReleaseOutcomeJson::Gray(result))
+        }),
+        (None, None, false) => {
             let release = build_release(&call, &body.changes, &caller)?;
             call.reply_async(async move {
                 let released = services.configs.releases.execute(&caller, release).await?;
                 Ok(ReleaseOutcomeJson::Released(released))
             })
         }
-        (Some(undo), true) => {
+        (Some(undo), None, true) => {
             let target = match (undo.releases, undo.reason) {
                 (Some(ids), None) => UndoTarget::Ids(ids.into_iter().collect()),
                 (None, Some(reason)) => UndoTarget::Reason(reason),
@@ -160,7 +169,7 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
             })
         }
         _ => Err(Error::Invalid(
-            "a release requires exactly one of the fields `changes` and `undo`".to_owned(),
+            "a release requires exactly one of the fields `changes`, `gray` and `undo`".to_owned(),
         )),
     }
 }

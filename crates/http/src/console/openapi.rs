@@ -195,6 +195,7 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
 
     /// Lists the running gray releases.
     Get "/v3/console/rnacos/gray" listGrayReleases {
+        Optional "withListeners": bool, "Whether to count the present listeners of each release.";
         Optional "namespaceId": String, "The namespace. The default is all.";
     } => v3_json::<Vec<RunningGrayRelease>>();
 
@@ -206,6 +207,7 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
 
     /// Lists the running gray releases.
     Get "/v3/admin/rnacos/gray" listAdminGrayReleases {
+        Optional "withListeners": bool, "Whether to count the present listeners of each release.";
         Optional "namespaceId": String, "The namespace. The default is all.";
     } => v3_json::<Vec<RunningGrayRelease>>();
 

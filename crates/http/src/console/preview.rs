@@ -235,12 +235,16 @@ fn matching_gray_clients(call: Call<'_>) -> Result<HandlerOutput> {
 fn list_gray_releases(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = optional_namespace(&call.params);
     let visible = call.visibility_filter(Kind::Config, namespace.as_ref())?;
+    let with_listeners = call.params.flag("withListeners")?.unwrap_or(false);
     call.reply_with_list(move |services, list| {
-        list.reply(
-            services
-                .configs
-                .running_gray_releases(namespace.as_ref(), &visible),
-        )
+        let mut releases = services
+            .configs
+            .running_gray_releases(namespace.as_ref(), &visible);
+        if with_listeners {
+            tokio::runtime::Handle::current()
+                .block_on(services.configs.listeners.count_gray_listeners(&mut releases));
+        }
+        list.reply(releases)
     })
 }
 

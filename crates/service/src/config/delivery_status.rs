@@ -27,6 +27,10 @@ pub struct DeliveryStatus {
     pub on_variant: usize,
     /// The clients. The list is truncated if there are too many.
     pub clients: Vec<ListeningClient>,
+    /// Number of listeners of each gray version that has any.
+    pub by_variant: BTreeMap<String, usize>,
+    /// Number of listeners that never get a gray version, such as replicas.
+    pub stable_only: usize,
 }
 
 /// A client that listens to a config.
@@ -45,6 +49,8 @@ pub struct ListeningClient {
     pub md5: String,
     /// Name of the gray version that the client sees; empty for the stable version.
     pub variant: String,
+    /// Whether the client never gets a gray version.
+    pub is_stable_only: bool,
     /// Name and version of the SDK; empty for a long poll.
     pub agent: String,
     /// Name of the application; may be empty.
@@ -115,7 +121,7 @@ impl ConfigListenerReports {
     }
 
     /// Clients of all nodes that listen to a config.
-    async fn cluster_delivery_status(&self, key: &ConfigKey) -> ClusterDeliveryStatus {
+    pub(super) async fn cluster_delivery_status(&self, key: &ConfigKey) -> ClusterDeliveryStatus {
         let formal = self.state.get(key).map(|entry| entry.md5.to_string());
         let grays = self.state.gray_versions(key);
         let grays = grays.as_slice().iter();
@@ -142,6 +148,16 @@ impl ConfigListenerReports {
             all.found.listening += there.listening;
             all.found.current += there.current;
             all.found.on_variant += there.on_variant;
+            all.found.stable_only += there.stable_only;
+            // Nodes before 0.7 do not count by gray version.
+            let by_variant = if there.by_variant.is_empty() {
+                count_by_variant(&there.clients)
+            } else {
+                there.by_variant
+            };
+            for (name, count) in by_variant {
+                *all.found.by_variant.entry(name).or_default() += count;
+            }
             all.found.clients.extend(there.clients);
         }
         all.found.clients.sort_unstable();
@@ -164,6 +180,7 @@ impl ConfigListenerReports {
                     ip: watcher.ip().to_owned(),
                     id: watcher.id().to_owned(),
                     md5: seen.md5_string(),
+                    is_stable_only: watcher.with_client_properties(|client| client.reads_only_stable()),
                     variant,
                     ..ListeningClient::default()
                 }
@@ -174,7 +191,17 @@ impl ConfigListenerReports {
             listening: clients.len(),
             current: clients.iter().filter(|client| client.is_current).count(),
             on_variant: clients.iter().filter(|client| !client.variant.is_empty()).count(),
+            by_variant: count_by_variant(&clients),
+            stable_only: clients.iter().filter(|client| client.is_stable_only).count(),
             clients: clients.into_iter().take(LISTED_LISTENERS_MAX).collect(),
         }
     }
+}
+
+fn count_by_variant(clients: &[ListeningClient]) -> BTreeMap<String, usize> {
+    let mut counts = BTreeMap::new();
+    for client in clients.iter().filter(|client| !client.variant.is_empty()) {
+        *counts.entry(client.variant.clone()).or_default() += 1;
+    }
+    counts
 }

@@ -9,25 +9,13 @@ use super::{ConfigListenerReports, Configs, NewGrayVersion};
 use crate::base::caller::Caller;
 use crate::peer_queries::PeerQuery;
 use domain::access::{Resource, VisibilityFilter};
+use domain::config::GrayVersion;
 use domain::config::batch::BatchStepPrecondition;
 use domain::config::percent_rule::{PercentRule, canonical};
-use domain::config::{GrayVersion, RuleKind};
+pub use domain::model::gray_step::PercentPlan;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::Feature;
 use engine::error::{Error, Result};
-
-/// The rule for a share of the present listeners. Clients at one address count as one.
-#[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
-pub struct PercentPlan {
-    /// The expression to publish with the rule type `percent`.
-    pub expression: String,
-    /// Number of addresses with listeners, except those that have another gray version.
-    pub listening: usize,
-    /// Number of those addresses that the rule matches.
-    pub reached: usize,
-    /// IDs of the nodes that did not report their listeners.
-    pub silent: Vec<u64>,
-}
 
 /// A gray version, without its content.
 #[derive(Clone, Debug, Serialize, schemars::JsonSchema)]
@@ -42,10 +30,9 @@ pub struct RunningGrayRelease {
     clients: String,
     /// Start of the release, as Unix time in milliseconds.
     started_ms: i64,
-}
-
-fn percent_rule(gray: &GrayVersion) -> Option<PercentRule<'_>> {
-    PercentRule::parse(&gray.rule.expression).filter(|_| gray.rule.kind == RuleKind::Percent)
+    /// Number of its present listeners, if they were requested and all nodes have reported theirs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    listeners: Option<usize>,
 }
 
 fn shrinking_error(running: &PercentRule<'_>) -> Error {
@@ -78,10 +65,8 @@ impl Configs {
             data_id: gray.key.data_id().to_owned(),
             gray_name: gray.name.to_string(),
             gray_type: gray.rule.kind.as_str().to_owned(),
-            clients: percent_rule(gray).map_or_else(
-                || gray.rule.expression.to_string(),
-                |it| format!("{}%", it.percent),
-            ),
+            clients: gray.rule.describe_clients(),
+            listeners: None,
             started_ms: gray.created_ms,
         };
         grays.iter().map(|gray| describe(gray)).collect()
@@ -99,7 +84,7 @@ impl Configs {
         let running = self.state.gray_version(key, gray.name);
         match running
             .as_deref()
-            .and_then(percent_rule)
+            .and_then(|running| running.rule.as_percent())
             .zip(PercentRule::parse(gray.expression))
         {
             Some((running, new)) if !new.includes(&running) => Err(shrinking_error(&running)),
@@ -149,13 +134,14 @@ impl ConfigListenerReports {
             data_id: key.data_id().to_owned(),
             name: name.to_owned(),
         };
-        let (mut listeners, mut silent) = (self.local_gray_candidates(key, name), Vec::new());
+        let mut listeners = self.local_gray_candidates(key, name);
+        let mut silent = Vec::new();
         for (member, response) in self.peers.query::<Vec<String>>(&query).await {
             silent.extend(response.is_none().then_some(member.id.0));
             listeners.extend(response.unwrap_or_default());
         }
         let running = self.state.gray_version(key, name);
-        let rule = match running.as_deref().map(percent_rule) {
+        let rule = match running.as_deref().map(|running| running.rule.as_percent()) {
             None => PercentRule::empty(name),
             Some(None) => {
                 return Err(Error::Invalid(format!(
@@ -165,30 +151,65 @@ impl ConfigListenerReports {
             Some(Some(rule)) if rule.percent > percent => return Err(shrinking_error(&rule)),
             Some(Some(rule)) => rule,
         };
-        let rule = rule.select(percent, &listeners);
-        let reached = listeners.iter().filter(|ip| rule.matches(ip)).count();
+        let addresses: BTreeSet<String> = listeners.iter().cloned().collect();
+        let rule = rule.select(percent, &addresses);
+        let reached = addresses.iter().filter(|ip| rule.matches(ip)).count();
+
+        let clients = listeners.len();
+        let reached_clients = listeners.iter().filter(|ip| rule.matches(ip)).count();
+        let share = (clients * usize::from(percent)).div_ceil(100);
         Ok(PercentPlan {
             expression: rule.to_string(),
-            listening: listeners.len(),
+            listening: addresses.len(),
             reached,
             silent,
+            clients,
+            reached_clients,
+            exceeds_share: reached_clients > reached
+                && reached_clients > 2 * share
+                && 2 * reached_clients > clients,
         })
     }
 
-    /// The addresses of this node's listeners that have the stable version, or the named gray version.
-    pub(crate) fn local_gray_candidates(&self, key: &ConfigKey, name: &str) -> BTreeSet<String> {
-        let (grays, mut listeners) = (self.state.gray_versions(key), self.push.listening_clients(key));
-        listeners.retain(|(it, _)| {
-            it.with_client_properties(|client| {
-                grays
-                    .select_for_client(client)
-                    .is_none_or(|gray| *gray.name == *name)
+    /// The address of each listener of this node that could get the named gray version.
+    pub(crate) fn local_gray_candidates(&self, key: &ConfigKey, name: &str) -> Vec<String> {
+        let grays = self.state.gray_versions(key);
+        let mut listeners = self.push.listening_clients(key);
+        listeners.retain(|(watcher, _)| {
+            watcher.with_client_properties(|client| {
+                !client.reads_only_stable()
+                    && grays
+                        .select_for_client(client)
+                        .is_none_or(|gray| *gray.name == *name)
             })
         });
         listeners
             .iter()
             .map(|(watcher, _)| canonical(watcher.ip()))
             .collect()
+    }
+
+    /// Adds the number of listeners to each release. Stops if a node does not respond, because each count would wait.
+    pub async fn count_gray_listeners(&self, releases: &mut [RunningGrayRelease]) {
+        for release in releases {
+            let key = ConfigKey::new(
+                &NamespaceId::new(&release.namespace_id),
+                &release.group_name,
+                &release.data_id,
+            );
+            let status = self.cluster_delivery_status(&key).await;
+            if !status.silent.is_empty() {
+                return;
+            }
+            release.listeners = Some(
+                status
+                    .found
+                    .by_variant
+                    .get(&release.gray_name)
+                    .copied()
+                    .unwrap_or(0),
+            );
+        }
     }
 }
 

@@ -14,10 +14,13 @@ use super::{Configs, PublishRequest, RawConfigName};
 use crate::base::caller::Caller;
 use crate::base::error_mapping::table_read_error;
 use crate::release::Release;
+use crate::release::ValidatedPublish;
+use crate::release::gray_base::recorded_base;
 use domain::access::{Action, Resource};
 use domain::ai::owner::ai_config_owner;
 use domain::ai::{JsonObject, mcp};
 use domain::config::batch::{BatchStepError, BatchStepPrecondition};
+use domain::config::gray_base::BaseUpdate;
 use domain::config::{
     ConfigHistoryRow, Entry, HistoryId, Operation, Rotation, SelectedVersion, VersionSelector,
     message_contains_reason,
@@ -101,12 +104,21 @@ impl Configs {
             .map_or_else(Release::default, |(namespace, name)| {
                 Release::for_mcp_server_or_agent(namespace, name)
             });
+        release.is_undo = true;
         let mut changes = Vec::new();
         // The configs of an MCP server or an agent refer to each other, so they are only reverted together.
         let is_of_ai = |key: &ConfigKey| StoredKind::is_ai_group(key.group());
         let keeps_ai = all
             .iter()
             .any(|((key, _), changed)| changed.is_superseded && is_of_ai(key));
+        // Versions with secrets come first: they take their pins from versions that later steps may replace.
+        let mut all = Vec::from_iter(all);
+        let restores_pins = |row: &ConfigHistoryRow| {
+            row.operation != Operation::Insert && !row.attributes.secret_versions.is_empty()
+        };
+        all.sort_by_cached_key(|((key, _), changed)| {
+            (key.clone(), !changed.first.as_ref().is_some_and(restores_pins))
+        });
         for ((key, gray_name), changed) in all {
             let Some(first) = changed.first else { continue };
             if subject.is_none() {
@@ -349,6 +361,7 @@ impl Configs {
     fn is_noop_publish(&self, row: &ConfigHistoryRow, next: Option<&ConfigHistoryRow>) -> bool {
         let is_same = |next: &ConfigHistoryRow| {
             (next.md5, &next.attributes, &next.version) == (row.md5, &row.attributes, &row.version)
+                && next.gray_base == row.gray_base
         };
         row.operation == Operation::Update
             && next.map_or_else(
@@ -380,7 +393,10 @@ impl Configs {
                 .map(|now| (now.md5, unpinned(&now.attributes)) == before),
             VersionSelector::Gray { name, rule } => {
                 let now = self.state.gray_version(key, name);
-                now.map(|now| (now.md5, unpinned(&now.attributes)) == before && now.rule == *rule)
+                now.map(|now| {
+                    let has_same_base = change.gray_base.is_none() || now.base == change.gray_base;
+                    (now.md5, unpinned(&now.attributes)) == before && now.rule == *rule && has_same_base
+                })
             }
         };
         match change.operation {
@@ -404,6 +420,25 @@ impl Configs {
         )))
     }
 
+    /// The publish of the version that a history row contains.
+    pub(super) fn restored_version(&self, caller: &Caller, row: &ConfigHistoryRow) -> ValidatedPublish {
+        let content = String::from_utf8_lossy(&row.content);
+        let request =
+            PublishRequest::with_attributes(RawConfigName::from_key(&row.key), content, &row.attributes);
+        let mut publication = self.build_publication(row.key.clone(), request, caller);
+        publication.publish.version = row.version.clone();
+        // The old password is usually revoked, so the content returns with the current one.
+        let stored = self.state.all_versions(&row.key);
+        let secrets = PinRequest::for_pins(&row.attributes.secret_versions, |name, _| {
+            if stored.pins_secret(name) {
+                PinnedVersion::Current
+            } else {
+                PinnedVersion::CurrentOrReleased
+            }
+        });
+        publication.with_secrets(secrets)
+    }
+
     /// Adds a release step that restores the config version to its state before this change.
     fn add_revert_step(
         &self,
@@ -422,22 +457,12 @@ impl Configs {
             release.remove(removal, expected);
             return Ok(UndoEffect::Remove);
         }
-        let content = String::from_utf8_lossy(&change.content);
-        let mut publication = self.build_publication(
-            key.clone(),
-            PublishRequest::with_attributes(RawConfigName::from_key(key), content, &change.attributes),
-            caller,
-        );
-        publication.publish.version = change.version.clone();
-        // The old password is usually revoked, so the content returns with the current one.
-        let current = self.current_version(change);
-        let secrets = PinRequest::for_pins(&change.attributes.secret_versions, |name, _| {
-            match current.as_ref().and_then(|now| now.pins().get(name)) {
-                None => PinnedVersion::CurrentOrReleased,
-                Some(_) => PinnedVersion::Current,
-            }
-        });
-        release.publish(publication.with_secrets(secrets), expected);
+        let mut publication = self.restored_version(caller, change);
+        if change.version != VersionSelector::Formal {
+            let base = recorded_base(&self.state, change).map_err(table_read_error)?;
+            publication.publish.gray_base = BaseUpdate::Set(base);
+        }
+        release.publish(publication, expected);
         Ok(if now.is_some() {
             UndoEffect::Change
         } else {

@@ -42,6 +42,7 @@ use super::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
 use crate::base::read_index::ReadPoint;
 use crate::secret_resolver::ServedMd5;
 use domain::config::ClientConfigVersion;
+use domain::config::gray::STABLE_ONLY_LABEL;
 use domain::model::{ConfigKey, Md5};
 use domain::secret::SecretReader;
 use engine::clock;
@@ -175,10 +176,16 @@ pub struct ClientUnresponsive;
 impl Configs {
     /// Creates the empty config watch state of a connection. Dropping it removes all its watches.
     pub fn open_watch(&self, who: &ListenerInfo<'_>, login: Arc<dyn SecretReader>) -> ConfigWatch {
-        let watch = ConfigWatch::new(&self.push, who, self.read_index.read_point());
-        if !who.reads_stored_content() {
-            watch.watcher.set_secret_reader(login);
+        if who.reads_stored_content() {
+            let labels = Arc::new([(STABLE_ONLY_LABEL.into(), "true".into())].into());
+            let who = ListenerInfo {
+                labels: Some(&labels),
+                ..*who
+            };
+            return ConfigWatch::new(&self.push, &who, self.read_index.read_point());
         }
+        let watch = ConfigWatch::new(&self.push, who, self.read_index.read_point());
+        watch.watcher.set_secret_reader(login);
         watch
     }
 

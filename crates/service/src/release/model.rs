@@ -72,6 +72,8 @@ pub struct Release {
     /// Whether the release only pins a new version of a secret. It then requires write permission for the secret
     /// instead of for the configs.
     pub(super) is_rotation: bool,
+    /// Whether the release restores versions from the history, each with its rule and base.
+    pub(crate) is_undo: bool,
 }
 
 /// The kind of log entry that a release becomes.
@@ -129,6 +131,7 @@ impl Release {
             steps: vec![BatchStep {
                 change,
                 expected: BatchStepPrecondition::Any,
+                expected_stable: None,
             }],
             entry_kind: ReleaseEntryKind::Single,
             ..Release::default()
@@ -211,6 +214,7 @@ impl Release {
                     is_copy: self.is_copy,
                     subject: self.subject.clone(),
                     is_rotation: self.is_rotation,
+                    is_undo: self.is_undo,
                     ..Release::default()
                 });
             }

@@ -295,13 +295,17 @@ impl Releases {
                     Err(_) if !is_pinned => continue,
                     value => value?,
                 };
-                // A weak value such as `postgres` can also be a harmless part of the stored content, or of a reference.
-                let count = |content: &[u8]| {
-                    memmem::find_iter(&reference::replace(content, |_| Some(b"\0")), &*value).count()
+                let is_added = |escape: Escape| {
+                    let mut served = Vec::new();
+                    escape.append(&value, &mut served);
+                    // A weak value such as `postgres` can also be a harmless part of the stored content, or of a reference.
+                    let count = |content: &[u8]| {
+                        memmem::find_iter(&reference::replace(content, |_| Some(b"\0")), &served).count()
+                    };
+                    let allowed = versions.iter().filter(|config| config.pins().get(name).is_some());
+                    count(&publish.content) > allowed.map(|config| count(config.content())).max().unwrap_or(0)
                 };
-                let allowed = versions.iter().filter(|config| config.pins().get(name).is_some());
-                if count(&publish.content) > allowed.map(|config| count(config.content())).max().unwrap_or(0)
-                {
+                if Escape::ALL.into_iter().any(is_added) {
                     return Err(Error::Invalid(format!(
                         "{}: the content contains the value of secret {name}; use ${{rnacos.secret.{name}}} instead",
                         config_display_name(&publish.key)

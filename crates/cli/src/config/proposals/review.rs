@@ -104,7 +104,7 @@ fn render_change(config: &Value, proposed: &Value, has_ended: bool) -> String {
         text.push_str(created);
     }
     text.push_str(&render_attributes(proposed));
-    text.push_str(&from(&proposed["live"]));
+    text.push_str(&from(proposed.get("stable").unwrap_or(&proposed["live"])));
     if let Some(id) = proposed["earlier"]["id"].as_u64() {
         text.push_str(&format!(
             "\ndiff against proposal {id}, which is scheduled to be published first:\n"

@@ -8,8 +8,8 @@ use raft::Index;
 use super::{ApplyError, PendingChanges};
 use crate::access::{Directory, DirectoryEdit as AccessEdit};
 use crate::config::Authorship;
-use crate::config::Rotation;
-use crate::config::batch::{BatchStep, BatchStepError, BatchStepPrecondition};
+use crate::config::batch::{BatchStep, BatchStepError, BatchStepOperation, BatchStepPrecondition};
+use crate::config::{GrayVersions, Rotation, VersionSelector};
 use crate::model::{Md5, NamespaceId};
 use crate::proposal::{
     Actor, ApprovalContext, EMERGENCY_ROLE, Edit, Proposal, ProposalError, ProposalStatus, ProposedChange,
@@ -345,11 +345,14 @@ impl State {
             if later.rotation.is_some() || (!is_published && later.revision < earlier.id) {
                 continue;
             }
+            let has_gray_bases = Feature::GrayBases.is_enabled_at_level(self.level);
+            let original = later.clone();
             for before in &earlier.configs {
                 for one in later
                     .configs
                     .iter_mut()
                     .filter(|one| one.depends_on_change(before))
+                    .filter(|one| !has_gray_bases || original.may_rebase(one, before))
                 {
                     one.old_md5.clone_from(&before.new_md5);
                     if is_published {
@@ -482,6 +485,18 @@ impl State {
                 let reason = BatchStepError::PreconditionFailed;
                 return Ok(Outcome::BatchRefused { position, reason });
             }
+            if Feature::GrayBases.is_enabled_at_level(self.level) {
+                let stored = self.current_config_versions(pending, step.key());
+                if proposal.misses_stable_change(proposed, &stored)
+                    || proposal.was_rebased_onto_other_content(proposed, step)
+                {
+                    let reason = BatchStepError::PreconditionFailed;
+                    return Ok(Outcome::BatchRefused { position, reason });
+                }
+                if proposed.after != 0 {
+                    keep_selected_clients(step, &stored.grays);
+                }
+            }
             if proposed.after != 0 {
                 step.expected = Md5::from_hex(&proposed.old_md5)
                     .map_or(BatchStepPrecondition::Absent, BatchStepPrecondition::Content);
@@ -537,6 +552,17 @@ impl State {
         self.rules.set(namespace, stored);
         pending.proposals_changed = true;
         Ok(Outcome::ProposalDone(0))
+    }
+}
+
+/// A scheduled step by percent keeps the clients that an earlier step of its series has added.
+fn keep_selected_clients(step: &mut BatchStep, running: &GrayVersions) {
+    if let BatchStepOperation::Publish(publish) = &mut step.change
+        && let VersionSelector::Gray { name, rule } = &mut publish.version
+        && let Some(current) = running.by_name(name).and_then(|gray| gray.rule.as_percent())
+        && let Some(both) = rule.as_percent().and_then(|proposed| proposed.union(&current))
+    {
+        rule.expression = both.to_string().into();
     }
 }
 

@@ -152,7 +152,10 @@ impl Reader {
                 .map_or(0, |resource| resource.revision);
             return Ok(one.resource_revision != Some(revision));
         }
-        if self.deletes_newer_gray_version(proposal, one) || self.keeps_removed_reference(proposal, one)? {
+        if self.deletes_newer_gray_version(proposal, one)
+            || self.keeps_removed_reference(proposal, one)?
+            || self.is_gray_step_outdated(proposal, one)?
+        {
             return Ok(true);
         }
         let live = self.current_version(one);
@@ -161,6 +164,23 @@ impl Reader {
             && !self
                 .earlier_scheduled_changes(proposal, one, timed)
                 .any(is_awaited))
+    }
+
+    fn is_gray_step_outdated(&self, proposal: &Proposal, change: &ProposedChange) -> Result<bool, ReadError> {
+        let has_gray_step = || proposal.configs.iter().any(|other| !other.gray_name.is_empty());
+        if !self.has_feature(Feature::GrayBases) || proposal.rotation.is_some() || !has_gray_step() {
+            return Ok(false);
+        }
+        if proposal.misses_stable_change(change, &self.all_versions(&change.key())) {
+            return Ok(true);
+        }
+        if change.after == 0 {
+            return Ok(false);
+        }
+        let steps = self.proposal_contents(proposal.id)?;
+        let mut pairs = steps.iter().zip(&proposal.configs);
+        Ok(pairs
+            .any(|(step, other)| other == change && proposal.was_rebased_onto_other_content(change, step)))
     }
 
     /// Whether a proposed deletion would also delete a gray version that was started or changed after the proposal.
@@ -226,7 +246,10 @@ impl Reader {
                 .iter()
                 .map(move |change| (other.id, change))
         });
-        changes.filter(move |(_, change)| one.depends_on_change(change))
+        let has_gray_bases = self.has_feature(Feature::GrayBases);
+        changes.filter(move |(_, change)| {
+            one.depends_on_change(change) && (!has_gray_bases || proposal.may_rebase(one, change))
+        })
     }
 
     fn current_resource(&self, key: &Key) -> Result<Option<Resource>, ReadError> {
@@ -278,6 +301,9 @@ impl Reader {
             let mut text =
                 ProposedContent::from_config_change(one, step_publish_request(step), live.as_ref());
             text.is_outdated = self.is_change_outdated(proposal, one, &timed)?;
+            if live.is_none() && !one.gray_name.is_empty() {
+                text.stable = self.get(step.key()).map(|stable| lossy_text(&stable.content));
+            }
             if let Some(md5) = Md5::from_hex(&one.old_md5) {
                 let base = match live.filter(|live| live.md5 == md5) {
                     // If only the attributes have changed, the proposal is outdated but the published content still
@@ -365,10 +391,21 @@ impl Reader {
             }
             let timed = self.scheduled_proposals()?;
             let own = proposal.scheduled_contents();
+            let outdates = |earlier: &Proposal, later: &Proposal| {
+                self.has_feature(Feature::GrayBases)
+                    && earlier.id != later.id
+                    && earlier.is_scheduled_earlier(later)
+                    && later.is_outdated_by(earlier)
+            };
+            for other in &timed {
+                warnings.extend(outdates(other, proposal).then_some(Warning::OutdatedBy(other.id)));
+                warnings.extend(outdates(proposal, other).then_some(Warning::Outdates(other.id)));
+            }
             let is_replaced_by = |later: &&Proposal| {
                 proposal.id != later.id
                     && proposal.is_scheduled_earlier(later)
                     && later.revision < proposal.revision
+                    && !outdates(proposal, later)
                     && !own.is_empty()
                     && proposal.has_common_target(later.scheduled_contents())
             };
@@ -384,7 +421,11 @@ impl Reader {
             let ids: BTreeSet<_> = earlier.map(|(id, _)| id).collect();
             warnings.extend(ids.into_iter().map(Warning::DependsOn));
         }
-        Ok(warnings.iter().map(Warning::to_string).collect())
+        let mut warnings: Vec<String> = warnings.iter().map(Warning::to_string).collect();
+        if proposal.rotation.is_none() {
+            warnings.extend(self.hidden_change_warnings(&proposal.configs));
+        }
+        Ok(warnings)
     }
 
     /// The warnings that a proposal would have if it were opened or revised now.

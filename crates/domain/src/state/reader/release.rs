@@ -6,6 +6,7 @@ use super::{ReadError, Reader, history_error, read_history_rows};
 use crate::config::ConfigHistoryRow;
 use crate::config::batch::{self, BatchStep, BatchStepError, BatchStepPrecondition};
 use crate::model::{ConfigKey, NamespaceId};
+use crate::proposal::ProposedChange;
 use crate::state::Feature;
 use crate::state::apply::allocate_ids;
 use crate::state::command::Command;
@@ -39,6 +40,35 @@ impl Reader {
             }
         }
         self.check_not_reloading(())
+    }
+
+    /// Warns of each gray version whose clients will not get a change of the stable content.
+    pub fn hidden_change_warnings(&self, changes: &[ProposedChange]) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for change in changes
+            .iter()
+            .filter(|change| change.gray_name.is_empty() && change.resource_revision.is_none())
+        {
+            let key = change.key();
+            let stored = self.all_versions(&key);
+            let Some(md5) =
+                crate::model::Md5::from_hex(&change.new_md5).filter(|md5| *md5 != stored.stable_md5())
+            else {
+                continue;
+            };
+            for gray in stored.grays.as_slice().iter().filter(|gray| gray.md5 != md5) {
+                let is_changed_too = changes
+                    .iter()
+                    .any(|other| *other.gray_name == *gray.name && other.key() == key);
+                if !is_changed_too {
+                    warnings.push(format!(
+                        "{}/{}: the clients of the gray release {} ({:.100}) do not get this change; merge it into the gray version, or run `rnacos config gray stop`",
+                        key.group(), key.data_id(), gray.name, gray.rule.describe_clients()
+                    ));
+                }
+            }
+        }
+        warnings
     }
 
     /// The removals of gray versions that the state would add to a batch that deletes configs.

@@ -1,0 +1,100 @@
+//! Gray releases on an rnacos server.
+
+use http::Method;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::configs::v3_config_params;
+use super::releases::{parse_response, release_request_body, release_route_path};
+use super::{Client, ReleaseOptions, ReleaseResult, ResourceKey, Result};
+use domain::model::gray_step::{GrayStep, GrayStepPlan};
+
+/// How rnacos 0.4 to 0.6 reject a gray step. They have no error code for this.
+const UNSUPPORTED_MESSAGE: &str = "unknown field `gray`";
+
+/// The result of a step of a gray release.
+#[derive(Debug, Deserialize)]
+pub struct GrayStepResult {
+    /// The release or proposal.
+    #[serde(flatten)]
+    pub released: ReleaseResult,
+    /// What the step does.
+    pub gray: GrayStepPlan,
+}
+
+/// The stable version that a gray version is based on.
+#[derive(Debug, Deserialize)]
+pub struct GrayBase {
+    /// Its content, if it differs from the stable version and is still in the history.
+    pub content: Option<String>,
+}
+
+/// An item in the list of gray releases.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RunningGrayRelease {
+    /// Namespace of the config.
+    pub namespace_id: String,
+    /// Group of the config.
+    pub group_name: String,
+    /// Data ID of the config.
+    pub data_id: String,
+    /// Name of the gray version.
+    pub gray_name: String,
+    /// Type of its rule.
+    pub gray_type: String,
+    /// The clients that it selects, such as `10%`, addresses or labels.
+    pub clients: String,
+    /// Start of the release, as Unix time in milliseconds.
+    pub started_ms: i64,
+    /// Number of its present listeners; `None` if a node did not report them.
+    pub listeners: Option<usize>,
+}
+
+impl Client {
+    /// Executes a step of a gray release. `None` if the server is older than rnacos 0.7; nothing was changed then.
+    ///
+    /// # Errors
+    /// The server rejects the request or does not respond.
+    pub async fn execute_gray_step(
+        &mut self,
+        step: &GrayStep,
+        reason: &str,
+        options: &ReleaseOptions,
+    ) -> Result<Option<GrayStepResult>> {
+        let body = release_request_body("gray", json!(step), reason, options);
+        match self.post_release(release_route_path(options), &body).await {
+            Err(error) if error.to_string().contains(UNSUPPORTED_MESSAGE) => Ok(None),
+            response => response?.map(parse_response).transpose(),
+        }
+    }
+
+    /// The base of a running gray version.
+    ///
+    /// # Errors
+    /// The server rejects the request or does not respond.
+    pub async fn gray_base(&mut self, key: ResourceKey<'_>, gray_name: &str) -> Result<GrayBase> {
+        #[derive(Deserialize)]
+        struct Response {
+            base: GrayBase,
+        }
+        let mut params = v3_config_params(key);
+        params.extend([("grayName", gray_name), ("withBase", "true")]);
+        let response = self
+            .request_extension(Method::GET, "/v3/admin/cs/config/gray", &params)
+            .await?;
+        Ok(parse_response::<Response>(response)?.base)
+    }
+
+    /// The gray releases of a namespace, or of all if it is empty.
+    ///
+    /// # Errors
+    /// The server rejects the request or does not respond.
+    pub async fn running_gray_releases(&mut self, namespace: &str) -> Result<Vec<RunningGrayRelease>> {
+        let params = [("namespaceId", namespace), ("withListeners", "true")];
+        parse_response(
+            self.request_extension(Method::GET, "/v3/admin/rnacos/gray", &params)
+                .await?,
+        )
+    }
+}

@@ -1,0 +1,289 @@
+//! Turns a step of a gray release into a release. The release pipeline then checks its base.
+
+mod clients;
+mod restore;
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
+use crate::base::caller::Caller;
+use crate::release::{Release, ReleaseResult, config_display_name};
+use domain::access::{Action, Resource};
+use domain::config::batch::{BatchStepPrecondition, StoredConfigVersions};
+use domain::config::gray_base::BaseUpdate;
+use domain::config::{GrayVersion, Removal, SelectedVersion};
+use domain::model::gray_step::{GrayAction, GrayClients, GrayStep, GrayStepPlan};
+use domain::model::{Attributes, ConfigKey, Md5};
+use engine::error::{Error, Result};
+
+/// The result of a step of a gray release.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+pub struct GrayStepResult {
+    #[serde(flatten)]
+    released: ReleaseResult,
+    gray: GrayStepPlan,
+}
+
+/// A step, and the versions of its config when it was requested.
+struct StepPlanner<'a> {
+    configs: &'a Configs,
+    caller: &'a Caller,
+    step: &'a GrayStep,
+    key: ConfigKey,
+    stored: StoredConfigVersions,
+}
+
+impl Configs {
+    /// Executes a step of a gray release as the caller's options specify.
+    ///
+    /// # Errors
+    /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
+    pub async fn execute_gray_step(&self, caller: &Caller, step: &GrayStep) -> Result<GrayStepResult> {
+        check_fields(step)?;
+        let name = RawConfigName {
+            namespace: step.namespace_id.as_deref(),
+            group: Some(&step.group_name),
+            data_id: Some(&step.data_id),
+        };
+        let key = name.key()?;
+        self.releases
+            .check_permission(caller, Resource::config(&key), Action::Read)?;
+
+        let stored = self.state.all_versions(&key);
+        let planner = StepPlanner {
+            configs: self,
+            caller,
+            step,
+            key,
+            stored,
+        };
+        let mut release = Release::default();
+        let gray = match step.action {
+            GrayAction::Start | GrayAction::Put | GrayAction::Expand => planner.publish(&mut release).await?,
+            GrayAction::Promote => planner.promote(&mut release)?,
+            GrayAction::Stop => planner.stop(&mut release)?,
+            GrayAction::Restore => planner.restore(&mut release).await?,
+        };
+        let released = Box::pin(self.releases.execute(caller, release)).await?;
+        Ok(GrayStepResult { released, gray })
+    }
+}
+
+/// Rejects missing fields, and those that the action would ignore.
+fn check_fields(step: &GrayStep) -> Result<()> {
+    let takes_content = matches!(step.action, GrayAction::Start | GrayAction::Put);
+    let has_valid_clients = match step.action {
+        GrayAction::Start => step.clients.is_some(),
+        GrayAction::Put => true,
+        GrayAction::Expand => matches!(step.clients, Some(GrayClients::Percent(_))),
+        GrayAction::Promote | GrayAction::Stop | GrayAction::Restore => step.clients.is_none(),
+    };
+    let checks = [
+        ("clients", has_valid_clients),
+        ("content", step.content.is_some() == takes_content),
+        ("type", step.r#type.is_none() || takes_content),
+        ("baseMd5", step.base_md5.is_none() || takes_content),
+        (
+            "historyId",
+            step.history_id.is_some() == (step.action == GrayAction::Restore),
+        ),
+    ];
+    match checks.iter().find(|(_, is_valid)| !is_valid) {
+        Some((field, _)) => Err(Error::Invalid(format!(
+            "the field {field} is missing, or not valid for this gray step"
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn parse_md5(text: &str) -> Result<Md5> {
+    Md5::from_hex(text.trim()).ok_or_else(|| Error::Invalid(format!("{text:?} is not a valid MD5 hash")))
+}
+
+fn text(content: &[u8]) -> String {
+    String::from_utf8_lossy(content).into_owned()
+}
+
+impl StepPlanner<'_> {
+    /// The running gray version that the step names. The name can be omitted if only one is possible.
+    fn running(&self) -> Result<&Arc<GrayVersion>> {
+        let all = self.stored.grays.as_slice();
+        let selected = match (&self.step.gray_name, all) {
+            (Some(name), _) => self.stored.grays.by_name(name),
+            (None, [only]) => Some(only),
+            (None, _) if self.step.action == GrayAction::Expand => {
+                all.iter().find(|gray| gray.rule.as_percent().is_some())
+            }
+            (None, _) => None,
+        };
+        selected.ok_or_else(|| {
+            let config = config_display_name(&self.key);
+            let names = Vec::from_iter(all.iter().map(|gray| &*gray.name)).join(", ");
+            Error::Invalid(match &self.step.gray_name {
+                _ if all.is_empty() => {
+                    format!("{config} has no gray release; start one with `rnacos config put --percent`")
+                }
+                Some(name) => format!("{config} has no gray release named {name}, but only: {names}"),
+                None => format!("select a gray release of {config} with --gray: {names}"),
+            })
+        })
+    }
+
+    fn check_md5(&self, found: Md5) -> Result<()> {
+        match &self.step.md5 {
+            Some(expected) if Md5::from_hex(expected.trim()) != Some(found) => Err(Error::Conflict(format!(
+                "MD5 mismatch for {}: found {found}; somebody has changed it meanwhile",
+                config_display_name(&self.key)
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    fn stable_text(&self) -> String {
+        self.stored
+            .formal
+            .as_ref()
+            .map(|stable| text(&stable.content))
+            .unwrap_or_default()
+    }
+
+    /// Starts, updates or expands a gray release.
+    async fn publish(&self, release: &mut Release) -> Result<GrayStepPlan> {
+        let StepPlanner {
+            configs,
+            caller,
+            step,
+            key,
+            stored,
+        } = self;
+        let selection = self.select_clients().await?;
+        let running = stored.grays.by_name(&selection.name);
+        let config = config_display_name(key);
+        if step.action == GrayAction::Start && running.is_some() {
+            return Err(Error::Invalid(format!(
+                "{config} already has a gray release named {}",
+                selection.name
+            )));
+        }
+        let source = match (running, &stored.formal) {
+            (Some(gray), _) => SelectedVersion::Gray(Arc::clone(gray)),
+            (None, Some(stable)) => SelectedVersion::Formal(Arc::clone(stable)),
+            (None, None) => {
+                return Err(Error::Invalid(format!(
+                    "{config} has no stable version; publish one first"
+                )));
+            }
+        };
+        self.check_md5(source.md5())?;
+
+        let content = step.content.clone().unwrap_or_else(|| text(source.content()));
+        let gray = NewGrayVersion {
+            name: &selection.name,
+            kind: selection.rule.kind.as_str(),
+            version: &selection.rule.version,
+            expression: &selection.rule.expression,
+            priority: selection.rule.priority,
+        };
+        configs.check_gray_rule_addresses(key, gray)?;
+        let mut request = PublishRequest::with_attributes(
+            RawConfigName::from_key(key),
+            (&content).into(),
+            source.attributes(),
+        );
+        request.gray = Some(gray);
+        request.kind = step
+            .r#type
+            .as_deref()
+            .filter(|kind| !kind.is_empty())
+            .or(request.kind);
+        let mut publication = configs.prepare_publish(request, caller)?;
+        publication.publish.gray_base = match (&step.base_md5, running) {
+            (Some(base), _) => BaseUpdate::Set(parse_md5(base)?),
+            (None, None) => BaseUpdate::Set(source.md5()),
+            (None, Some(_)) => BaseUpdate::Keep,
+        };
+        let expected = running.map_or(BatchStepPrecondition::Absent, |gray| {
+            BatchStepPrecondition::Content(gray.md5)
+        });
+        release.publish(
+            publication,
+            configs.gray_expansion_precondition(key, gray, expected, caller)?,
+        );
+
+        Ok(GrayStepPlan {
+            action: if running.is_some() {
+                step.action
+            } else {
+                GrayAction::Start
+            },
+            gray_type: gray.kind.to_owned(),
+            gray_rule_exp: gray.expression.to_owned(),
+            gray_name: selection.name,
+            md5: source.md5().to_string(),
+            before: if step.action == GrayAction::Expand {
+                self.stable_text()
+            } else {
+                text(source.content())
+            },
+            after: content,
+            share: selection.share,
+        })
+    }
+
+    fn promote(&self, release: &mut Release) -> Result<GrayStepPlan> {
+        let gray = self.running()?;
+        self.check_md5(gray.md5)?;
+        let stable = self.stored.formal.as_ref();
+        // These attributes belong to the content, and the others to the config.
+        let attributes = Attributes {
+            kind: gray.attributes.kind,
+            encrypted_data_key: gray.attributes.encrypted_data_key.clone(),
+            secret_versions: gray.attributes.secret_versions.clone(),
+            ..stable
+                .map(|stable| Attributes::clone(&stable.attributes))
+                .unwrap_or_default()
+        };
+        let content = text(&gray.content);
+        let request = PublishRequest::with_attributes(
+            RawConfigName::from_key(&self.key),
+            (&content).into(),
+            &attributes,
+        );
+        let expected = stable.map_or(BatchStepPrecondition::Absent, |stable| {
+            BatchStepPrecondition::Content(stable.md5)
+        });
+        release.publish(self.configs.prepare_publish(request, self.caller)?, expected);
+        release.remove(self.removal(gray), BatchStepPrecondition::Content(gray.md5));
+        Ok(self.plan_of_end(gray, self.stable_text(), content))
+    }
+
+    fn stop(&self, release: &mut Release) -> Result<GrayStepPlan> {
+        let gray = self.running()?;
+        // A proposal gets its precondition when it is opened.
+        release.remove(self.removal(gray), BatchStepPrecondition::Any);
+        Ok(self.plan_of_end(gray, text(&gray.content), self.stable_text()))
+    }
+
+    fn removal(&self, gray: &GrayVersion) -> Removal {
+        Removal {
+            key: self.key.clone(),
+            gray_name: Some(gray.name.to_string()),
+            authorship: self.configs.authorship(self.caller),
+        }
+    }
+
+    fn plan_of_end(&self, gray: &GrayVersion, before: String, after: String) -> GrayStepPlan {
+        GrayStepPlan {
+            action: self.step.action,
+            gray_name: gray.name.to_string(),
+            gray_type: gray.rule.kind.as_str().to_owned(),
+            gray_rule_exp: gray.rule.expression.to_string(),
+            md5: gray.md5.to_string(),
+            before,
+            after,
+            share: None,
+        }
+    }
+}

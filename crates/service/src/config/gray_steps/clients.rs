@@ -1,0 +1,111 @@
+//! Chooses the name and the rule for the clients that a gray step names.
+
+use super::StepPlanner;
+use domain::config::gray::{BETA_GRAY_NAME, LABEL_PRIORITY, TAG_PREFIX};
+use domain::config::{GrayRule, RULE_VERSION, RuleKind};
+use domain::model::gray_step::{GrayAction, GrayClients, PercentPlan};
+use engine::error::{Error, Result};
+
+/// Rules that name their clients take precedence.
+const PERCENT_PRIORITY: i32 = LABEL_PRIORITY - 1;
+
+pub(super) struct Selection {
+    pub(super) name: String,
+    pub(super) rule: GrayRule,
+    pub(super) share: Option<PercentPlan>,
+}
+
+fn new_rule(kind: RuleKind, expression: &str, priority: i32) -> GrayRule {
+    GrayRule {
+        kind,
+        version: RULE_VERSION.into(),
+        expression: expression.into(),
+        priority,
+    }
+}
+
+impl StepPlanner<'_> {
+    pub(super) async fn select_clients(&self) -> Result<Selection> {
+        let (default_name, rule) = match &self.step.clients {
+            None => {
+                let running = self.running()?;
+                (running.name.to_string(), running.rule.clone())
+            }
+            Some(GrayClients::Percent(percent)) => return self.select_share(*percent).await,
+            Some(GrayClients::Beta(ips)) => (BETA_GRAY_NAME.to_owned(), GrayRule::beta(ips)),
+            Some(GrayClients::Tag(tag)) => (format!("{TAG_PREFIX}{tag}"), GrayRule::tag(tag)),
+            Some(GrayClients::Label(labels)) => (
+                format!("label_{labels}"),
+                new_rule(RuleKind::Label, labels, LABEL_PRIORITY),
+            ),
+        };
+        let name = self.step.gray_name.clone().unwrap_or(default_name);
+        self.check_name(&name, &rule.kind)?;
+        Ok(Selection {
+            name,
+            rule,
+            share: None,
+        })
+    }
+
+    async fn select_share(&self, percent: u8) -> Result<Selection> {
+        let name = if self.step.action == GrayAction::Expand {
+            self.running()?.name.to_string()
+        } else {
+            self.step.gray_name.as_deref().unwrap_or("percent").to_owned()
+        };
+        let running = self.stored.grays.by_name(&name);
+        // Two releases by percent would take clients from each other when they expand.
+        let other = self
+            .stored
+            .grays
+            .as_slice()
+            .iter()
+            .find(|gray| gray.rule.kind == RuleKind::Percent);
+        if let Some(other) = other.filter(|_| running.is_none()) {
+            return Err(Error::Invalid(format!(
+                "a gray release by percent is running; end it, or update it with --gray {}",
+                other.name
+            )));
+        }
+
+        let share = self
+            .configs
+            .listeners
+            .plan_percent(&self.key, &name, percent)
+            .await?;
+        self.check_name(&name, &RuleKind::Percent)?;
+        let priority = running.map_or(PERCENT_PRIORITY, |gray| gray.rule.priority);
+        let rule = new_rule(RuleKind::Percent, &share.expression, priority);
+        let adds_clients = running.is_none_or(|gray| rule.may_add_clients(&gray.rule));
+        if adds_clients && share.exceeds_share && !self.step.allow_shared_addresses {
+            return Err(Error::Invalid(format!(
+                "{percent}% would reach {} of {} clients, because they share addresses; select them by label with --label, or pass --allow-shared-addresses",
+                share.reached_clients, share.clients
+            )));
+        }
+        Ok(Selection {
+            name,
+            rule,
+            share: Some(share),
+        })
+    }
+
+    /// Rejects a name that belongs to another kind of rule: Nacos tools recognize beta and tag versions by name, and
+    /// changing the kind of a running release would return its clients to the stable version.
+    fn check_name(&self, name: &str, kind: &RuleKind) -> Result<()> {
+        let required = match self.stored.grays.by_name(name) {
+            Some(running) => &running.rule.kind,
+            None if name == BETA_GRAY_NAME => &RuleKind::Beta,
+            None if name.starts_with(TAG_PREFIX) => &RuleKind::Tag,
+            None => kind,
+        };
+        if required == kind {
+            return Ok(());
+        }
+        Err(Error::Invalid(format!(
+            "the name {name} belongs to a gray release of type {}; choose another name with --gray",
+            required.as_str()
+        )))
+    }
+}

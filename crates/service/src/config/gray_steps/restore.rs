@@ -1,0 +1,94 @@
+//! Rolls a gray release back to an entry of its history.
+
+use super::{StepPlanner, text};
+use crate::release::gray_base::{history_rows, recorded_base};
+use crate::release::{Release, config_display_name};
+use domain::config::batch::BatchStepPrecondition;
+use domain::config::gray_base::{BaseUpdate, UNKNOWN_BASE};
+use domain::config::{ConfigHistoryRow, HistoryId, Operation, VersionSelector};
+use domain::model::ConfigKey;
+use domain::model::gray_step::{GrayAction, GrayStepPlan};
+use domain::state::{ReadError, Reader};
+use engine::error::{Error, Result};
+
+impl StepPlanner<'_> {
+    pub(super) async fn restore(&self, release: &mut Release) -> Result<GrayStepPlan> {
+        let releases = &self.configs.releases;
+        let config = config_display_name(&self.key);
+        let id = self.step.history_id.unwrap_or_default();
+        let not_found = || {
+            Error::Invalid(format!(
+                "{config}: the history entry {id} is not an earlier gray version"
+            ))
+        };
+
+        let key = self.key.clone();
+        let row = releases
+            .read_storage(move |state| published_version(state, &key, HistoryId(id)))
+            .await?;
+        let row = row.ok_or_else(not_found)?;
+        let VersionSelector::Gray { name, rule } = &row.version else {
+            return Err(not_found());
+        };
+        let recorded = row.clone();
+        let base = releases
+            .read_storage(move |state| recorded_base(state, &recorded))
+            .await?;
+
+        let running = self.stored.grays.by_name(name);
+        let stable = self.stored.stable_md5();
+        let current_md5 = running.map_or(stable, |gray| gray.md5);
+        self.check_md5(current_md5)?;
+        let keeps_base_and_clients = match running {
+            Some(gray) => !rule.may_add_clients(&gray.rule) && releases.gray_base(gray).await? == base,
+            None => false,
+        };
+        if base != stable && base != UNKNOWN_BASE && row.md5 != stable && !keeps_base_and_clients {
+            return Err(Error::Invalid(format!(
+                "{config}: the stable version has changed since that gray version, and restoring it would revert that change; edit the current version instead"
+            )));
+        }
+
+        let mut publication = self.configs.restored_version(self.caller, &row);
+        publication.publish.gray_base = BaseUpdate::Set(base);
+        let expected = running.map_or(BatchStepPrecondition::Absent, |gray| {
+            BatchStepPrecondition::Content(gray.md5)
+        });
+        release.publish(publication, expected);
+        release.is_undo = true;
+        Ok(GrayStepPlan {
+            action: GrayAction::Restore,
+            gray_name: name.to_string(),
+            gray_type: rule.kind.as_str().to_owned(),
+            gray_rule_exp: rule.expression.to_string(),
+            md5: current_md5.to_string(),
+            before: running.map_or_else(|| self.stable_text(), |gray| text(&gray.content)),
+            after: text(&row.content),
+            share: None,
+        })
+    }
+}
+
+/// The row that contains what a history entry has published or deleted. The row of an update contains the previous
+/// version, so its result is in the next row.
+fn published_version(
+    state: &Reader,
+    key: &ConfigKey,
+    id: HistoryId,
+) -> std::result::Result<Option<ConfigHistoryRow>, ReadError> {
+    let update = match state.history_row(key, id)? {
+        Some(row) if row.operation == Operation::Update => row,
+        other => return Ok(other),
+    };
+    let mut next = None;
+    for row in history_rows(state, key) {
+        let row = row?;
+        if row.id <= id {
+            break;
+        }
+        if row.version.gray_name() == update.version.gray_name() {
+            next = Some(row);
+        }
+    }
+    Ok(next)
+}

@@ -1,0 +1,135 @@
+//! Finds the [base](domain::config::gray_base) of a gray version. It is derived from the history for versions that
+//! were started below feature level 7.
+
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::Releases;
+use crate::base::error_mapping::table_read_error;
+use domain::config::gray_base::{UNKNOWN_BASE, stable_md5};
+use domain::config::{ConfigHistoryRow, GrayVersion, HistoryId, Operation, VersionSelector};
+use domain::model::{ConfigKey, Md5, PageRequest};
+use domain::proposal::{Proposal, ProposalStatus, ProposedChange};
+use domain::state::{ReadError, Reader};
+use engine::error::{Error, Result};
+
+/// The base of a running gray version.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct GrayBase {
+    /// `None` if the base is unknown.
+    md5: Option<String>,
+    /// Whether the gray version can be promoted without reverting a stable change.
+    is_current: bool,
+    /// The content of a base that is not current, if the history still has it.
+    content: Option<String>,
+}
+
+impl Releases {
+    /// Describes the base of a running gray version.
+    ///
+    /// # Errors
+    /// Reading from storage fails.
+    pub async fn describe_gray_base(&self, gray: &Arc<GrayVersion>) -> Result<GrayBase> {
+        let base = self.gray_base(gray).await?;
+        let key = gray.key.clone();
+        let stable = self.state.all_versions(&key).stable_md5();
+        let is_current = base == stable || gray.md5 == stable;
+        let content = if is_current {
+            None
+        } else if base == stable_md5(None) {
+            Some(bytes::Bytes::new())
+        } else {
+            self.read_storage(move |state| state.history_content(&key, base))
+                .await?
+        };
+        Ok(GrayBase {
+            md5: (base != UNKNOWN_BASE).then(|| base.to_string()),
+            is_current,
+            content: content.map(|content| String::from_utf8_lossy(&content).into_owned()),
+        })
+    }
+
+    /// The base of a running gray version, or [`UNKNOWN_BASE`].
+    pub(crate) async fn gray_base(&self, gray: &Arc<GrayVersion>) -> Result<Md5> {
+        if let Some(base) = gray.base {
+            return Ok(base);
+        }
+        let gray = Arc::clone(gray);
+        self.read_storage(move |state| derive_base(state, &gray.key, &gray.name, HistoryId(u64::MAX)))
+            .await
+    }
+
+    pub(crate) async fn read_storage<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
+    ) -> Result<T> {
+        let state = Arc::clone(&self.state);
+        let finished = tokio::task::spawn_blocking(move || read(&state)).await;
+        finished
+            .map_err(|error| Error::Internal(error.to_string()))?
+            .map_err(table_read_error)
+    }
+}
+
+/// The base of the gray version that a history row records, or [`UNKNOWN_BASE`]. Blocks the thread.
+pub(crate) fn recorded_base(state: &Reader, row: &ConfigHistoryRow) -> std::result::Result<Md5, ReadError> {
+    match row.gray_base {
+        Some(base) => Ok(base),
+        None => derive_base(state, &row.key, row.version.gray_name(), row.id),
+    }
+}
+
+/// The history of a config, newest first. Rows are read one at a time, because each can have 10 MiB.
+pub(crate) fn history_rows<'a>(
+    state: &'a Reader,
+    key: &'a ConfigKey,
+) -> impl Iterator<Item = std::result::Result<ConfigHistoryRow, ReadError>> + 'a {
+    (1..).map_while(|number| {
+        let page = state.history(key, PageRequest { number, size: 1 });
+        page.map(|mut page| page.items.pop()).transpose()
+    })
+}
+
+/// Follows the stable version back to the request that started the gray release which was running at `as_of`.
+fn derive_base(
+    state: &Reader,
+    key: &ConfigKey,
+    gray_name: &str,
+    as_of: HistoryId,
+) -> std::result::Result<Md5, ReadError> {
+    let mut base = state.all_versions(key).stable_md5();
+    let mut start_index = None;
+    for row in history_rows(state, key) {
+        let row = row?;
+        if start_index.is_some_and(|index| row.id.log_index() <= index) {
+            break;
+        }
+        let is_creation = row.operation == Operation::Insert;
+        if row.version == VersionSelector::Formal {
+            // Other rows have the version from before their change.
+            base = if is_creation { stable_md5(None) } else { row.md5 };
+            continue;
+        }
+        // An undo resumes a gray release, which keeps its earlier base.
+        let is_start = is_creation && row.version.gray_name() == gray_name && !row.message.contains("undo: ");
+        if is_start && row.id <= as_of && start_index.is_none() {
+            start_index = Some(request_index(state, &row)?);
+        }
+    }
+    Ok(if start_index.is_some() { base } else { UNKNOWN_BASE })
+}
+
+/// The log index at which a change was requested. For a proposal, that is long before it took effect.
+fn request_index(state: &Reader, row: &ConfigHistoryRow) -> std::result::Result<u64, ReadError> {
+    let is_recorded =
+        |change: &ProposedChange| change.gray_name == row.version.gray_name() && change.key() == row.key;
+    let is_source = |proposal: &Proposal| {
+        proposal.phase == ProposalStatus::Published
+            && proposal.ended_ms == row.at_ms
+            && proposal.configs.iter().any(is_recorded)
+    };
+    let proposal = state.proposals()?.into_iter().find(is_source);
+    Ok(proposal.map_or(row.id.log_index(), |proposal| proposal.id))
+}

@@ -1,0 +1,264 @@
+//! Keeps a release from taking a stable change away through a gray version, whichever route it came from.
+//!
+//! The checks here produce the error messages. They also add preconditions, with which the state repeats them when the
+//! release takes effect.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use super::{Release, ReleaseEntryKind, Releases, config_display_name};
+use crate::base::caller::{Caller, Identity};
+use domain::config::batch::{BatchStep, BatchStepOperation, BatchStepPrecondition};
+use domain::config::gray_base::{BaseUpdate, UNKNOWN_BASE, stable_md5};
+use domain::config::{GrayRule, GrayVersion, Publish, RuleKind, VersionSelector};
+use domain::model::{ConfigKey, Md5};
+use domain::proposal::ProposedChange;
+use domain::state::Feature;
+use engine::error::{Error, Result};
+
+/// A publish of a gray version, and the versions that it is checked against.
+struct GrayPublish<'a> {
+    publish: &'a Publish,
+    name: &'a str,
+    rule: &'a GrayRule,
+    running: Option<Arc<GrayVersion>>,
+    /// MD5 of the stable version after the release.
+    stable: Md5,
+}
+
+impl GrayPublish<'_> {
+    fn adds_clients(&self) -> bool {
+        self.running
+            .as_ref()
+            .is_none_or(|running| self.rule.may_add_clients(&running.rule))
+    }
+
+    fn missing_change_warning(&self) -> String {
+        format!(
+            "{}: the gray version {} may be missing changes of the stable version, which its clients then do not get",
+            config_display_name(&self.publish.key),
+            self.name
+        )
+    }
+}
+
+impl Releases {
+    /// Whether [`Releases::check_gray_steps`] must run. This is the only overhead for a config without gray versions.
+    pub(super) fn involves_gray_versions(&self, release: &Release) -> bool {
+        let is_involved =
+            |step: &BatchStep| step.gray_name().is_some() || !self.state.gray_versions(step.key()).is_empty();
+        !release.is_rotation && release.steps.iter().any(is_involved)
+    }
+
+    pub(super) async fn check_gray_steps(
+        &self,
+        caller: &Caller,
+        release: &mut Release,
+        warnings: &mut Vec<String>,
+    ) -> Result<()> {
+        let is_copy = release.is_copy || caller.identity == Identity::RegistrySync;
+        let is_proposal = caller.release_options.proposal.is_some();
+        let is_single = matches!(release.entry_kind, ReleaseEntryKind::Single);
+        // A proposal reports this with its other warnings.
+        if !is_copy && !is_proposal {
+            let changes: Vec<_> = release
+                .steps
+                .iter()
+                .map(ProposedChange::from_batch_step)
+                .collect();
+            warnings.extend(self.state.hidden_change_warnings(&changes));
+        }
+        if !is_copy && !release.is_undo {
+            self.check_promotions(&mut release.steps).await?;
+        }
+
+        let new_stable_versions = new_stable_versions(&release.steps);
+        for step in &mut release.steps {
+            let BatchStepOperation::Publish(publish) = &mut step.change else {
+                continue;
+            };
+            let VersionSelector::Gray { name, rule } = &publish.version else {
+                continue;
+            };
+            let stored = self.state.all_versions(&publish.key);
+            let new_stable = new_stable_versions.get(&publish.key).copied();
+            let gray = GrayPublish {
+                publish,
+                name,
+                rule,
+                running: stored.grays.by_name(name).cloned(),
+                stable: new_stable.unwrap_or_else(|| stored.stable_md5()),
+            };
+            if release.is_undo {
+                warnings.extend(undo_warnings(&gray));
+            } else if !is_copy {
+                // Nacos tools know nothing of bases, so they could not resolve a refusal.
+                let is_nacos_route = is_single && rule.kind != RuleKind::Percent;
+                self.check_claimed_base(caller, &gray).await?;
+                warnings.extend(self.check_expansion(&gray, is_nacos_route).await?);
+            }
+
+            if !self.state.has_feature(Feature::GrayBases) {
+                publish.gray_base = BaseUpdate::Keep;
+                continue;
+            }
+            // A stable change in the same release has its own precondition.
+            let relies_on_stable = gray.adds_clients() || publish.gray_base != BaseUpdate::Keep;
+            if relies_on_stable && new_stable.is_none() {
+                step.expected_stable = Some(gray.stable);
+            }
+            if publish.gray_base == BaseUpdate::Keep {
+                publish.gray_base = BaseUpdate::StableIfNew;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks each step that makes the content of a gray version stable while the release ends that version.
+    async fn check_promotions(&self, steps: &mut [BatchStep]) -> Result<()> {
+        let removals = steps.iter().filter(|step| step.removes_gray_version());
+        let ended: Vec<_> = removals
+            .filter_map(|step| self.state.gray_version(step.key(), step.gray_name()?))
+            .collect();
+        for gray in ended {
+            let is_promotion = |step: &&mut BatchStep| {
+                step.gray_name().is_none()
+                    && *step.key() == gray.key
+                    && step.as_publish().is_some_and(|publish| publish.md5 == gray.md5)
+            };
+            let Some(promotion) = steps.iter_mut().find(is_promotion) else {
+                continue;
+            };
+            let stored = self.state.all_versions(&gray.key);
+            let stable = stored.stable_md5();
+            let base = self.gray_base(&gray).await?;
+            if base != stable && gray.md5 != stable {
+                return Err(self.outdated_base_error(&gray, base, stable));
+            }
+            if promotion.expected == BatchStepPrecondition::Any {
+                promotion.expected = stored.formal.map_or(BatchStepPrecondition::Absent, |entry| {
+                    BatchStepPrecondition::Content(entry.md5)
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// A base that the request names must be the current stable version.
+    async fn check_claimed_base(&self, caller: &Caller, gray: &GrayPublish<'_>) -> Result<()> {
+        let config = config_display_name(&gray.publish.key);
+        let BaseUpdate::Set(claimed) = gray.publish.gray_base else {
+            return self.check_revised_start(caller, gray).await;
+        };
+        if claimed != gray.stable {
+            return Err(Error::Conflict(format!(
+                "{config}: the base is not the current stable version; somebody has changed it meanwhile; nothing was changed"
+            )));
+        }
+        if let Some(running) = &gray.running
+            && !self.state.has_feature(Feature::GrayBases)
+            && self.gray_base(running).await? != claimed
+        {
+            return Err(Error::Invalid(format!(
+                "{config}: a new base needs feature level 7; stop the gray release, and start it again with the merged content"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Revising a proposed start must not move its base to a newer stable version.
+    async fn check_revised_start(&self, caller: &Caller, gray: &GrayPublish<'_>) -> Result<()> {
+        let revised = caller
+            .release_options
+            .proposal
+            .and_then(|options| options.replaces);
+        let Some(revised) = revised.filter(|_| gray.running.is_none()) else {
+            return Ok(());
+        };
+        let key = &gray.publish.key;
+        let stored = self.state.all_versions(key);
+        let proposal = self
+            .read_storage(move |state| state.proposal(revised.id))
+            .await?
+            .unwrap_or_default();
+        let mut changes = proposal.configs.iter().filter(|change| change.key() == *key);
+        if changes.any(|change| proposal.misses_stable_change(change, &stored)) {
+            return Err(Error::Invalid(format!(
+                "{}: the stable version has changed since this gray release was proposed; withdraw the proposal, and start from the current version",
+                config_display_name(key)
+            )));
+        }
+        Ok(())
+    }
+
+    /// Checks an update that keeps the base. Returns a warning if it cannot be refused.
+    async fn check_expansion(&self, gray: &GrayPublish<'_>, is_nacos_route: bool) -> Result<Option<String>> {
+        let Some(running) = &gray.running else {
+            return Ok(None);
+        };
+        if !gray.adds_clients()
+            || gray.publish.gray_base != BaseUpdate::Keep
+            || gray.publish.md5 == gray.stable
+        {
+            return Ok(None);
+        }
+        let base = self.gray_base(running).await?;
+        if base == gray.stable {
+            Ok(None)
+        } else if base == UNKNOWN_BASE || is_nacos_route {
+            Ok(Some(gray.missing_change_warning()))
+        } else {
+            Err(self.outdated_base_error(running, base, gray.stable))
+        }
+    }
+
+    fn outdated_base_error(&self, gray: &GrayVersion, base: Md5, stable: Md5) -> Error {
+        let GrayVersion { key, name, .. } = gray;
+        let config = config_display_name(key);
+        let problem = if base == UNKNOWN_BASE {
+            format!(
+                "{config}: the history no longer shows which stable version the gray release {name} is based on"
+            )
+        } else {
+            format!(
+                "{config}: the stable version has changed since the gray release {name} began, and this step would revert that change"
+            )
+        };
+        let advice = if self.state.has_feature(Feature::GrayBases) {
+            format!(
+                "merge both in the console, or publish the merged file with `rnacos config put {} FILE -n {} -g {} --gray {name} --base {stable}`",
+                key.data_id(),
+                key.public_namespace(),
+                key.group()
+            )
+        } else {
+            "stop the gray release, and start it again with the merged content".to_owned()
+        };
+        Error::Invalid(format!("{problem}; {advice}"))
+    }
+}
+
+/// The MD5 of each stable version that the release publishes or deletes.
+fn new_stable_versions(steps: &[BatchStep]) -> HashMap<ConfigKey, Md5> {
+    let md5 = |step: &BatchStep| {
+        step.as_publish()
+            .map_or_else(|| stable_md5(None), |publish| publish.md5)
+    };
+    let stable_steps = steps.iter().filter(|step| step.gray_name().is_none());
+    stable_steps.map(|step| (step.key().clone(), md5(step))).collect()
+}
+
+/// An undo is never refused for its base, because the user has chosen exactly that version.
+fn undo_warnings(gray: &GrayPublish<'_>) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if gray.running.is_none() {
+        warnings.push(format!(
+            "{}: the gray release {} ({:.100}) resumes, so its clients get the gray version; to end it, run `rnacos config gray stop`",
+            config_display_name(&gray.publish.key), gray.name, gray.rule.describe_clients()
+        ));
+    }
+    if matches!(gray.publish.gray_base, BaseUpdate::Set(base) if base != gray.stable) {
+        warnings.push(gray.missing_change_warning());
+    }
+    warnings
+}

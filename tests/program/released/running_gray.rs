@@ -1,0 +1,117 @@
+//! Gray releases that version 0.6 has started continue after an upgrade, and revert no hotfix.
+//!
+//! Each config of the fixture began with the content `old`. Gray versions have `gray`, and hotfixes `hotfix`. The file
+//! `CONFIG-STEP.id` has the ID of an open proposal.
+//!
+//! | Config | Steps |
+//! |---|---|
+//! | `quiet` | started; an expansion and a promotion are scheduled |
+//! | `hotfixed` | started, hotfix; an expansion is scheduled |
+//! | `pending` | a start is proposed, hotfix |
+//! | `late` | as `pending`, and the start was then published |
+//! | `series` | started; a hotfix and then a promotion are scheduled |
+//! | `rebased` | as `series`, and the hotfix was then published |
+//!
+//! Of the two instances of `db`, one is offline, and the other has a hidden key.
+
+use domain::model::Md5;
+use serde_json::json;
+use support::process::{Node, client_command, run_with_input, unpack_release_fixture};
+use tempfile::TempDir;
+
+use crate::upgrades::start;
+
+struct Upgraded {
+    node: Node,
+    token: String,
+    fixture: TempDir,
+}
+
+impl Upgraded {
+    fn start(level: &str) -> Upgraded {
+        let fixture = unpack_release_fixture("running/0c5b23ee");
+        let node = start(
+            &fixture.path().join("node"),
+            &[("RNACOS_FEATURE_LEVEL_MAX", level)],
+        );
+        let token = node.admin_token("Str0ng-and-long-1");
+        Upgraded { node, token, fixture }
+    }
+
+    fn config(&self, line: &str, input: &str) -> Result<String, String> {
+        let mut command = client_command(
+            self.fixture.path(),
+            self.node.http_address(),
+            &self.token,
+            &format!("config {line}"),
+        );
+        run_with_input(&mut command, input)
+    }
+
+    fn publish(&self, proposal: &str) -> Result<String, String> {
+        let id =
+            std::fs::read_to_string(self.fixture.path().join(format!("node/{proposal}.id"))).expect("an ID");
+        self.config(&format!("publish {0} --revision {0}", id.trim()), "")
+    }
+
+    fn assert_bases_are_derived(&self) {
+        for step in ["promote hotfixed", "expand hotfixed --percent 90", "promote late"] {
+            let refusal = self.config(&format!("gray {step}"), "").expect_err(step);
+            assert!(
+                refusal.contains("+hotfix") && refusal.contains("would revert"),
+                "{refusal}"
+            );
+        }
+        self.publish("quiet-expand").expect("an expansion");
+        self.publish("quiet-promote").expect("a promotion");
+        assert_eq!(self.config("get quiet", "").as_deref(), Ok("gray"));
+    }
+}
+
+#[test]
+fn gray_releases_of_version_0_6_continue_at_level_6() {
+    let upgraded = Upgraded::start("6");
+    upgraded.assert_bases_are_derived();
+    upgraded.config("gray stop hotfixed", "").expect("a stop");
+    upgraded
+        .config("put hotfixed --percent 10", "both")
+        .expect("a start");
+    upgraded.config("gray promote hotfixed", "").expect("a promotion");
+    upgraded.node.stop();
+}
+
+#[test]
+fn gray_steps_of_version_0_6_revert_no_hotfix_at_level_7() {
+    let upgraded = Upgraded::start("7");
+    upgraded.node.wait_for_feature_level();
+    upgraded.assert_bases_are_derived();
+    upgraded.publish("series-hotfix").expect("a hotfix");
+    for proposal in [
+        "hotfixed-expand",
+        "pending-start",
+        "series-promote",
+        "rebased-promote",
+    ] {
+        upgraded.publish(proposal).expect_err(proposal);
+    }
+
+    let merge = format!("put late --gray percent --base {} -m merge", Md5::of(b"hotfix"));
+    upgraded.config(&merge, "both").expect("a merge");
+    upgraded
+        .config("undo public -m merge --yes", "")
+        .expect("an undo");
+    upgraded
+        .config("gray promote late", "")
+        .expect_err("the undo has restored the base");
+    upgraded.config(&merge, "both").expect("a merge");
+    upgraded.config("gray promote late", "").expect("a promotion");
+
+    let hosts = upgraded
+        .node
+        .send_request("GET", "/nacos/v1/ns/instance/list?serviceName=db")
+        .json()["hosts"]
+        .take();
+    assert_eq!(hosts.as_array().map(Vec::len), Some(1));
+    assert_eq!(hosts[0]["metadata"], json!({}));
+    upgraded.node.stop();
+}
