@@ -26,6 +26,7 @@ mod growth_cli;
 mod instructions_cli;
 mod logins_cli;
 mod naming_cli;
+mod service_list_cli;
 
 /// Load generator for Nacos-compatible servers. It verifies every response.
 #[derive(Debug, Parser)]
@@ -81,6 +82,8 @@ enum Command {
     Cluster(cluster_cli::ClusterArguments),
     /// Compare the cost of a DNS query with a UDP echo, with few and with many services.
     Dns(dns_cli::DnsArguments),
+    /// List all services over gRPC, and measure the latency of heartbeats meanwhile.
+    ServiceList(service_list_cli::ServiceListArguments),
     /// Run a UDP echo server, for `dns`.
     #[command(hide = true)]
     Echo(dns_cli::EchoArguments),
@@ -299,6 +302,7 @@ fn main() -> anyhow::Result<()> {
             Command::Logins(logins) => Box::pin(logins_cli::run(logins)).await,
             Command::Fleet(fleet) => Box::pin(logins_cli::run_login_storm(fleet)).await,
             Command::Cluster(cluster) => Box::pin(cluster_cli::run(cluster)).await,
+            Command::ServiceList(list) => Box::pin(service_list_cli::run(list)).await,
             Command::Dns(dns) => Box::pin(dns_cli::run(dns)).await,
             Command::Echo(echo) => loadtest::dns::run_echo_server(echo.port).await,
             Command::Floor(floor) => {
