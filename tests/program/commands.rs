@@ -15,6 +15,7 @@ mod last_synced_state;
 mod limits;
 mod migration;
 mod mistyped_targets;
+mod outdated_changes;
 mod pipes;
 mod results;
 mod run;

@@ -12,6 +12,7 @@ mod attributes;
 mod changes;
 mod gray_steps;
 mod index;
+mod newer_secrets;
 pub mod resource;
 pub mod review;
 mod rules;

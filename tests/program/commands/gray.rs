@@ -48,6 +48,17 @@ fn release_only_expands_and_never_overwrites_a_later_change() {
 }
 
 #[test]
+fn undo_of_a_promotion_keeps_a_later_hotfix() {
+    let server = server_with_gray_release();
+    server.run_ok("config gray promote a -n prod -m promotion");
+    server.run_ok("config put a hotfix -n prod");
+    server
+        .run("config undo prod -m promotion --yes")
+        .assert_exit(1, "");
+    assert_eq!(server.run_json("config gray ls"), serde_json::json!([]));
+}
+
+#[test]
 fn steps_obey_permissions_and_approval_rules() {
     let server = server_with_gray_release();
     let token = server.add_user("ann", "public:*:*", "rw");

@@ -9,6 +9,24 @@ use super::site::{STORED, Site, resolved};
 const LATER: &str = "--at 2099-01-01T00:00:00Z";
 
 #[test]
+fn proposal_is_outdated_by_the_first_secret_of_its_namespace() {
+    let site = Site::start("");
+    let id = &site.json("config put first.yaml --propose -m why", STORED)["proposal"];
+    site.admin("secret set db", "hunter22");
+    assert_eq!(
+        site.json(&format!("config proposals {id}"), "")["proposal"]["isOutdated"],
+        true
+    );
+    site.assert_rejected(
+        &site.admin,
+        &format!("config publish {id} --revision {id}"),
+        "",
+        "",
+    );
+    site.assert_rejected(&site.admin, "config get first.yaml", "", "not found");
+}
+
+#[test]
 fn outdated_schedule_raises_alert_and_retired_key_blocks_undo() {
     let site = Site::start("");
     let keys = || {

@@ -160,9 +160,14 @@ impl Delivery {
         }
     }
 
-    /// Whether clients listen, but the gray version reaches none of them.
+    /// Whether clients listen, but the published version reaches none of them.
     fn matches_nobody(&self, now: &Listeners, progress: &DeliveryProgress) -> bool {
-        !self.is_stable() && progress.total == 0 && now.listening > now.stable_only && now.silent.is_empty()
+        let has_others = if self.is_stable() {
+            now.on_variant > 0
+        } else {
+            now.listening > now.stable_only
+        };
+        progress.total == 0 && has_others && now.silent.is_empty()
     }
 
     fn is_complete(&self, now: &Listeners, progress: &DeliveryProgress) -> bool {
@@ -176,7 +181,7 @@ impl Delivery {
     }
 
     fn summary(&self, now: &Listeners, progress: &DeliveryProgress) -> String {
-        if self.matches_nobody(now, progress) {
+        if !self.is_stable() && self.matches_nobody(now, progress) {
             return "the gray rule matches no listener".to_owned();
         }
         let mut parts = vec![format!(

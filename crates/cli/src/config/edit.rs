@@ -17,8 +17,21 @@ use engine::platform;
 /// changed.
 pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOptions<'_>) -> CommandResult {
     let mut there = context.client.get_config(config_key(name)).await?;
+    // An edit of the present content would revert the releases that are scheduled before it.
+    let mut scheduled = None;
+    if let Some(at_ms) = how.release_options.at_ms
+        && let Some((id, content)) = super::proposals::scheduled_content(&mut context, name, at_ms).await?
+    {
+        crate::output::warn(format!(
+            "editing the content of proposal {id}, which is scheduled earlier"
+        ));
+        scheduled = Some(content);
+    }
     let file = EditorTempFile::new(&name.data_id)?;
-    let mut text = content_or_empty(&there).to_owned();
+    let mut text = scheduled
+        .as_deref()
+        .unwrap_or(content_or_empty(&there))
+        .to_owned();
     let mut has_markers = false;
     loop {
         file.write(&text)?;
@@ -34,7 +47,15 @@ pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOpt
             return Err(file
                 .keep_after_failure("the content still has conflict markers; resolve them, then publish it with `rnacos config put`"));
         }
-        let merged = publish(&mut context, name, how, &mut there, &mut text).await;
+        let merged = publish(
+            &mut context,
+            name,
+            how,
+            &mut there,
+            scheduled.as_deref(),
+            &mut text,
+        )
+        .await;
         match merged {
             Ok(EditPublishOutcome::Done(sentence, released)) => {
                 file.remove();
@@ -55,28 +76,26 @@ enum EditPublishOutcome {
     MergeConflict(String),
 }
 
-/// Publishes the edited `text`, whose base version is `there`. Merges any changes that other users have
+/// Publishes the edited `text`, whose base is the `scheduled` content or else `there`. Merges any changes that other users have
 /// published since.
 async fn publish(
     context: &mut Context,
     name: &ConfigName,
     how: ChangeOptions<'_>,
     there: &mut Option<Config>,
+    scheduled: Option<&str>,
     text: &mut String,
 ) -> Result<EditPublishOutcome, Failure> {
     let mut was_merged = false;
     loop {
-        if text == content_or_empty(there) {
+        let base = scheduled.unwrap_or(content_or_empty(there));
+        if text == base {
             return Ok(EditPublishOutcome::Done(
                 format!("{} is unchanged", full_name(name)),
                 ReleaseResult::default(),
             ));
         }
-        context.confirm_write(&format!(
-            "{}\n{}",
-            full_name(name),
-            unified_diff(content_or_empty(there), text)
-        ))?;
+        context.confirm_write(&format!("{}\n{}", full_name(name), unified_diff(base, text)))?;
         let rejection = match publish_if_unchanged(context, name, how, there.as_ref(), text).await {
             Ok(released) => {
                 let mut sentence = how.outcome_message(name, ConfigOperation::Publish, &released);

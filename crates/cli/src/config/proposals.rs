@@ -5,14 +5,17 @@ mod review;
 use std::io::{self, IsTerminal as _};
 
 use http::Method;
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use self::review::Review;
 pub(super) use self::review::escape_lines;
+use crate::arguments::config::ConfigName;
 use crate::confirm::{ConfirmationSource, confirm};
 use crate::output::field_or_empty;
 use crate::{CommandResult, Context, Failure, Output};
-use domain::model::format_date_time;
+use domain::model::{ConfigKey, NamespaceId, format_date_time};
+use domain::proposal::ProposedChange;
 
 const PROPOSALS_API_PATH: &str = "/v3/console/rnacos/proposals";
 
@@ -39,6 +42,44 @@ async fn fetch_review(context: &mut Context, id: u64) -> Result<Review, Failure>
         return Err(concurrent_change_error(id));
     }
     Ok(Review { proposal, texts })
+}
+
+/// The content that the last release scheduled until `at_ms` gives the stable version, with the ID of its proposal.
+pub(super) async fn scheduled_content(
+    context: &mut Context,
+    name: &ConfigName,
+    at_ms: i64,
+) -> Result<Option<(u64, String)>, Failure> {
+    let key = ConfigKey::new(
+        &NamespaceId::new(&name.place.namespace),
+        &name.place.group,
+        &name.data_id,
+    );
+    let is_target = |change: &Value| {
+        ProposedChange::deserialize(change)
+            .is_ok_and(|change| change.key() == key && change.gray_name.is_empty())
+    };
+    let all = context
+        .client
+        .request_extension(Method::GET, PROPOSALS_API_PATH, &[])
+        .await?;
+    let pending = all
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|it| it["phase"] == "open" && it["isOutdated"] != true && it["rotation"].is_null());
+    let earlier = pending.filter_map(|proposal| {
+        let due_ms = proposal["schedule"]["atMs"]
+            .as_i64()
+            .filter(|due_ms| *due_ms <= at_ms)?;
+        let position = proposal["configs"].as_array()?.iter().position(is_target)?;
+        Some((due_ms, proposal["id"].as_u64()?, position))
+    });
+    let Some((_, id, position)) = earlier.max() else {
+        return Ok(None);
+    };
+    let review = fetch_review(context, id).await?;
+    Ok(Some((id, field_or_empty(&review.texts[position], "content"))))
 }
 
 fn concurrent_change_error(id: u64) -> Failure {

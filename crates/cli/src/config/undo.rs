@@ -45,6 +45,9 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
         return undo_by_message(context, namespace, message, command).await;
     };
     if !route.is_dry_run && undone.entries > 0 {
+        if !command.yes {
+            undone.released.warnings.iter().for_each(crate::output::warn);
+        }
         context.confirm_changes(&describe_revert(&undone), command.yes)?;
         let done = context
             .client

@@ -21,7 +21,7 @@ const PUBLISH_ATTEMPTS_MAX: usize = 20;
 #[derive(Clone, Copy)]
 pub(super) struct ChangeOptions<'a> {
     pub(super) message: &'a str,
-    release_options: &'a ReleaseOptions,
+    pub(super) release_options: &'a ReleaseOptions,
 }
 
 /// The operation that a command performs on a config.
@@ -229,14 +229,23 @@ async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(S
             let [old_pins, new_pins] = [old, new].map(|it| &it.1.secret_versions);
             old.0 == new.0 && old_pins != new_pins && old_pins.names().eq(new_pins.names())
         });
-        if is_rotation {
+        // A repeated publish of the same content is no change.
+        if is_rotation || (before.is_some() && before == after) {
             newer_gray_changes.retain(|gray| gray.release != change.release);
         } else if let Some(version) = before {
             let same_release = history
                 .iter()
                 .filter(|gray| gray.is_variant && !gray.release.is_empty() && gray.release == change.release);
+            let follows_gray_release = newer_gray_changes
+                .iter()
+                .any(|gray| gray.release != change.release);
             newer_gray_changes.extend(same_release);
             check_no_running_gray_release(context, name, &newer_gray_changes).await?;
+            if follows_gray_release {
+                crate::output::warn(
+                    "the newest gray release has already been stopped, so this reverts the stable change before it; a second rollback restores that change",
+                );
+            }
             return Ok(version);
         }
         after = before;
@@ -270,7 +279,7 @@ async fn check_no_running_gray_release(
             .find(|gray| changed.is_empty() || gray.name == changed)
         {
             return Err(Failure::Failed(format!(
-                "nothing was changed: the newest change of {} is the gray release {}; end it with `rnacos config gray stop`, or name a stable version from `rnacos config history`",
+                "nothing was changed: the newest change of {} is the gray release {}; to revert that, run `rnacos config gray stop` instead of this command. To revert the stable version, name one from `rnacos config history`",
                 full_name(name),
                 gray.name
             )));
@@ -438,7 +447,9 @@ fn check_md5(
         (Some(_), None) => Err(ClientError::Conflict(
             format!("{} does not exist", full_name(name)).into(),
         )),
-        (Some(md5), Some(known)) if is_proposal && !known.has_md5(&md5.to_ascii_lowercase()) => {
+        (Some(md5), Some(known))
+            if (is_proposal || md5.trim().is_empty()) && !known.has_md5(&md5.to_ascii_lowercase()) =>
+        {
             Err(ClientError::Conflict(
                 format!(
                     "MD5 mismatch for {}: found {}, expected {md5}",

@@ -52,8 +52,8 @@ pub enum Warning {
     PermissionsExpire,
     /// The proposal builds on the proposal with this ID.
     #[error(
-        "proposal {0} is scheduled to change the same config first: this proposal depends on that change, and may fail \
-         if that change is not published"
+        "proposal {0} is scheduled to change the same config first: this proposal replaces that content, so include \
+         its changes to keep them. This proposal may fail if that one is not published"
     )]
     DependsOn(u64),
     /// A gray step cannot follow the proposal with this ID.

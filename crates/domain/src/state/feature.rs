@@ -73,6 +73,7 @@ features! {
     GrayRemoval = 6, "Deleting a config deletes its gray versions";
     GrayOnlyRemoval = 7, "Deleting a config without a stable version also deletes its gray versions";
     GrayBases = 7, "A gray version stores its base, and proposed gray steps become outdated if that changes";
+    NewerSecrets = 7, "A proposal becomes outdated if a secret is created that it refers to in literal text";
     LabelRemoval = 7, "Deleting an instance's label restores the value that its application registered";
     LastingMaintenance = 7, "A machine that was taken offline stays offline after a reboot";
 }

@@ -114,7 +114,9 @@ impl StepPlanner<'_> {
             (Some(name), _) => self.stored.grays.by_name(name),
             (None, [only]) => Some(only),
             (None, _) if self.step.action == GrayAction::Expand => {
-                all.iter().find(|gray| gray.rule.as_percent().is_some())
+                // An undo can restore a second release by percent.
+                let mut by_percent = all.iter().filter(|gray| gray.rule.as_percent().is_some());
+                by_percent.next().filter(|_| by_percent.next().is_none())
             }
             (None, _) => None,
         };

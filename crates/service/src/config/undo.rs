@@ -83,6 +83,23 @@ struct VersionChanges {
 /// By config and gray name.
 type ChangesByVersion = BTreeMap<(ConfigKey, String), VersionChanges>;
 
+/// If the stable version of a promotion or a deletion is skipped, so are its gray versions. Restoring only those would take
+/// the newer stable change away from their clients.
+fn skip_outdated_gray_versions(all: &mut ChangesByVersion) {
+    let skipped: BTreeSet<ConfigKey> = all
+        .iter()
+        .filter(|((_, gray_name), changed)| gray_name.is_empty() && changed.is_superseded)
+        .map(|((key, _), _)| key.clone())
+        .collect();
+    for ((key, _), changed) in all {
+        let was_removed = changed
+            .first
+            .as_ref()
+            .is_some_and(|row| row.operation == Operation::Delete);
+        changed.is_superseded |= was_removed && skipped.contains(key);
+    }
+}
+
 impl Configs {
     /// The release that reverts the config changes of these releases, in one namespace or in all. Blocks the thread.
     pub(crate) fn plan_undo(
@@ -97,6 +114,7 @@ impl Configs {
             let first = changed.first.as_ref();
             first.is_some_and(|first| changed.is_superseded || !self.matches_state_before_change(first))
         });
+        skip_outdated_gray_versions(&mut all);
         let firsts = all.values().flat_map(|changed| &changed.first);
         let subject = self.owning_mcp_server_or_agent(caller, firsts);
         let mut release = subject

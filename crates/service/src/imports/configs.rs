@@ -176,7 +176,11 @@ impl Configs {
         };
         let publication = self.prepare_publish(new, &options.caller)?.mark_as_imported();
         let warning = self.publish(publication, &options.caller).await?;
-        Ok(ItemImportResult::new(outcome, warning.unwrap_or_default()))
+        let mut notes = Vec::from_iter(warning);
+        if outcome == Outcome::Created && self.state.get(&key).is_some() {
+            notes.push("the base of this gray version is not imported: compare it with the stable version before you promote it".to_owned());
+        }
+        Ok(ItemImportResult::new(outcome, notes.join("; ")))
     }
 }
 

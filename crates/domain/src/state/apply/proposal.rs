@@ -481,6 +481,8 @@ impl State {
         for (position, (step, proposed)) in (0..).zip(steps.iter_mut().zip(&proposal.configs)) {
             if !proposed.base_attributes_match(self.current_version(pending, proposed).as_ref())
                 || self.reader.deletes_newer_gray_version(proposal, proposed)
+                || (Feature::NewerSecrets.is_enabled_at_level(self.level)
+                    && proposal.refers_to_newer_secret(step, &self.secrets))
             {
                 let reason = BatchStepError::PreconditionFailed;
                 return Ok(Outcome::BatchRefused { position, reason });

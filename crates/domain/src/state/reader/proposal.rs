@@ -155,6 +155,7 @@ impl Reader {
         if self.deletes_newer_gray_version(proposal, one)
             || self.keeps_removed_reference(proposal, one)?
             || self.is_gray_step_outdated(proposal, one)?
+            || self.refers_to_newer_secret(proposal, one)?
         {
             return Ok(true);
         }
@@ -164,6 +165,25 @@ impl Reader {
             && !self
                 .earlier_scheduled_changes(proposal, one, timed)
                 .any(is_awaited))
+    }
+
+    fn refers_to_newer_secret(
+        &self,
+        proposal: &Proposal,
+        change: &ProposedChange,
+    ) -> Result<bool, ReadError> {
+        let secrets = self.secrets();
+        let key = change.key();
+        let has_newer = secrets
+            .in_namespace(&key.namespace_id())
+            .any(|(_, secret)| proposal.is_older_than(secret));
+        if !has_newer || proposal.rotation.is_some() || !self.has_feature(Feature::NewerSecrets) {
+            return Ok(false);
+        }
+        let steps = self.proposal_contents(proposal.id)?;
+        Ok(steps
+            .iter()
+            .any(|step| *step.key() == key && proposal.refers_to_newer_secret(step, &secrets)))
     }
 
     fn is_gray_step_outdated(&self, proposal: &Proposal, change: &ProposedChange) -> Result<bool, ReadError> {

@@ -1,0 +1,30 @@
+//! References stay literal text in a proposal that is older than the first secret of its namespace. Publishing it once the
+//! secret exists would give applications the reference instead of the value.
+
+use super::Proposal;
+use crate::config::batch::BatchStep;
+use crate::secret::{Secret, SecretId, Secrets, reference};
+
+impl Proposal {
+    pub(crate) fn is_older_than(&self, secret: &Secret) -> bool {
+        let written_ms = self.opened_ms.max(self.revised_ms);
+        secret
+            .versions
+            .iter()
+            .all(|version| version.created_ms >= written_ms)
+    }
+
+    /// Whether a step has a literal reference to a secret that was created after the step was proposed.
+    pub(crate) fn refers_to_newer_secret(&self, step: &BatchStep, secrets: &Secrets) -> bool {
+        let Some(publish) = step
+            .as_publish()
+            .filter(|it| it.secrets.is_empty() && !it.is_encrypted_by_client())
+        else {
+            return false;
+        };
+        let namespace = publish.key.namespace_id();
+        reference::find_all(&publish.content)
+            .filter_map(|found| secrets.get(&SecretId::new(&namespace, found.name)))
+            .any(|secret| self.is_older_than(secret))
+    }
+}
