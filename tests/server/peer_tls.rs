@@ -122,9 +122,6 @@ async fn client_certificate_rules_do_not_apply_to_peers() {
             ..CertificateSpec::default()
         },
     ];
-    // A connection must be established within a second. On a busy machine, the handshakes of four unoptimized clusters
-    // in one runtime all miss that, again and again. So only the first nodes start together.
-    let joining = tokio::sync::Mutex::new(());
     let check = async |(number, order)| {
         for mode in ["prefer", "require"] {
             let (_folder, files) = create_certificate(order);
@@ -135,7 +132,7 @@ async fn client_certificate_rules_do_not_apply_to_peers() {
                 .try_start_with(&settings)
                 .await
                 .expect("a node");
-            let _turn = joining.lock().await;
+
             let other = Node::joining(2, &one).try_start_with(&settings).await;
             let other = other.unwrap_or_else(|error| panic!("{number}, {mode}: {error:#}"));
             assert_replicates(&one, &other, "1").await;

@@ -19,7 +19,7 @@ use super::BoxFuture;
 use super::clone_detection::KnownBoots;
 use super::handshake::{ClientHandshake, Frame, HandshakeError};
 use super::identity::{CallerKind, ExpectedPeer, Identity, PeerIdentity};
-use super::limits::{HTTP2_WINDOW_BYTES, SEND_BUFFER_BYTES, UNACKED_DATA_TIMEOUT};
+use super::limits::{DIAL_TIMEOUT, HTTP2_WINDOW_BYTES, SEND_BUFFER_BYTES, UNACKED_DATA_TIMEOUT};
 use super::peer_stream::PeerStream;
 use super::rejection::HandshakeRejection;
 use super::server::{HANDSHAKE_PATH, LocalAddressCheck, is_loopback};
@@ -352,7 +352,21 @@ async fn connect(
     if !credentials.token.is_set() && !(credentials.is_local)(socket.ip()) {
         return Err(DialError::TokenNeeded { address });
     }
-    let connected = TcpStream::connect(socket).await;
+    let connecting = TcpStream::connect(socket);
+    let connected = if credentials.kind == CallerKind::Member {
+        // The kernel repeats a lost SYN ever more slowly, so a new attempt finds a recovered peer sooner.
+        match tokio::time::timeout(DIAL_TIMEOUT, connecting).await {
+            Ok(connected) => connected,
+            Err(_) => {
+                return Err(DialError::Timeout {
+                    address,
+                    within: DIAL_TIMEOUT,
+                });
+            }
+        }
+    } else {
+        connecting.await
+    };
     connected
         .and_then(|stream| set_socket_options(&stream).map(|()| stream))
         .map_err(|source| DialError::Connect { address, source })

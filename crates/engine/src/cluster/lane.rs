@@ -27,8 +27,9 @@ use super::dial::{DialError, PeerConnection, dial, is_peer_response, open_stream
 use super::handshake::HandshakeError;
 use super::limits::{
     BACKOFF_MAX, BACKOFF_MIN, CONTROL_QUEUE_BYTES, DIAL_TIMEOUT, LOG_QUEUE_BYTES,
-    MESSAGE_LOSS_REPORT_INTERVAL, ON_DEMAND_IDLE_TIMEOUT, PING_INTERVAL, PING_TIMEOUT,
-    REMOVED_MEMBER_DRAIN_TIMEOUT, SEND_BATCH_BYTES_MAX, SEND_BATCH_MESSAGES_MAX, SNAPSHOT_QUEUE_BYTES,
+    MESSAGE_LOSS_REPORT_INTERVAL, ON_DEMAND_IDLE_TIMEOUT, PEER_HANDSHAKE_TIMEOUT, PING_INTERVAL,
+    PING_TIMEOUT, REMOVED_MEMBER_DRAIN_TIMEOUT, SEND_BATCH_BYTES_MAX, SEND_BATCH_MESSAGES_MAX,
+    SNAPSHOT_QUEUE_BYTES,
 };
 use super::peer::{Peer, lock};
 use super::queue::Queue;
@@ -163,7 +164,7 @@ impl Lane {
                 &peer.address(),
                 peer.credentials(),
                 peer.expected_identity(),
-                DIAL_TIMEOUT,
+                dial_timeout(failures),
             )
             .await
             {
@@ -416,6 +417,13 @@ pub(super) fn rejection_reason(error: &DialError) -> Option<&super::rejection::H
     }
 }
 
+/// Grows with each failure, so that a node that is short of CPU time can complete its handshake.
+pub(super) fn dial_timeout(failures: u32) -> Duration {
+    DIAL_TIMEOUT
+        .saturating_mul(failures.saturating_add(1))
+        .min(PEER_HANDSHAKE_TIMEOUT)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -428,6 +436,9 @@ mod tests {
             assert!(pause >= BACKOFF_MIN / 2, "{pause:?}");
         }
         assert!(BACKOFF_MAX < Duration::from_secs(1));
-        assert!(DIAL_TIMEOUT <= Duration::from_secs(1));
+        assert_eq!(
+            [0, 1, 2, u32::MAX].map(|failures| dial_timeout(failures).as_secs()),
+            [1, 2, 3, 5]
+        );
     }
 }

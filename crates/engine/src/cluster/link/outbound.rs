@@ -8,7 +8,7 @@ use tokio::time::{sleep_until, timeout};
 use tracing::debug;
 
 use super::super::dial::{PeerConnection, dial, is_peer_response, open_stream};
-use super::super::lane::{ReconnectSignal, backoff, ping_until_timeout};
+use super::super::lane::{ReconnectSignal, backoff, dial_timeout, ping_until_timeout};
 use super::super::limits::{DIAL_TIMEOUT, DISTRO_PING_TIMEOUT, LINK_PING_INTERVAL, PING_TIMEOUT};
 use super::super::peer::Peer;
 use super::super::stream::StreamError;
@@ -31,14 +31,15 @@ async fn redial_loop(hub: &LinkManager, peer: &Peer, kind: LinkKind) {
         let (mut renewal, mut calls) = (peer.watch_reconnects(), peer.watch_inbound_connections());
         // The reset count (epoch) is read before the peer can send anything, as `Links::reset` requires.
         let epoch = hub.reset_count(kind);
-        match dial(
+        let result = dial(
             &peer.address(),
             peer.credentials(),
             peer.expected_identity(),
-            DIAL_TIMEOUT,
+            dial_timeout(failures),
         )
-        .await
-        {
+        .await;
+        let has_failed = result.is_err();
+        match result {
             // Logged at debug level only, because the raft connections to the same peer already log the error.
             Err(error) => debug!(peer = peer.id().0, ?kind, "failed to open peer link: {error}"),
             Ok(dialled) => run_outbound_link(hub, peer.id(), kind, epoch, dialled, &mut renewal).await,
@@ -46,7 +47,7 @@ async fn redial_loop(hub: &LinkManager, peer: &Peer, kind: LinkKind) {
         // A link that ended within `DIAL_TIMEOUT` counts as a failure. Otherwise a peer that accepts and
         // closes links, for example because it does not know this member yet, would be dialled in a tight
         // loop.
-        failures = if clock::now() < started + DIAL_TIMEOUT {
+        failures = if has_failed || clock::now() < started + DIAL_TIMEOUT {
             failures + 1
         } else {
             0
