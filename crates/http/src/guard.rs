@@ -280,7 +280,7 @@ fn request_credentials<'a>(
 }
 
 /// `is_basic` means that the `Authorization` header contains a user and password.
-fn find_token<'a>(
+pub(super) fn find_token<'a>(
     services: &Services,
     request: &'a Request,
     params: &'a Params<'_>,

@@ -145,7 +145,12 @@ impl Services {
                     service,
                     clusters,
                     healthy_only,
-                } => encode_json(&self.serve_relayed_list(&service, &clusters, healthy_only)?),
+                    caller,
+                } => encode_json(
+                    &self
+                        .serve_relayed_list(&service, &clusters, healthy_only, caller)
+                        .await?,
+                ),
                 PeerQuery::Points { at } => encode_json(&self.cluster.digests_at_indexes(&at)),
             };
             response.filter(|response| response.len() < CALL_REPLY_BYTES_MAX)

@@ -52,6 +52,20 @@ pub struct RelayedConfigRead {
     pub data_id: String,
     /// The requested tag version.
     pub tag: Option<String>,
+    /// Who sent the request.
+    #[serde(flatten)]
+    pub caller: RelayedCaller,
+    /// The address that gray rules match against.
+    pub client_ip: String,
+    /// The tag that gray rules match against.
+    pub client_tag: Option<String>,
+    /// The labels that gray rules match against.
+    pub labels: domain::config::ClientLabels,
+}
+
+/// The client of a lagging node, whose permissions the peer checks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RelayedCaller {
     /// The client's token.
     pub token: Option<String>,
     /// The user that the lagging node has authenticated, and the version of the password that it knows. It counts only
@@ -61,12 +75,6 @@ pub struct RelayedConfigRead {
     pub requires_auth: bool,
     /// Remote address of the client's connection.
     pub address: std::net::IpAddr,
-    /// The address that gray rules match against.
-    pub client_ip: String,
-    /// The tag that gray rules match against.
-    pub client_tag: Option<String>,
-    /// The labels that gray rules match against.
-    pub labels: domain::config::ClientLabels,
 }
 
 /// A query to a peer.
@@ -166,6 +174,9 @@ pub(super) enum PeerQuery {
         service: QueriedService,
         clusters: String,
         healthy_only: bool,
+        /// `None` from versions before 0.7.
+        #[serde(default)]
+        caller: Option<RelayedCaller>,
     },
     /// The requests that would be rejected if authentication were enabled. Returns a list.
     Observed {},

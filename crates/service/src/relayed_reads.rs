@@ -1,15 +1,16 @@
 //! Reads that a lagging node answers through a current peer. If that fails, the caller serves the local state.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::access::{AccessRequirement, Credentials, Identity};
+use crate::access::{AccessRequirement, ApiArea, Credentials, Identity};
 use crate::config::ServedVersion;
 use crate::naming::ResponseFormat;
-pub use crate::peer_queries::RelayedConfigRead;
 use crate::peer_queries::{PeerQuery, QueriedService};
+pub use crate::peer_queries::{RelayedCaller, RelayedConfigRead};
 use crate::services::Services;
 use domain::access::{Action, Resource, TokenError};
 use domain::config::{Client, RuleKind};
@@ -50,19 +51,46 @@ impl Services {
         self.cluster.peers.relay.query(&PeerQuery::Config(read)).await
     }
 
+    /// Describes a client to a peer. `identity` is the result of the authentication on this node.
+    pub fn relayed_caller(
+        &self,
+        identity: Option<&Identity>,
+        token: Option<&str>,
+        address: IpAddr,
+    ) -> RelayedCaller {
+        let user = match identity {
+            Some(Identity::User(name)) => self
+                .password_version(name)
+                .map(|version| (name.to_string(), version)),
+            _ => None,
+        };
+        RelayedCaller {
+            token: token.map(str::to_owned),
+            user,
+            requires_auth: self.access.requires_auth(ApiArea::Applications),
+            address,
+        }
+    }
+
     /// A value that changes with a user's password. `None` if the user cannot log in.
-    pub fn password_version(&self, user: &str) -> Option<(u64, u64)> {
+    fn password_version(&self, user: &str) -> Option<(u64, u64)> {
         let directory = self.access.user_directory();
         let user = directory.user(user).filter(|user| !user.locked)?;
         Some((user.created, user.password.fingerprint()))
     }
 
     /// The HTTP instance list of a current peer, which includes the latest changes by operators.
-    pub async fn relay_instance_list(&self, service: &ServiceKey, filter: &Filter) -> Option<Bytes> {
+    pub async fn relay_instance_list(
+        &self,
+        service: &ServiceKey,
+        filter: &Filter,
+        caller: RelayedCaller,
+    ) -> Option<Bytes> {
         let query = PeerQuery::InstanceList {
             service: QueriedService::from_key(service),
             clusters: filter.clusters.to_string(),
             healthy_only: filter.healthy_only,
+            caller: Some(caller),
         };
         self.cluster
             .peers
@@ -72,12 +100,21 @@ impl Services {
             .map(Bytes::from)
     }
 
-    pub(crate) fn serve_relayed_list(
+    pub(crate) async fn serve_relayed_list(
         &self,
         service: &QueriedService,
         clusters: &str,
         healthy_only: bool,
+        caller: Option<RelayedCaller>,
     ) -> Option<String> {
+        let key = service.key();
+        if let Some(caller) = caller {
+            self.authorize_relayed_read(&caller, Resource::service(&key))
+                .await
+                .ok()?;
+        } else if self.access.requires_auth(ApiArea::Applications) {
+            return None;
+        }
         let filter = Filter {
             clusters: clusters.into(),
             healthy_only,
@@ -86,7 +123,7 @@ impl Services {
         let list = self
             .naming
             .registry
-            .query(&service.key(), &filter, ResponseFormat::Http)
+            .query(&key, &filter, ResponseFormat::Http)
             .ok()?;
         String::from_utf8(list.into()).ok()
     }
@@ -119,44 +156,46 @@ impl Services {
         })
     }
 
-    async fn read_as_client(&self, read: &RelayedConfigRead) -> Result<Option<ServedVersion>> {
-        let key = ConfigKey::new(&NamespaceId::new(&read.namespace), &read.group, &read.data_id);
+    /// Checks the client's permission if either node requires authentication.
+    async fn authorize_relayed_read(
+        &self,
+        caller: &RelayedCaller,
+        resource: Resource<'_>,
+    ) -> Result<Identity> {
         let credentials = Credentials {
-            token: read.token.as_deref(),
+            token: caller.token.as_deref(),
             ..Credentials::default()
         };
-        let verified = read
-            .user
-            .as_ref()
-            .filter(|(user, version)| self.password_version(user) == Some(*version));
-        let who = match (
-            self.access.authenticate(&credentials, read.address).await,
-            verified,
-        ) {
-            (result, Some((user, _)))
-                if read.token.is_none() || result == Err(TokenError::Expired.into()) =>
-            {
-                Ok(Identity::User(Arc::from(user.as_str())))
-            }
-            (result, _) => result,
-        };
-        if read.requires_auth {
-            let needed = AccessRequirement::Resource(Resource::config(&key), Action::Read);
-            who.clone()
-                .and_then(|who| self.access.check_permission(&who, &needed))
-                .map_err(Error::from)?;
+        let mut who = self.access.authenticate(&credentials, caller.address).await;
+        if let Some((user, version)) = &caller.user
+            && self.password_version(user) == Some(*version)
+            && (caller.token.is_none() || who == Err(TokenError::Expired.into()))
+        {
+            who = Ok(Identity::User(Arc::from(user.as_str())));
         }
+        if !caller.requires_auth && !self.access.requires_auth(ApiArea::Applications) {
+            return Ok(who.unwrap_or_default());
+        }
+        let who = who?;
+        self.access
+            .check_permission(&who, &AccessRequirement::Resource(resource, Action::Read))?;
+        Ok(who)
+    }
+
+    async fn read_as_client(&self, read: &RelayedConfigRead) -> Result<Option<ServedVersion>> {
+        let key = ConfigKey::new(&NamespaceId::new(&read.namespace), &read.group, &read.data_id);
+        let who = self
+            .authorize_relayed_read(&read.caller, Resource::config(&key))
+            .await?;
         let client = Client {
             ip: &read.client_ip,
             tag: read.client_tag.as_deref(),
             labels: Some(&read.labels),
         };
         match self.configs.read(&key, read.tag.as_deref(), &client) {
-            Some(stored) if stored.uses_secrets() => self
-                .configs
-                .resolve_secrets(&who.unwrap_or_default(), stored)
-                .await
-                .map(Some),
+            Some(stored) if stored.uses_secrets() => {
+                self.configs.resolve_secrets(&who, stored).await.map(Some)
+            }
             version => Ok(version),
         }
     }

@@ -48,12 +48,13 @@ pub(super) const FORWARD_QUEUE_BYTES: usize = 8 * MIB;
 /// Maximum size of a unary peer request.
 pub(super) const CALL_BYTES_MAX: usize = MIB;
 /// Maximum size of the response to a unary peer request. A larger response is treated as no response.
-pub const CALL_REPLY_BYTES_MAX: usize = 8 * MIB;
+/// It fits the largest config, with an escape character before each byte.
+pub const CALL_REPLY_BYTES_MAX: usize = 2 * domain::model::validate::CONTENT_MAX + MIB;
 /// Server-side timeout for a unary peer request. The caller may time out earlier.
 pub(super) const PEER_CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Total timeout for name resolution, connecting and the handshake. A healthy node responds within milliseconds, and an
-/// unreachable one must be retried at least once per second.
+/// unreachable one must be retried at least once per second. After failures, only connecting keeps this limit.
 pub(super) const DIAL_TIMEOUT: Duration = Duration::from_millis(1_000);
 /// Initial backoff after a failed connection attempt; doubles up to [`BACKOFF_MAX`].
 pub(super) const BACKOFF_MIN: Duration = Duration::from_millis(50);

@@ -10,6 +10,7 @@ use super::metadata;
 use super::params::{flag_with_aliases, instance_address, parse_number};
 use crate::dialect::Dialect;
 use crate::form::Params;
+use crate::guard;
 use crate::handler_output::HandlerOutput;
 use crate::reply::{self, JSON};
 use crate::routes::{Call, Route, route_table};
@@ -58,18 +59,20 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let healthy_only = flag_with_aliases(params, &["healthyOnly"]).unwrap_or(false);
     let filter = naming::parse_cluster_filter(params.get(clusters).unwrap_or_default(), healthy_only)?;
     if services.cluster.readiness.is_lagging() {
+        let token = guard::find_token(services, request, params, false);
+        let caller = services.relayed_caller(Some(&call.identity), token, guard::trusted_client_ip(request));
         // The client is not subscribed to UDP pushes, which would have the stale state of this node.
         let services = Arc::clone(services);
         return Ok(HandlerOutput::deferred(async move {
-            Ok(
-                dialect.reply_json(match services.relay_instance_list(&service, &filter).await {
+            Ok(dialect.reply_json(
+                match services.relay_instance_list(&service, &filter, caller).await {
                     Some(list) => list,
                     None => services
                         .naming
                         .registry
                         .query(&service, &filter, ResponseFormat::Http)?,
-                }),
-            )
+                },
+            ))
         }));
     }
     let agent = request.client_version();

@@ -7,7 +7,7 @@ use super::{client_tag, config_name, non_blank_value, not_found_response};
 use crate::dispatch::{Call, Failure};
 use crate::guard;
 use domain::model::validate;
-use rnacos_service::access::{ApiArea, Identity};
+use rnacos_service::access::Identity;
 use rnacos_service::relayed_reads::{RelayedConfig, RelayedConfigRead};
 
 /// The result of a current peer. `None` if the local result applies.
@@ -19,28 +19,32 @@ pub(super) async fn read_through_peer(
     let key = config_name(&request.tenant, &request.group, &request.data_id)
         .key()
         .ok()?;
-    let (tag, token) = (
-        non_blank_value(request.tag.as_ref()),
-        guard::request_credentials(&call.payload).token,
-    );
+    let tag = non_blank_value(request.tag.as_ref());
     tag.map_or(Ok(()), validate::tag).ok()?;
-    let user = match call.identity.get() {
-        Some(Identity::User(name)) => Some((name.to_string(), call.services().password_version(name)?)),
+    let credentials = guard::request_credentials(&call.payload);
+    let address = guard::remote_ip(call);
+    // A client that this node has denied may be a newer user, or have a newer permission.
+    let identity = match call.identity.get() {
         // Only this node knows the tokens of its local commands.
         Some(Identity::LocalCli) => return None,
-        // A token that this node rejects may belong to a newer user or permission.
-        None if token.is_none() => return None,
-        _ => None,
+        // Passwords are not sent to peers.
+        None if credentials.token.is_none() => Some(
+            call.services()
+                .access
+                .authenticate(&credentials, address)
+                .await
+                .ok()?,
+        ),
+        known => known.cloned(),
     };
     let read = RelayedConfigRead {
         namespace: key.namespace().to_owned(),
         group: key.group().to_owned(),
         data_id: key.data_id().to_owned(),
         tag: tag.map(str::to_owned),
-        token: token.map(str::to_owned),
-        user,
-        requires_auth: call.services().access.requires_auth(ApiArea::Applications),
-        address: guard::remote_ip(call),
+        caller: call
+            .services()
+            .relayed_caller(identity.as_ref(), credentials.token, address),
         client_ip: call.client.setup.client_ip.to_string(),
         client_tag: client_tag(call).map(str::to_owned),
         labels: (*call.client.setup.labels).clone(),
