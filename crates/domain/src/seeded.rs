@@ -79,6 +79,8 @@ pub enum Bug {
     NoGrace,
     /// `never-lagging`: a node that has caught up once never reports itself as lagging again.
     NeverLagging,
+    /// `never-moves`: a node asks no client to move, and passes no heartbeat on. This is the control for lasting faults.
+    NeverMoves,
     /// `revoked-writes`: a write omits the revision of the users and permissions against which it was authorized.
     RevokedWrites,
     /// `clock-trusted`: a node trusts its own wall clock, even if it jumps or the other members disagree.
@@ -136,6 +138,7 @@ const BUGS_BY_NAME: &[(&str, Bug)] = &[
     ("login-forgotten", Bug::LoginForgotten),
     ("no-grace", Bug::NoGrace),
     ("never-lagging", Bug::NeverLagging),
+    ("never-moves", Bug::NeverMoves),
     ("revoked-writes", Bug::RevokedWrites),
     ("clock-trusted", Bug::ClockTrusted),
     ("prune-unread", Bug::PruneUnread),

@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::connection::Client;
 use super::gateway::Gateway;
 use super::redirect::redirect_in_batches;
+use domain::seeded::{self, Bug};
 use engine::clock;
 use rnacos_service::base::readiness::duties::Impairment;
 use rnacos_service::base::readiness::move_requests::MoveRequests;
@@ -44,13 +45,24 @@ pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
                     .for_each(|client| client.cancel_move_request());
             }
         }
-        let Some(reason) = reason else { continue };
-        let (mut clients, now) = (gateway.connections.clients(), clock::now());
-        clients.retain(|client| {
-            without_key.as_ref().is_none_or(|ids| ids.contains(&*client.id))
-                && !client.is_asked_to_move()
-                && !is_settling(client)
-                && requests.take(application_key(client), reason, now)
+        let Some(reason) = reason.filter(|_| !seeded::is_enabled(Bug::NeverMoves)) else {
+            continue;
+        };
+        let now = clock::now();
+        let isolation_age = gateway.readiness.isolation_connection_age();
+        // A client whose lock belongs to its connection could not release the lock from another one.
+        let lock_owners = gateway.services().locks.owners_with_running_leases();
+        let mut clients = gateway.connections.clients();
+        clients.retain(|client| !client.is_asked_to_move() && !lock_owners.contains(&*client.id));
+        clients.retain(|client| match reason {
+            Impairment::Isolated => {
+                isolation_age.is_some_and(|age| Duration::from_millis(client.connection.age_ms()) >= age)
+            }
+            Impairment::Lagging => {
+                without_key.as_ref().is_none_or(|ids| ids.contains(&*client.id))
+                    && !is_settling(client)
+                    && requests.take(application_key(client), now)
+            }
         });
         redirect_in_batches(&clients, None, &gateway.metrics, || {
             gateway.readiness.impairment() == impairment

@@ -42,6 +42,7 @@ pub(super) fn on_client_registered(client: &Arc<Client>, gateway: &Gateway) {
 
 /// Called when a client was asked to move to another node.
 pub(super) fn on_reconnect_requested(client: &Client) {
+    lock::keep_locks_after_close(client);
     if let Some(connected) = client.find_extension::<naming::NamingClientState>() {
         connected.client.mark_redirected();
     }

@@ -29,7 +29,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::changes::BUCKET_COUNT;
 use super::injected_bugs::{Bug, is_bug_enabled};
-use super::record::{Origin, Owner, Record, RecordBody};
+use super::record::{Origin, Owner, Record, RecordBody, RecordKey};
 use super::registry::Registry;
 use super::service::InstanceEntry;
 use super::timestamp::Timestamp;
@@ -386,6 +386,25 @@ impl Registry {
             let place = (service.clone(), endpoint.clone());
             let due_ms = now_ms + SUPERSEDED_GRACE_MS;
             self.reconnecting.superseded.entry(place).or_insert(due_ms);
+        }
+    }
+
+    /// Removes a replica that its node no longer has, and the retained records that only this replica has superseded.
+    /// They would otherwise bring back a client that has moved and then ended.
+    pub(super) fn remove_replica_and_retained_copies(
+        &mut self,
+        now_ms: u64,
+        origin: Origin,
+        key: &RecordKey,
+    ) {
+        if self.reconnecting.superseded.is_empty() {
+            return self.remove_replica(now_ms, origin, key);
+        }
+        let (before, _) = self.superseded_record_owners(&key.service, &key.endpoint);
+        self.remove_replica(now_ms, origin, key);
+        let (after, _) = self.superseded_record_owners(&key.service, &key.endpoint);
+        for owner in before.iter().filter(|owner| !after.contains(owner)) {
+            self.remove_local_record(now_ms, &key.service, &key.endpoint, owner);
         }
     }
 

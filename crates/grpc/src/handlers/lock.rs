@@ -1,12 +1,14 @@
 //! Distributed locks over gRPC, as in Nacos 3.0 and 3.3.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use proto::nacos::Response;
 use proto::nacos::lock::{
     LockInstance, LockNotificationRequest, LockOperationRequest, LockOperationResponse, LockResult,
 };
 
+use crate::connection::Client;
 use crate::dispatch::{Call, Failure, HandlerEntry, handler_table};
 use crate::gateway::Gateway;
 use crate::permissions::ClientPermissions;
@@ -38,8 +40,12 @@ async fn handle_lock_operation<'a>(
         id: Arc::clone(&call.client.id),
         services: Arc::clone(call.services()),
         tasks: call.shutdown_signal().clone(),
+        was_asked_to_move: AtomicBool::new(false),
     });
     kept.ok_or(Failure::unregistered())?;
+    if call.client.is_asked_to_move() {
+        keep_locks_after_close(&call.client);
+    }
     let response = call.services().locks.apply_edit(edit, &call.caller()).await?;
     let lock_result = to_lock_result(response);
     Ok(LockOperationResponse {
@@ -151,13 +157,23 @@ struct ConnectionLocks {
     id: Arc<str>,
     services: Arc<Services>,
     tasks: Shutdown,
+    was_asked_to_move: AtomicBool,
+}
+
+/// Lets the locks of a client that is asked to move last until their leases end.
+pub(super) fn keep_locks_after_close(client: &Client) {
+    if let Some(locks) = client.find_extension::<ConnectionLocks>() {
+        locks.was_asked_to_move.store(true, Relaxed);
+    }
 }
 
 impl Drop for ConnectionLocks {
     fn drop(&mut self) {
         let (id, services) = (Arc::clone(&self.id), Arc::clone(&self.services));
-        self.tasks
-            .spawn_until_shutdown(async move { services.locks.release_connection(&id).await });
+        let was_asked_to_move = *self.was_asked_to_move.get_mut();
+        self.tasks.spawn_until_shutdown(async move {
+            services.locks.release_connection(&id, was_asked_to_move).await
+        });
     }
 }
 

@@ -90,10 +90,6 @@ fn long_poll(mut call: Call<'_>) -> Result<HandlerOutput> {
         ip: request.client_ip(),
         tag: request.header("vipserver-tag").map(str::to_owned),
     };
-    let application = (
-        listen.ip.clone(),
-        listen.entries.first().map(|entry| entry.key.clone()),
-    );
     let services = Arc::clone(call.services);
     Ok(HandlerOutput::deferred(async move {
         // Rechecked for each change: the client may have gained or lost permissions in the meantime.
@@ -110,7 +106,7 @@ fn long_poll(mut call: Call<'_>) -> Result<HandlerOutput> {
         let changed = tokio::select! {
             biased;
             changed = services.configs.long_poll(&mut poll.listen, hold, &may_read) => changed,
-            error = services.cluster.readiness.wait_until_poll_should_move(&application) => Err(error),
+            error = services.cluster.readiness.wait_until_poll_should_move() => Err(error),
         };
         poll.is_answered = true;
         Ok(poll_reply(&changed?, is_short))

@@ -19,17 +19,15 @@ pub mod duties;
 pub mod move_requests;
 pub mod staleness;
 
-use std::hash::Hash;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use raft::Index;
 use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use self::duties::Impairment;
-use self::move_requests::MoveRequests;
 use self::staleness::Staleness;
 use engine::clock;
 use engine::cluster::ReplicaState;
@@ -49,6 +47,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Time for which requests for replicated data wait for this node to catch up. SDKs wait 3 s for a response.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(2);
 
+/// How often a long poll on an isolated node checks whether it should fail.
+const POLL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 const STAGE_LOADING: u8 = 0;
 const STAGE_NAMING_ONLY: u8 = 1;
 const STAGE_LEADERLESS: u8 = 2;
@@ -63,8 +64,8 @@ pub struct Readiness {
     staleness: AtomicU8,
     /// Wakes long polls when the staleness changes.
     staleness_changed: Notify,
-    /// The long polls that this node has rejected since it became isolated.
-    rejected_polls: Mutex<MoveRequests>,
+    /// Since when this node has been isolated while a majority may exist without it.
+    partitioned_since: Mutex<Option<Instant>>,
     /// Wakes waiting requests when the startup stage changes.
     stage_changed: Notify,
     /// Whether a recent write of the log took seconds.
@@ -137,33 +138,48 @@ impl Readiness {
         is_isolated.then_some(Impairment::Isolated)
     }
 
-    /// Completes when a long poll of this application should fail, so that its SDK tries another node.
+    /// The age from which connections are asked to move because this node is isolated; `None` if none is asked.
+    pub fn isolation_connection_age(&self) -> Option<Duration> {
+        self.possibly_partitioned_for()
+            .and_then(move_requests::isolation_connection_age)
+    }
+
+    /// For how long this node has been isolated while a majority may exist without it.
+    pub(crate) fn possibly_partitioned_for(&self) -> Option<Duration> {
+        self.lock_partitioned_since().map(|since| clock::now() - since)
+    }
+
+    /// Records whether this node is isolated while a majority may exist without it.
+    pub(crate) fn set_possibly_partitioned(&self, is_possible: bool) {
+        let mut since = self.lock_partitioned_since();
+        *since = is_possible.then(|| since.unwrap_or_else(clock::now));
+    }
+
+    /// Completes when a long poll that starts now should fail, so that its SDK tries another node.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn wait_until_poll_should_move(&self, application: impl Hash + Copy) -> Error {
-        let mut was_waiting = false;
+    pub async fn wait_until_poll_should_move(&self) -> Error {
+        let earliest = clock::now() + move_requests::POLL_AGE;
         loop {
             let notified = self.staleness_changed.notified();
             match self.impairment() {
                 Some(Impairment::Lagging) => return lagging_error(),
-                Some(reason)
-                    if self.lock_rejected_polls().take(application, reason, clock::now()) || was_waiting =>
-                {
-                    return use_another_node_error();
+                Some(Impairment::Isolated) => {
+                    if clock::now() >= earliest && self.isolation_connection_age().is_some() {
+                        return use_another_node_error();
+                    }
+                    drop(timeout(POLL_CHECK_INTERVAL, notified).await);
                 }
-                // A load balancer may have sent the client back before the next request to move is due.
-                Some(_) => drop(timeout(move_requests::INTERVAL_MIN, notified).await),
-                None => {
-                    notified.await;
-                    was_waiting = true;
-                }
+                None => notified.await,
             }
         }
     }
 
-    fn lock_rejected_polls(&self) -> MutexGuard<'_, MoveRequests> {
-        self.rejected_polls.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_partitioned_since(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.partitioned_since
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn has_staleness(&self, staleness: Staleness) -> bool {
@@ -173,7 +189,6 @@ impl Readiness {
     /// Stores the latest result of the staleness detector.
     pub fn set_staleness(&self, staleness: Staleness) {
         if self.staleness.swap(staleness as u8, Ordering::AcqRel) != staleness as u8 {
-            *self.lock_rejected_polls() = MoveRequests::default();
             self.staleness_changed.notify_waiters();
         }
     }

@@ -131,6 +131,7 @@ impl Cluster {
             self.record_clocks(&mut clocks, &responses);
             let (current, off_duty) = classify_peers(&responses, status.raft.leader);
             self.update_duties(&mut replica, current, off_duty).await;
+            self.update_partition_timer(leaderless_peers(&responses));
             let settings = self.role_mapping_warnings(&responses);
             let digests = responses
                 .into_iter()
@@ -313,6 +314,15 @@ fn classify_peers(
         .iter()
         .filter(|(_, response)| response.is_off_duty == Some(true));
     (current.collect(), off_duty.map(|(id, _)| id.0).collect())
+}
+
+/// The peers that report having no leader. A peer that does not respond may have one.
+fn leaderless_peers(responses: &BTreeMap<NodeId, MemberResponse>) -> BTreeSet<NodeId> {
+    let leaderless = responses.iter().filter(|(_, response)| {
+        response.is_off_duty == Some(true)
+            && response.state.as_deref() != Some(ReplicaState::Lagging.as_str())
+    });
+    leaderless.map(|(id, _)| *id).collect()
 }
 
 async fn query_all_members(

@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use raft::{DiskSpaceLevel, Index};
+use raft::{DiskSpaceLevel, Index, NodeId};
 use tokio::time::Instant;
 
 use super::Cluster;
 use crate::base::failure_log::FailureLog;
-use crate::base::readiness::duties::{CurrentPeer, LeaderCondition};
+use crate::base::readiness::duties::{CurrentPeer, Impairment, LeaderCondition};
+use crate::base::readiness::move_requests::may_have_majority;
 use crate::base::readiness::staleness::{PeerObservation, StalenessDetector};
 use crate::base::wall_clock::ClockStatus;
 use domain::seeded::{self, Bug};
@@ -108,6 +109,17 @@ impl Cluster {
         }
     }
 
+    /// Starts or stops the timer after which an isolated node asks its clients to move.
+    pub(super) fn update_partition_timer(&self, mut leaderless: BTreeSet<NodeId>) {
+        let status = self.log.consensus().status();
+        leaderless.insert(status.identity.id);
+        self.readiness.set_possibly_partitioned(
+            self.readiness.impairment() == Some(Impairment::Isolated)
+                && may_have_majority(&status.raft.configuration.voters, &leaderless)
+                && !seeded::is_enabled(Bug::NeverMoves),
+        );
+    }
+
     fn update_replica_state(&self, monitor: &mut ReplicaMonitor, best_peer: Option<CurrentPeer>) {
         let best_peer = best_peer.map(|peer| (peer.id, peer.applied));
         if seeded::is_enabled(Bug::NeverLagging) {
@@ -137,7 +149,7 @@ impl Cluster {
             ReplicaState::Isolated => tracing::warn!(
                 applied = applied.0,
                 "this node is isolated: it has no leader and knows of no peer that is more up to date. It rejects \
-                 writes, asks clients to try another node, and serves data that may be stale. \
+                 writes, and serves data that may be stale. \
                  Start the other nodes, or check the network"
             ),
             // Do not log the transition from `Starting`: `Readiness::run` has already logged it.

@@ -15,7 +15,7 @@ const STALL_TOLERANCE: Duration = Duration::from_secs(30);
 pub enum Impairment {
     /// A peer is known to serve clients better, so they are asked to move for as long as this lasts.
     Lagging,
-    /// No leader is reachable. There may be no better node, so each client is asked only a few times.
+    /// No leader is reachable. There may be no better node, so clients are asked to move only after a while.
     Isolated,
 }
 
