@@ -36,7 +36,7 @@ pub use self::lasting::Scenario;
 use self::testbed::InitialData;
 use crate::chaos::network::PartitionMethod;
 use crate::chaos::seed_from_clock;
-use crate::sdk::SDKS_WITH_HTTP;
+use crate::sdk::{ALL_SDKS, SDKS_WITH_HTTP};
 use crate::verdict::{Report, log_progress};
 
 /// Parameters of the degraded cluster scenario.
@@ -55,7 +55,7 @@ pub struct DegradedPlan {
     #[arg(long)]
     pub count: Option<usize>,
     /// The SDKs to use.
-    #[arg(long, value_delimiter = ',', num_args = 0.., default_values = SDKS_WITH_HTTP, value_parser = SDKS_WITH_HTTP)]
+    #[arg(long, value_delimiter = ',', num_args = 0.., default_values = SDKS_WITH_HTTP, value_parser = ALL_SDKS)]
     pub with: Vec<String>,
     /// Directory of the SDKs built by `tests/suites/sdk/run --prepare`.
     #[arg(long, default_value = "target/sdk")]
@@ -63,8 +63,8 @@ pub struct DegradedPlan {
     /// Path to libfaketimeMT.so.1, from the Debian package faketime.
     #[arg(long, default_value = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")]
     pub library: PathBuf,
-    /// Enable this injected bug in a server built with the `seeded-bugs` feature. The run must then fail.
-    #[arg(long, value_parser = ["never-lagging", "revoked-writes", "clock-trusted"])]
+    /// Enable this injected bug in a server built with the `seeded-bugs` feature. The run must then fail, except with `never-moves`, the control for lasting faults.
+    #[arg(long, value_parser = ["never-lagging", "revoked-writes", "clock-trusted", "never-moves"])]
     pub bug: Option<String>,
     /// How to simulate network partitions.
     #[arg(skip = PartitionMethod::Auto)]

@@ -18,6 +18,9 @@ pub const SDKS: [&str; 3] = ["java2", "go", "python3"];
 /// [`SDKS`], and the Java SDK that uses HTTP.
 pub const SDKS_WITH_HTTP: [&str; 4] = ["java1", "java2", "go", "python3"];
 
+/// [`SDKS_WITH_HTTP`], and Go 2.2, whose listeners miss changes for minutes after any reconnect.
+pub const ALL_SDKS: [&str; 5] = ["java1", "java2", "go", "python3", "go22"];
+
 /// Command timeout. It includes the startup time of the SDK process for the first command.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -120,6 +123,13 @@ impl SdkProcess {
         self.call(client, options).await.map(drop)
     }
 
+    /// Suspends or resumes the process.
+    pub fn set_paused(&self, is_paused: bool) -> anyhow::Result<()> {
+        use rustix::process::{Pid, Signal, kill_process};
+        let signal = if is_paused { Signal::STOP } else { Signal::CONT };
+        Ok(kill_process(Pid::from_child(&self.child), signal)?)
+    }
+
     /// All notifications so far, oldest first.
     pub fn events(&self) -> Vec<SdkNotification> {
         lock(&self.inbox).events.clone()
@@ -135,7 +145,7 @@ impl Drop for SdkProcess {
 
 fn launch_command(name: &str, directory: &Path) -> anyhow::Result<Command> {
     Ok(match name {
-        "go" => Command::new(directory.join("client")),
+        "go" | "go22" => Command::new(directory.join("client")),
         "python3" => {
             let mut python = Command::new(directory.join("bin/python"));
             python.arg(Path::new("tests/suites/sdk/clients/python/modern.py").canonicalize()?);
@@ -150,7 +160,12 @@ fn launch_command(name: &str, directory: &Path) -> anyhow::Result<Command> {
                 "-cp",
             ]);
             java.arg(format!("{0}/classes:{0}/lib/*", directory.display()));
-            java.args(["Client", if name == "java1" { "1.4.8" } else { "2.5.1" }]);
+            let version = match name {
+                "java1" => "1.4.8",
+                "java30" => "3.0.3",
+                _ => "2.5.1",
+            };
+            java.args(["Client", version]);
             java
         }
     })

@@ -181,6 +181,28 @@ impl Network {
         Ok(())
     }
 
+    /// Makes connections from one node to another fail at once, instead of timing out, or undoes that.
+    pub fn set_link_rejected(&self, from: usize, to: usize, is_rejected: bool) -> anyhow::Result<()> {
+        let PartitionBackend::Namespaces { holders } = &self.links else {
+            anyhow::bail!("this fault needs network namespaces");
+        };
+        let action = if is_rejected { "add" } else { "del" };
+        run_in_namespace(
+            &holders[from],
+            &["route", action, "prohibit", &node_address(to).to_string()],
+        )
+    }
+
+    /// Disconnects the machine of a node from peers and clients, or reconnects it. Needs network namespaces.
+    pub fn set_unplugged(node: usize, is_unplugged: bool) -> anyhow::Result<()> {
+        run_ip_command(&[
+            "link",
+            "set",
+            &link_name(node),
+            if is_unplugged { "down" } else { "up" },
+        ])
+    }
+
     /// Passes the node PIDs to the proxies, which use them to identify connecting nodes. Not needed with namespaces.
     pub fn set_pids(&self, pids: &[Option<u32>]) {
         if let PartitionBackend::Proxy(cutter) = &self.links {

@@ -4,11 +4,14 @@
 //! - A2: a dead or offline provider leaves every consumer's list in time.
 //! - A3: a listener never gets an older config after a newer one, and gets the newest in time.
 //! - A4: lock expiry, scheduled releases and health checks happen in time.
+//!
+//! `moves` checks A5 to A8.
 
 mod applications;
 mod checker;
 mod faults;
 mod jobs;
+mod moves;
 mod name_server;
 mod proxy;
 
@@ -16,22 +19,24 @@ use std::path::Path;
 use std::time::Duration;
 
 use loadtest::content::SeededRng;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 
 use self::applications::Applications;
-use self::checker::{Findings, Invariant};
+use self::checker::Invariant;
 pub use self::faults::Scenario;
 use self::faults::{Environment, Fault};
 use self::jobs::Jobs;
+use self::moves::MoveChecks;
 use super::DegradedPlan;
 use super::runner::AVAILABILITY_TIMEOUT;
 use super::testbed::InitialData;
-use crate::api::Client;
 use crate::session::{ADMIN, Session, retry};
 use crate::verdict::{Report, log_progress};
 
 /// How long applications are observed after the fault has ended.
 const HEALING: Duration = Duration::from_secs(50);
+/// Time for all clients to leave a partitioned node after the others have regained their quorum.
+const RETURN_TO_MAJORITY: Duration = Duration::from_secs(60);
 
 pub(super) fn select_scenarios(plan: &DegradedPlan, seed: u64) -> Vec<Scenario> {
     let is_unrestricted = plan.only.is_empty() && plan.lasting.is_empty() && plan.count.is_none();
@@ -68,55 +73,73 @@ pub(super) async fn run(
         environment.crash_and_restore(admin).await?;
     }
     applications.wait_until_listed(&admins).await?;
+    let moves = MoveChecks {
+        scenario,
+        applications: &applications,
+        servers: environment.client_addresses(),
+        admins: &admins,
+    };
+    let locks = moves.prepare(&plan.sdks, directory).await?;
     let (jobs, term) = (Jobs::prepare(admin).await?, raft_term(admin).await?);
-    let (start, mut findings) = (Instant::now(), Findings::default());
+    let start = Instant::now();
     let healed = start + scenario.duration();
     log_progress(format!(
         "{scenario}: begins on node {}",
         environment.bed.affected + 1
     ));
     // Without a healthy majority, only A1 and the order of versions apply.
-    let is_writable = !scenario.has(Fault::NoMajority) && !scenario.has(Fault::SlowDisks);
-    let (faulted, polled, published, departed, job_delays, redirects) = tokio::join!(
+    let is_writable = scenario.quorum_returns_after().is_none() && !scenario.has(Fault::SlowDisks);
+    // All applications share one address, whose instances are kept while any of its clients is reconnecting.
+    let has_departures = is_writable && !scenario.has(Fault::LateStart);
+    let (faulted, polled, published, departed, job_delays, findings) = tokio::join!(
         environment.run_fault(scenario, start),
         applications::poll_nodes(&admins, healed + HEALING),
         applications::publish_versions(admin, healed + HEALING / 5),
-        applications.remove_providers(admin, is_writable.then_some(start)),
+        applications.remove_providers(admin, has_departures.then_some(start)),
         jobs.measure_delays(admin, is_writable.then_some(start)),
-        count_late_redirects(&admins, healed),
+        moves.run(locks, start),
     );
     faulted?;
+    let mut findings = findings?;
     let (mut lists, failed_reads) = polled;
     // Known client issue: this SDK polls a random node, and accepts the list of an isolated one.
-    let polls_isolated_node = scenario.has(Fault::CutOff) && !scenario.has_proxy();
+    let polls_isolated_node = scenario.is_partition() && !scenario.has_proxy();
     lists.extend(
         applications
             .consumers()
             .into_iter()
             .filter(|(name, _)| !(polls_isolated_node && name.starts_with("java1"))),
     );
-    findings.check_consumers(&lists, &applications.ports(), &departed?, start);
-    findings.check_listeners(
-        &applications.listeners(),
-        &published,
-        if is_writable { start } else { healed },
-    );
+    let mut listeners = applications.listeners();
+    let mut listed_since = start;
+    let mut writable_since = if is_writable { start } else { healed };
+    if let Some(outage) = scenario
+        .quorum_returns_after()
+        .filter(|_| scenario.is_partition())
+    {
+        // Without a quorum, clients also try the partitioned node, which has older data.
+        writable_since = start + outage;
+        listed_since = writable_since + RETURN_TO_MAJORITY;
+        listeners
+            .values_mut()
+            .for_each(|versions| versions.retain(|(at, _)| *at >= writable_since));
+    }
+    // Known client issue: this SDK listens again only five minutes after a reconnect.
+    listeners.retain(|name, _| !name.starts_with("go22"));
+    findings.check_consumers(&lists, &applications.ports(), &departed?, listed_since);
+    findings.check_listeners(&listeners, &published, writable_since);
     for (job, delay) in job_delays {
         findings.record_delay(Invariant::Job, job, delay);
     }
-    if scenario.has(Fault::NoMajority) {
+    if scenario.quorum_returns_after().is_some() {
         findings.require(failed_reads == 0, || {
             format!("{failed_reads} reads failed without a quorum")
         });
     }
-    let (redirects, elections) = (redirects?, raft_term(admin).await? - term);
+    let elections = raft_term(admin).await? - term;
     if scenario.has(Fault::SlowDisks) {
         findings.require(elections == 0, || {
             format!("{elections} elections, although no disk was faster")
-        });
-    } else {
-        findings.require(redirects == 0.0, || {
-            format!("{redirects} needless reconnects in the last minute")
         });
     }
     findings.report(&format!("lasting {scenario}"), report);
@@ -128,19 +151,4 @@ async fn raft_term(admin: &Session) -> anyhow::Result<u64> {
     status["current_term"]
         .as_u64()
         .ok_or_else(|| anyhow::anyhow!("no term in {status}"))
-}
-
-/// The number of clients that these nodes ask to move in the minute before `end`.
-async fn count_late_redirects(nodes: &[Session], end: Instant) -> anyhow::Result<f64> {
-    let mut count = 0.0;
-    for (at, sign) in [(end - Duration::from_secs(60), -1.0), (end, 1.0)] {
-        sleep_until(at).await;
-        for node in nodes {
-            let total = Client::new(node.spec.address(), AVAILABILITY_TIMEOUT)
-                .fetch_metric("rnacos_grpc_resets_total")
-                .await;
-            count += sign * total.ok_or_else(|| anyhow::anyhow!("node {} has no metrics", node.spec.id))?;
-        }
-    }
-    Ok(count)
 }

@@ -90,7 +90,7 @@ pub(super) struct Testbed {
     pub(super) affected: usize,
     /// The initial leader.
     pub(super) leader: usize,
-    network: Network,
+    pub(super) network: Network,
     cuts: Vec<(usize, usize)>,
     volumes: Vec<SmallVolume>,
     /// The freezable disk of each node, and whether it is frozen.

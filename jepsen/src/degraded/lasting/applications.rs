@@ -1,6 +1,7 @@
 //! Providers, consumers and config listeners on released SDKs. Each knows all nodes, or the proxy.
 
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
@@ -12,11 +13,11 @@ use super::checker::{Departure, Invariant, Timelines};
 use crate::api::GROUP;
 use crate::cluster::START_TIMEOUT;
 use crate::degraded::DegradedPlan;
-use crate::sdk::{SDKS_WITH_HTTP, SdkNotification, SdkProcess, callable_ports};
+use crate::sdk::{ALL_SDKS, SdkNotification, SdkProcess, callable_ports};
 use crate::session::{ADMIN, PASSWORD, Session, retry};
 
 pub(super) const SERVICE: &str = "shop";
-const CONFIG: &str = "version";
+pub(super) const CONFIG: &str = "version";
 /// Number of applications of each SDK that run throughout. SDKs choose their node at random.
 const APPLICATIONS: u64 = 4;
 /// What happens to the additional providers of each SDK, and in which second of the fault.
@@ -43,7 +44,7 @@ impl Applications {
             admin.write(CONFIG, Some("0")).await.is_success(),
             "publish failed"
         );
-        let names = SDKS_WITH_HTTP.into_iter().zip((10..).step_by(10));
+        let names = ALL_SDKS.into_iter().zip((10..).step_by(10));
         let names = names.filter(|(name, _)| plan.with.iter().any(|wanted| wanted == name));
         let start = async |(name, first)| {
             let sdk = SdkProcess::start(name, &plan.sdks, &directory.join(name))?;
@@ -53,6 +54,13 @@ impl Applications {
             anyhow::Ok((sdk, first))
         };
         Ok(Applications(try_join_all(names.map(start)).await?))
+    }
+
+    /// Each SDK, with the ports that are left for providers that start later.
+    pub(super) fn sdks(&self) -> impl Iterator<Item = (&SdkProcess, Range<u64>)> {
+        self.0
+            .iter()
+            .map(|(sdk, first)| (sdk, first + PROVIDERS..first + 10))
     }
 
     /// The ports of all providers.
@@ -149,7 +157,7 @@ fn address(port: u64) -> String {
     format!("198.51.100.{port}")
 }
 
-async fn start_application(
+pub(super) async fn start_application(
     sdk: &SdkProcess,
     servers: &[SocketAddr],
     port: u64,

@@ -1,4 +1,4 @@
-//! Checks what applications saw against A1 to A4.
+//! Checks what applications saw against the invariants.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,6 +17,8 @@ pub(super) enum Invariant {
     Offline,
     Config,
     Job,
+    LateStart,
+    LatePythonStart,
 }
 
 impl Invariant {
@@ -27,6 +29,9 @@ impl Invariant {
             Invariant::Offline => ("A2 offline", 60),
             Invariant::Config => ("A3", 45),
             Invariant::Job => ("A4", 45),
+            Invariant::LateStart => ("A7", 45),
+            // This SDK needs up to 10 s to move, and then up to 30 s to register again.
+            Invariant::LatePythonStart => ("A7 Python", 75),
         }
     }
 }
@@ -42,6 +47,8 @@ pub(super) struct Departure {
 #[derive(Debug, Default)]
 pub(super) struct Findings {
     violations: Vec<String>,
+    /// Figures to compare with the control.
+    pub(super) figures: Vec<String>,
     /// The longest delay for each invariant, and what had it.
     delays: BTreeMap<Invariant, (Duration, String)>,
 }
@@ -132,7 +139,7 @@ impl Findings {
     }
 
     pub(super) fn report(mut self, scenario: &str, report: &mut Report) {
-        let mut summary = Vec::new();
+        let mut summary = std::mem::take(&mut self.figures);
         for (invariant, (delay, subject)) in std::mem::take(&mut self.delays) {
             let (name, limit) = invariant.describe();
             let measured = format!("{name} {:.0} s ({subject})", delay.as_secs_f64());

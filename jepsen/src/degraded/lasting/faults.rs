@@ -1,6 +1,7 @@
 //! The lasting faults, and the cluster, proxy and name server that they act on.
 
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::path::Path;
 use std::str::FromStr;
 use std::time::Duration;
@@ -12,9 +13,15 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::name_server::NameServer;
 use super::proxy::{self, Proxy};
+use crate::chaos::network::Network;
 use crate::degraded::DegradedPlan;
 use crate::degraded::testbed::{InitialData, Layout, Testbed};
 use crate::session::Session;
+
+/// The seconds of [`Fault::ShortOutages`] in which all links fail. Only the last outage may move clients.
+pub(super) const OUTAGES: [Range<u64>; 5] = [0..3, 15..22, 35..47, 60..75, 90..115];
+/// The seconds of [`Fault::SecondFault`] without a quorum.
+const SECOND_FAULT: Range<u64> = 50..80;
 
 /// A fault of the affected node, or the way in which applications connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -32,6 +39,20 @@ pub(super) enum Fault {
     CutOff,
     /// All links fail for five minutes, and return one by one.
     NoMajority,
+    /// Like `CutOff`, but connections fail at once.
+    Rejected,
+    /// All links fail for 3, 7, 12, 15 and 25 s.
+    ShortOutages,
+    /// The two other machines lose power.
+    MachinesOff,
+    /// The node is cut off, and later the others lose their quorum for 30 s.
+    SecondFault,
+    /// The process stops responding, while its kernel accepts connections.
+    Frozen,
+    /// Providers start during the fault.
+    LateStart,
+    /// Applications are suspended for half of the time.
+    SlowClients,
     /// The clock is 8 hours ahead, and clients move to the node.
     WrongClock,
     /// Lookups take 6 s, and two nodes restart.
@@ -82,9 +103,14 @@ impl fmt::Display for Scenario {
 impl Scenario {
     pub(super) fn all() -> Vec<Scenario> {
         let faults = Fault::value_variants().iter().flat_map(|fault| match *fault {
-            proxy @ (Fault::Nginx | Fault::Haproxy) => [Fault::BrokenLink, Fault::CutOff, Fault::NoMajority]
-                .map(|it| vec![it, proxy])
-                .into(),
+            proxy @ (Fault::Nginx | Fault::Haproxy) => {
+                [Fault::BrokenLink, Fault::CutOff, Fault::NoMajority, Fault::Frozen]
+                    .map(|it| vec![it, proxy])
+                    .into()
+            }
+            Fault::LateStart => vec![vec![Fault::CutOff, Fault::LateStart]],
+            Fault::Frozen => Vec::new(),
+            Fault::SlowClients => vec![vec![Fault::ShortOutages, Fault::SlowClients]],
             fault => vec![vec![fault]],
         });
         faults.map(Scenario).collect()
@@ -111,7 +137,28 @@ impl Scenario {
     }
 
     pub(super) fn duration(&self) -> Duration {
-        Duration::from_secs(if self.has(Fault::NoMajority) { 300 } else { 130 })
+        if self.has(Fault::NoMajority) {
+            Duration::from_secs(300)
+        } else if self.has(Fault::SecondFault) {
+            Duration::from_secs(170)
+        } else {
+            Duration::from_secs(130)
+        }
+    }
+
+    /// Whether a node that clients reach is isolated from a majority.
+    pub(super) fn is_partition(&self) -> bool {
+        self.has(Fault::CutOff) || self.has(Fault::Rejected) || self.has(Fault::SecondFault)
+    }
+
+    /// When the quorum returns for good; `None` if it is never lost.
+    pub(super) fn quorum_returns_after(&self) -> Option<Duration> {
+        self.0.iter().find_map(|fault| match fault {
+            Fault::NoMajority | Fault::MachinesOff => Some(self.duration()),
+            Fault::ShortOutages => Some(Duration::from_secs(OUTAGES[4].end)),
+            Fault::SecondFault => Some(Duration::from_secs(SECOND_FAULT.end)),
+            _ => None,
+        })
     }
 }
 
@@ -172,9 +219,13 @@ impl Environment {
 
     /// The nodes whose responses must be right.
     pub(super) fn healthy_nodes(&self, scenario: &Scenario) -> Vec<usize> {
+        if scenario.has(Fault::MachinesOff) {
+            return vec![self.bed.affected];
+        }
+        let affects_all = scenario.has(Fault::NoMajority) || scenario.has(Fault::ShortOutages);
         self.bed
             .nodes()
-            .filter(|node| *node != self.bed.affected || scenario.has(Fault::NoMajority))
+            .filter(|node| *node != self.bed.affected || affects_all)
             .collect()
     }
 
@@ -182,12 +233,36 @@ impl Environment {
         for second in 0..=scenario.duration().as_secs() {
             sleep_until(start + Duration::from_secs(second)).await;
             for fault in &scenario.0 {
+                if second == 0 {
+                    self.set_active(*fault, true)?;
+                }
                 self.step(*fault, second).await?;
             }
+        }
+        for fault in &scenario.0 {
+            self.set_active(*fault, false)?;
         }
         self.names.set(Duration::ZERO, None);
         self.bed.heal()?;
         self.bed.start_stopped_nodes()
+    }
+
+    /// Starts or ends the faults that [`Testbed::heal`] does not know.
+    fn set_active(&mut self, fault: Fault, is_active: bool) -> anyhow::Result<()> {
+        let bed = &mut self.bed;
+        let others = [(bed.affected + 1) % 3, (bed.affected + 2) % 3];
+        match fault {
+            Fault::Frozen if is_active => bed.cluster.nodes[bed.affected].pause(),
+            Fault::Frozen => bed.cluster.nodes[bed.affected].resume(),
+            Fault::MachinesOff => others
+                .into_iter()
+                .try_for_each(|node| Network::set_unplugged(node, is_active)),
+            Fault::Rejected => others.into_iter().try_for_each(|node| {
+                bed.network.set_link_rejected(node, bed.affected, is_active)?;
+                bed.network.set_link_rejected(bed.affected, node, is_active)
+            }),
+            _ => Ok(()),
+        }
     }
 
     async fn step(&mut self, fault: Fault, second: u64) -> anyhow::Result<()> {
@@ -207,7 +282,15 @@ impl Environment {
             (Fault::BrokenLink, 0) | (Fault::ProxyRestart, 0 | 12) => {
                 bed.set_link_cut(leader, affected, second == 0)?
             }
-            (Fault::CutOff, 0) => bed.isolate(affected)?,
+            (Fault::CutOff | Fault::SecondFault, 0) => bed.isolate(affected)?,
+            (Fault::SecondFault, _) if [SECOND_FAULT.start, SECOND_FAULT.end].contains(&second) => {
+                bed.set_link_cut(others[0], others[1], second == SECOND_FAULT.start)?
+            }
+            (Fault::ShortOutages, _) if OUTAGES.iter().any(|it| it.start == second) => {
+                bed.nodes().try_for_each(|node| bed.isolate(node))?
+            }
+            (Fault::ShortOutages, _) if OUTAGES.iter().any(|it| it.end == second) => bed.heal()?,
+            (Fault::MachinesOff, 0) => bed.cluster.kill(&others)?,
             (Fault::NoMajority, 0) => {
                 (0..3).try_for_each(|node| bed.set_link_cut(node, (node + 1) % 3, true))?
             }

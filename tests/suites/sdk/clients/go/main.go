@@ -192,7 +192,11 @@ func settings(c *command) (*vo.NacosClientParam, error) {
 		constant.WithUpdateCacheWhenEmpty(true),
 	)
 	if c.CA != "" {
-		config.TLSCfg = constant.TLSConfig{Appointed: true, Enable: true, CaFile: c.CA}
+		config.TLSCfg = constant.TLSConfig{Enable: true, CaFile: c.CA}
+		// Version 2.2 does not have this field.
+		if err := json.Unmarshal([]byte(`{"Appointed": true}`), &config.TLSCfg); err != nil {
+			return nil, err
+		}
 	}
 	return &vo.NacosClientParam{ClientConfig: config, ServerConfigs: servers}, nil
 }
