@@ -90,6 +90,8 @@ struct MovedConnection {
     due_ms: u64,
     /// For how long this node has been isolated since, and so could not see the client register elsewhere.
     suspended_ms: u64,
+    /// Whether a peer has shown that the client could reach a majority meanwhile, so the suspension does not count.
+    was_majority_reachable: bool,
 }
 
 /// The period during which the clients at one IP address count as reconnecting.
@@ -179,6 +181,7 @@ impl Registry {
             let moved = MovedConnection {
                 due_ms: now_ms + RECONNECT_WINDOW_MS,
                 suspended_ms: 0,
+                was_majority_reachable: false,
             };
             self.reconnecting.moved.insert(Arc::clone(connection), moved);
         }
@@ -188,10 +191,14 @@ impl Registry {
     /// had a majority, which moved clients could reach.
     pub(crate) fn on_peer_connected(&mut self, now_ms: u64, has_dropped: bool) {
         self.discard_isolated_timeouts(now_ms);
-        let overdue = self
-            .reconnecting
-            .moved
-            .extract_if(|_, moved| has_dropped && moved.due_ms <= now_ms);
+        if !has_dropped {
+            return;
+        }
+        let all_moved = &mut self.reconnecting.moved;
+        all_moved
+            .values_mut()
+            .for_each(|moved| moved.was_majority_reachable = true);
+        let overdue = all_moved.extract_if(|_, moved| moved.due_ms <= now_ms);
         for (id, _) in Vec::from_iter(overdue) {
             while self.remove_retained_instance_batch(now_ms, &id) {}
         }
@@ -204,7 +211,12 @@ impl Registry {
                 moved.suspended_ms += elapsed_ms;
             }
             let is_empty = self.connections.get(id).is_none_or(|records| records.is_empty());
-            if is_empty || moved.due_ms + moved.suspended_ms <= now_ms {
+            let extension_ms = if moved.was_majority_reachable {
+                0
+            } else {
+                moved.suspended_ms
+            };
+            if is_empty || moved.due_ms + extension_ms <= now_ms {
                 expired.push(Arc::clone(id));
             }
         }

@@ -7,6 +7,7 @@ use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use super::*;
 
 mod bulk;
+mod moved_clients;
 
 const LOCAL_ORIGIN: Origin = Origin { node: 1, boot: 1 };
 const PEER_ORIGIN: Origin = Origin { node: 2, boot: 1 };

@@ -1,0 +1,34 @@
+//! The instances that an isolated node keeps for a client that it has asked to move.
+
+use super::*;
+
+fn isolated_node_with_moved_client() -> Registry {
+    let mut node = registry(LOCAL_ORIGIN);
+    register(&mut node, 0, &connection("old"), "s", 1);
+    node.is_isolated = true;
+    node.retain_moved_instances(0, &"old".into());
+    node
+}
+
+#[test]
+fn retained_instance_ends_with_its_new_connection() {
+    let mut node = isolated_node_with_moved_client();
+    let mut peer = registry(PEER_ORIGIN);
+    register(&mut peer, 1_000, &connection("new"), "s", 1);
+    replicate_changes(1_000, &peer, &mut node);
+    peer.disconnect_incrementally(2_000, &"new".into(), 10);
+    replicate_changes(2_000, &peer, &mut node);
+    assert_eq!(visible_instances(&node, "s"), []);
+}
+
+#[test]
+fn partition_does_not_extend_the_retention() {
+    for had_majority in [true, false] {
+        let mut node = isolated_node_with_moved_client();
+        node.tick(36_000);
+        node.is_isolated = false;
+        node.on_peer_connected(36_000, had_majority);
+        node.tick(46_000);
+        assert_eq!(visible_instances(&node, "s").is_empty(), had_majority);
+    }
+}
