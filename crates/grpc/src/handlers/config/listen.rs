@@ -28,6 +28,7 @@ use rnacos_service::Services;
 use rnacos_service::access::permission_recheck::PermissionRecheckCounts;
 use rnacos_service::access::secrets::SecretAccess;
 use rnacos_service::access::{Access, AccessRequirement};
+use rnacos_service::base::readiness::duties::Impairment;
 use rnacos_service::base::readiness::use_another_node_error;
 use rnacos_service::clients::Clients;
 use rnacos_service::config::ServedVersion;
@@ -97,11 +98,16 @@ async fn find_changed_configs(
         }
     }
     admitted?;
+    // An isolated node asks its clients to move again and again. The Python SDK repeats this request anyway, so it does not
+    // have to wait for a leader, which would expose it to the bug below on every move.
+    let must_not_wait = call.gateway.readiness.impairment() == Some(Impairment::Isolated)
+        && call.client.setup.is_python_sdk();
     tokio::select! {
         biased;
         changed = call.services().configs.listen(&listening.watch, allowed, client_tag(call)) => Ok(changed?),
         // The Python SDK stops listening for good if it closes a connection on which this request is still waiting.
         () = move_requested => Err(use_another_node_error().into()),
+        () = std::future::ready(()), if must_not_wait => Ok(Vec::new()),
     }
 }
 
