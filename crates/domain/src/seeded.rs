@@ -79,7 +79,7 @@ pub enum Bug {
     NoGrace,
     /// `never-lagging`: a node that has caught up once never reports itself as lagging again.
     NeverLagging,
-    /// `never-moves`: a node asks no client to move, and passes no heartbeat on. This is the control for lasting faults.
+    /// `never-moves`: an isolated node asks no client to move. This is the control for lasting faults.
     NeverMoves,
     /// `revoked-writes`: a write omits the revision of the users and permissions against which it was authorized.
     RevokedWrites,

@@ -9,10 +9,9 @@ use std::time::Duration;
 use super::connection::Client;
 use super::gateway::Gateway;
 use super::redirect::redirect_in_batches;
-use domain::seeded::{self, Bug};
 use engine::clock;
 use rnacos_service::base::readiness::duties::Impairment;
-use rnacos_service::base::readiness::move_requests::MoveRequests;
+use rnacos_service::base::readiness::move_requests::{MoveRequests, URGENT_CONNECTION_AGE};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The Python SDK is not asked to leave a connection that is younger than this, in milliseconds. It may have queued a
@@ -45,7 +44,7 @@ pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
                     .for_each(|client| client.cancel_move_request());
             }
         }
-        let Some(reason) = reason.filter(|_| !seeded::is_enabled(Bug::NeverMoves)) else {
+        let Some(reason) = reason else {
             continue;
         };
         let now = clock::now();
@@ -55,9 +54,7 @@ pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
         let mut clients = gateway.connections.clients();
         clients.retain(|client| !client.is_asked_to_move() && !lock_owners.contains(&*client.id));
         clients.retain(|client| match reason {
-            Impairment::Isolated => {
-                isolation_age.is_some_and(|age| Duration::from_millis(client.connection.age_ms()) >= age)
-            }
+            Impairment::Isolated => isolation_age.is_some_and(|age| is_old_enough(&gateway, client, age)),
             Impairment::Lagging => {
                 without_key.as_ref().is_none_or(|ids| ids.contains(&*client.id))
                     && !is_settling(client)
@@ -69,6 +66,17 @@ pub(super) async fn evacuate_clients(gateway: Arc<Gateway>) {
         })
         .await;
     }
+}
+
+/// A node that has been isolated since its start lacks the instances of its peers, so its consumers must leave soon.
+fn is_old_enough(gateway: &Gateway, client: &Client, usual_age: Duration) -> bool {
+    let is_urgent = !gateway.readiness.has_caught_up() && client.setup.label("module") == Some("naming");
+    let age_min = if is_urgent {
+        URGENT_CONNECTION_AGE
+    } else {
+        usual_age
+    };
+    Duration::from_millis(client.connection.age_ms()) >= age_min
 }
 
 fn is_settling(client: &Client) -> bool {

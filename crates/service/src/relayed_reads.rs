@@ -18,6 +18,9 @@ use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use domain::naming::Filter;
 use engine::error::{Error, Result};
 
+// The largest config must fit into a response as a JSON string.
+const _: () = assert!(engine::cluster::CALL_REPLY_BYTES_MAX > 2 * domain::model::validate::CONTENT_MAX);
+
 /// A peer's response to a [`RelayedConfigRead`].
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

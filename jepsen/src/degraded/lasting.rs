@@ -111,6 +111,7 @@ pub(super) async fn run(
             .filter(|(name, _)| !(polls_isolated_node && name.starts_with("java1"))),
     );
     let mut listeners = applications.listeners();
+    let mut invariant = Invariant::Config;
     let mut listed_since = start;
     let mut writable_since = if is_writable { start } else { healed };
     if let Some(outage) = scenario
@@ -118,6 +119,7 @@ pub(super) async fn run(
         .filter(|_| scenario.is_partition())
     {
         // Without a quorum, clients also try the partitioned node, which has older data.
+        invariant = Invariant::ConfigAfterQuorum;
         writable_since = start + outage;
         listed_since = writable_since + RETURN_TO_MAJORITY;
         listeners
@@ -127,7 +129,7 @@ pub(super) async fn run(
     // Known client issue: this SDK listens again only five minutes after a reconnect.
     listeners.retain(|name, _| !name.starts_with("go22"));
     findings.check_consumers(&lists, &applications.ports(), &departed?, listed_since);
-    findings.check_listeners(&listeners, &published, writable_since);
+    findings.check_listeners(&listeners, &published, writable_since, invariant);
     for (job, delay) in job_delays {
         findings.record_delay(Invariant::Job, job, delay);
     }

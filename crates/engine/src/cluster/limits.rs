@@ -49,7 +49,7 @@ pub(super) const FORWARD_QUEUE_BYTES: usize = 8 * MIB;
 pub(super) const CALL_BYTES_MAX: usize = MIB;
 /// Maximum size of the response to a unary peer request. A larger response is treated as no response.
 /// It fits the largest config, with an escape character before each byte.
-pub const CALL_REPLY_BYTES_MAX: usize = 2 * domain::model::validate::CONTENT_MAX + MIB;
+pub const CALL_REPLY_BYTES_MAX: usize = 21 * MIB;
 /// Server-side timeout for a unary peer request. The caller may time out earlier.
 pub(super) const PEER_CALL_TIMEOUT: Duration = Duration::from_secs(30);
 

@@ -17,6 +17,7 @@ pub(super) enum Invariant {
     Offline,
     Config,
     Job,
+    ConfigAfterQuorum,
     LateStart,
     LatePythonStart,
 }
@@ -29,6 +30,7 @@ impl Invariant {
             Invariant::Offline => ("A2 offline", 60),
             Invariant::Config => ("A3", 45),
             Invariant::Job => ("A4", 45),
+            Invariant::ConfigAfterQuorum => ("A7 config", 60),
             Invariant::LateStart => ("A7", 45),
             // This SDK needs up to 10 s to move, and then up to 30 s to register again.
             Invariant::LatePythonStart => ("A7 Python", 75),
@@ -105,6 +107,7 @@ impl Findings {
         listeners: &Timelines<u64>,
         published: &[(Instant, u64)],
         since: Instant,
+        invariant: Invariant,
     ) {
         let times = Vec::from_iter(
             [since]
@@ -130,7 +133,7 @@ impl Findings {
                     .find(|(_, got)| got >= version)
                     .map_or_else(Instant::now, |(at, _)| *at);
                 self.record_delay(
-                    Invariant::Config,
+                    invariant,
                     &format!("{name}, version {version}"),
                     got - since.max(*at),
                 );

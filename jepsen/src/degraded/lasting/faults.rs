@@ -20,7 +20,7 @@ use crate::session::Session;
 
 /// The seconds of [`Fault::ShortOutages`] in which all links fail. Only the last outage may move clients.
 pub(super) const OUTAGES: [Range<u64>; 5] = [0..3, 15..22, 35..47, 60..75, 90..115];
-/// The seconds of [`Fault::SecondFault`] without a quorum.
+/// The seconds of [`Fault::LaterQuorumLoss`] without a quorum.
 const SECOND_FAULT: Range<u64> = 50..80;
 
 /// A fault of the affected node, or the way in which applications connect.
@@ -46,7 +46,8 @@ pub(super) enum Fault {
     /// The two other machines lose power.
     MachinesOff,
     /// The node is cut off, and later the others lose their quorum for 30 s.
-    SecondFault,
+    #[value(name = "second-fault")]
+    LaterQuorumLoss,
     /// The process stops responding, while its kernel accepts connections.
     Frozen,
     /// Providers start during the fault.
@@ -139,7 +140,7 @@ impl Scenario {
     pub(super) fn duration(&self) -> Duration {
         if self.has(Fault::NoMajority) {
             Duration::from_secs(300)
-        } else if self.has(Fault::SecondFault) {
+        } else if self.has(Fault::LaterQuorumLoss) {
             Duration::from_secs(170)
         } else {
             Duration::from_secs(130)
@@ -148,7 +149,7 @@ impl Scenario {
 
     /// Whether a node that clients reach is isolated from a majority.
     pub(super) fn is_partition(&self) -> bool {
-        self.has(Fault::CutOff) || self.has(Fault::Rejected) || self.has(Fault::SecondFault)
+        self.has(Fault::CutOff) || self.has(Fault::Rejected) || self.has(Fault::LaterQuorumLoss)
     }
 
     /// When the quorum returns for good; `None` if it is never lost.
@@ -156,7 +157,7 @@ impl Scenario {
         self.0.iter().find_map(|fault| match fault {
             Fault::NoMajority | Fault::MachinesOff => Some(self.duration()),
             Fault::ShortOutages => Some(Duration::from_secs(OUTAGES[4].end)),
-            Fault::SecondFault => Some(Duration::from_secs(SECOND_FAULT.end)),
+            Fault::LaterQuorumLoss => Some(Duration::from_secs(SECOND_FAULT.end)),
             _ => None,
         })
     }
@@ -282,8 +283,8 @@ impl Environment {
             (Fault::BrokenLink, 0) | (Fault::ProxyRestart, 0 | 12) => {
                 bed.set_link_cut(leader, affected, second == 0)?
             }
-            (Fault::CutOff | Fault::SecondFault, 0) => bed.isolate(affected)?,
-            (Fault::SecondFault, _) if [SECOND_FAULT.start, SECOND_FAULT.end].contains(&second) => {
+            (Fault::CutOff | Fault::LaterQuorumLoss, 0) => bed.isolate(affected)?,
+            (Fault::LaterQuorumLoss, _) if [SECOND_FAULT.start, SECOND_FAULT.end].contains(&second) => {
                 bed.set_link_cut(others[0], others[1], second == SECOND_FAULT.start)?
             }
             (Fault::ShortOutages, _) if OUTAGES.iter().any(|it| it.start == second) => {

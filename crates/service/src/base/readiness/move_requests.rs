@@ -18,9 +18,9 @@ const ISOLATION_DELAY: Duration = Duration::from_secs(14);
 /// After this time of isolation, the majority has dropped the instances of this node, so moves are less urgent.
 pub(crate) const ISOLATION_URGENT_PERIOD: Duration = Duration::from_secs(40);
 /// SDKs can deadlock or lose their listeners if they move while they restore their state.
-const URGENT_CONNECTION_AGE: Duration = Duration::from_secs(10);
-/// Leaves an application that starts on an isolated node enough time to reach the majority within 45 s.
-const LATER_CONNECTION_AGE: Duration = Duration::from_secs(30);
+pub const URGENT_CONNECTION_AGE: Duration = Duration::from_secs(10);
+/// Allows two attempts in the minute after a quorum returns, because an SDK can select this node again.
+const LATER_CONNECTION_AGE: Duration = Duration::from_secs(27);
 /// The age at which a long poll fails on an isolated node. The shortest polls last 9.5 s.
 pub(super) const POLL_AGE: Duration = Duration::from_secs(9);
 
@@ -105,7 +105,7 @@ mod tests {
         let age = |seconds| isolation_connection_age(Duration::from_secs(seconds)).map(|age| age.as_secs());
         assert_eq!(
             [13, 14, 39, 40, 86_400].map(age),
-            [None, Some(10), Some(10), Some(30), Some(30)]
+            [None, Some(10), Some(10), Some(27), Some(27)]
         );
     }
 
