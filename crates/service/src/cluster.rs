@@ -28,8 +28,6 @@ use super::base::readiness::{Readiness, use_another_node_error};
 use super::clients::Clients;
 use super::metrics::Metrics;
 use super::peer_queries::PeerQuerier;
-use crate::base::readiness::move_requests::ISOLATION_URGENT_PERIOD;
-use domain::model::{Endpoint, ServiceKey};
 use domain::state::Reader;
 use engine::clock;
 use engine::cluster::ReplicaState;
@@ -100,20 +98,11 @@ impl Cluster {
         is_current.then_some(()).ok_or_else(use_another_node_error)
     }
 
-    /// Whether a heartbeat should fail after it is counted, so that it also reaches a majority that may exist elsewhere.
-    ///
-    /// If the other machines are off, the sender waits for each of them. Late heartbeats therefore succeed.
-    pub fn should_pass_on_heartbeat(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
-        let discovery = &self.peers.discovery;
-        if self.readiness.impairment().is_none() || discovery.is_connected_to_majority() {
-            return false;
-        }
-        let Some(duration) = self.readiness.possibly_partitioned_for() else {
-            return self.readiness.is_lagging();
-        };
-        duration < ISOLATION_URGENT_PERIOD
-            || discovery
-                .with_registry(|registry, now_ms| registry.has_regular_heartbeats(now_ms, service, endpoint))
+    /// True if the instances that register on this node may not reach the consumers on a majority of the nodes.
+    pub fn is_registry_isolated(&self) -> bool {
+        self.readiness.impairment().is_some()
+            && !self.peers.discovery.is_connected_to_majority()
+            && (self.readiness.is_lagging() || self.readiness.possibly_partitioned_for().is_some())
     }
 
     /// Catches up with the leader after startup; see [`Readiness::run`].

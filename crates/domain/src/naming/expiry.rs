@@ -204,9 +204,11 @@ impl Registry {
             return ExpiryAction::Reschedule(due_ms);
         }
         match &record.body {
-            // `due_ms` limits the delay if the node is isolated again and again.
+            // `due_ms` limits the delay if the node is isolated again and again. Each heartbeat starts the grace
+            // period anew, because its sender may have to wait for machines that are off.
             RecordBody::Live { healthy: true, .. }
-                if self.is_isolated && now_ms < self.majority_ms.min(due_ms) + ISOLATION_GRACE_MS =>
+                if self.is_isolated
+                    && now_ms < self.majority_ms.min(due_ms).max(from_ms) + ISOLATION_GRACE_MS =>
             {
                 ExpiryAction::Postpone
             }

@@ -242,19 +242,6 @@ impl Registry {
         Some(self.record_delta(key, record.revision, Some(record)))
     }
 
-    /// Whether this node has also counted the previous heartbeat of an instance, and the present one is not late.
-    pub fn has_regular_heartbeats(&self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
-        let Some(Record {
-            body: RecordBody::Live { instance, .. },
-            last_activity_ms,
-            ..
-        }) = self.local_record(service, endpoint, &Owner::Heartbeats)
-        else {
-            return false;
-        };
-        now_ms.saturating_sub(*last_activity_ms) < instance.heartbeat_timeout_ms() / 3 * 2
-    }
-
     /// Applies a [`Registry::heartbeat_record_delta`] from another node ahead of regular replication, if that node is
     /// known. The same change arrives again in a batch. Until then, it is offered to other nodes as an out-of-order
     /// change ([`Registry::newest_origin_revision`]), so that replicas do not diverge if the origin node fails before

@@ -77,7 +77,7 @@ pub(super) fn count_heartbeat(
 ) -> impl Future<Output = Result<Option<u64>>> + Send + use<> {
     let (services, allows_failover) = (Arc::clone(call.services), allows_failover(call));
     // This SDK sends each heartbeat to a random node, and to the next one after an error.
-    let should_pass_on = services.cluster.should_pass_on_heartbeat(&service, &endpoint)
+    let should_pass_on = services.cluster.is_registry_isolated()
         && call
             .request
             .header("user-agent")

@@ -22,6 +22,17 @@ fn retained_instance_ends_with_its_new_connection() {
 }
 
 #[test]
+fn slow_heartbeats_keep_an_instance_during_a_long_isolation() {
+    let mut node = registry(LOCAL_ORIGIN);
+    node.is_isolated = true;
+    register(&mut node, 100_000, &Owner::Heartbeats, "s", 1);
+    for now_ms in (100_000..160_000).step_by(100) {
+        node.tick(now_ms);
+    }
+    assert_eq!(visible_instances(&node, "s"), [(1, true)]);
+}
+
+#[test]
 fn partition_does_not_extend_the_retention() {
     for had_majority in [true, false] {
         let mut node = isolated_node_with_moved_client();

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 /// How long a node is isolated before it asks anyone. Detecting the isolation takes about 6 s more.
 const ISOLATION_DELAY: Duration = Duration::from_secs(14);
 /// After this time of isolation, the majority has dropped the instances of this node, so moves are less urgent.
-pub(crate) const ISOLATION_URGENT_PERIOD: Duration = Duration::from_secs(40);
+const ISOLATION_URGENT_PERIOD: Duration = Duration::from_secs(40);
 /// SDKs can deadlock or lose their listeners if they move while they restore their state.
 pub const URGENT_CONNECTION_AGE: Duration = Duration::from_secs(10);
 /// Allows two attempts in the minute after a quorum returns, because an SDK can select this node again.
