@@ -2,10 +2,11 @@
 
 mod client_state;
 mod service_info;
+mod service_list;
 
 use proto::nacos::naming::{
     BatchInstanceRequest, BatchInstanceResponse, Instance as Sent, InstanceRequest, InstanceResponse,
-    PersistentInstanceRequest, ServiceListRequest, ServiceListResponse,
+    PersistentInstanceRequest,
 };
 use proto::nacos::{Response, Text};
 
@@ -16,13 +17,12 @@ use crate::dispatch::{Call, Failure, HandlerEntry, handler_table};
 use crate::gateway::Gateway;
 use crate::guard::PermissionCheck;
 use crate::permissions::ClientPermissions;
-use domain::access::{Action, Kind, Resource};
+use domain::access::{Action, Resource};
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Instance, InstanceKind};
 use rnacos_service::Services;
 use rnacos_service::access::AccessRequirement;
 use rnacos_service::access::permission_recheck::PermissionRecheckCounts;
-use rnacos_service::naming::lists::ListRange;
 use rnacos_service::naming::{Deregistration, NewInstance, ServiceName};
 
 /// Name of the field that contains the service in responses and pushes.
@@ -31,7 +31,10 @@ const INSTANCE_ID_BYTES_MAX: usize = 1_024;
 
 /// The handler table entries for naming requests.
 pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
-    HANDLERS.iter().chain(service_info::HANDLERS)
+    HANDLERS
+        .iter()
+        .chain(service_info::HANDLERS)
+        .chain(service_list::HANDLERS)
 }
 
 /// Called when a client has connected. Clients that only use configs, according to their labels, are ignored.
@@ -93,7 +96,6 @@ const HANDLERS: &[HandlerEntry] = handler_table! {
     InstanceRequest => InstanceResponse: handle_instance_request;
     BatchInstanceRequest => BatchInstanceResponse: handle_batch_instance_request;
     PersistentInstanceRequest => InstanceResponse: handle_persistent_instance_request;
-    ServiceListRequest => ServiceListResponse: list_services;
 };
 
 /// Registers or deregisters an ephemeral instance. It replaces the instance that this connection has registered for the
@@ -181,30 +183,6 @@ async fn handle_persistent_instance_request<'a>(
     Ok(InstanceResponse {
         kind,
         ..InstanceResponse::ok()
-    })
-}
-
-async fn list_services<'a>(
-    call: &'a Call,
-    request: ServiceListRequest<'a>,
-) -> Result<ServiceListResponse<'a>, Failure> {
-    ensure_registry_ready(call).await?;
-    // The service name is a placeholder: only the namespace and group of this key are used.
-    let like = parse_service_key(&request.namespace, &request.group_name, "any")?;
-    if request.page_size < 0 {
-        return Err(Failure::invalid_parameter(
-            "Param check invalid:pageSize must not be negative",
-        ));
-    }
-    let range = ListRange::from_page(request.page_no.into(), request.page_size.into());
-    let namespace = like.namespace_id();
-    let visible = call.visibility_filter(Kind::Naming, &namespace)?;
-    let registry = &call.services().naming.registry;
-    let (count, services) = registry.service_names(&namespace, like.group(), range, &visible);
-    Ok(ServiceListResponse {
-        count: i32::try_from(count).unwrap_or(i32::MAX),
-        service_names: services.iter().map(|key| key.name().to_owned().into()).collect(),
-        ..ServiceListResponse::ok()
     })
 }
 
