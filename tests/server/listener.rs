@@ -7,6 +7,8 @@ use self::helpers::{
     CONFIGS_PATH, Client, LISTENER_PATH, PartitionProxy, build_long_poll_form, listening_configs_entry,
     namespaced_listening_entry,
 };
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use support::cluster::Node;
 use support::test_server::TestServer;
 use support::wait::wait_until;
@@ -338,27 +340,32 @@ async fn lagging_follower_does_not_report_stale_content_as_change() {
     );
 
     link.set_partitioned(true);
+    let unchanged = follower
+        .poll_without_waiting(&listening_configs_entry("a", "2"))
+        .await;
+    assert_eq!((unchanged.status, &*unchanged.body), (200, ""));
     writer.publish("", "a", "3").await;
-    assert_eq!(follower.read("a").await.as_deref(), Some("2"), "it lags");
     let reported = follower
         .poll_without_waiting(&listening_configs_entry("a", "3"))
         .await;
     assert_eq!(reported.status, 503, "{}", reported.body);
-    assert_eq!(
+    // After about 5 s, the follower knows that it lags, and rejects polls instead of holding them. An SDK then polls again.
+    let rejections = Arc::new(AtomicUsize::new(0));
+    let poll = tokio::spawn(
         follower
-            .poll_without_waiting(&listening_configs_entry("a", "2"))
-            .await
-            .body,
-        "",
-        "nothing differs as far as it knows"
+            .clone()
+            .poll_until_accepted(listening_configs_entry("a", "3"), Arc::clone(&rejections)),
     );
-    let poll = follower.spawn_poll(&listening_configs_entry("a", "3"));
-    follower.wait_for_pending_polls(1).await;
+    wait_until("the poll is held or rejected", async || {
+        rejections.load(Ordering::Relaxed) > 0 || follower.has_pending_polls(1).await
+    })
+    .await;
     link.set_partitioned(false);
     wait_until("the follower catches up", async || {
         follower.read("a").await.as_deref() == Some("3")
     })
     .await;
+    follower.wait_for_pending_polls(1).await;
     assert!(!poll.is_finished(), "the third version is no news");
     writer.publish("", "a", "4").await;
     assert_eq!(poll.await.unwrap(), "a|g;");

@@ -81,6 +81,10 @@ impl ClientSetup {
         self.version.starts_with("Nacos-Python-Client")
     }
 
+    pub(super) fn is_java_sdk(&self) -> bool {
+        self.version.starts_with("Nacos-Java-Client")
+    }
+
     /// Returns whether the client supports this feature.
     pub fn has_ability(&self, ability: &str) -> bool {
         let table = self.abilities.as_ref();

@@ -37,10 +37,14 @@ impl Client {
     /// Whether health checks and listen requests must fail so that the client moves. The Go SDK obeys a
     /// `ConnectResetRequest` only if its next health check fails, and the Python SDK cannot parse one.
     ///
-    /// The Python SDK is already moving after one failed check. Another failure would make it reconnect twice, or repeat its
-    /// listen request without a pause. If it closes a connection during that request, it never listens again.
+    /// A failure must not cause a second reconnect. The Java SDK obeys the request, and would leave its next node without
+    /// being asked. The Python SDK is moving after one failed check, however long that takes, and never listens again if
+    /// a second reconnect interrupts its listen request.
     pub(super) fn must_be_urged_to_move(&self) -> bool {
-        self.is_asked_to_move() && !(self.has_failed_health_check.load(Relaxed) && self.setup.is_python_sdk())
+        if !self.is_asked_to_move() || self.setup.is_java_sdk() {
+            return false;
+        }
+        !(self.setup.is_python_sdk() && self.has_failed_health_check.load(Relaxed))
     }
 
     pub(super) fn cancel_move_request(&self) {
@@ -49,7 +53,6 @@ impl Client {
 
     /// Asks the client to connect to another node. Returns false if the request could not be sent.
     pub fn request_reconnect(&self, to: Option<&RedirectTarget>) -> bool {
-        self.has_failed_health_check.store(false, Relaxed);
         self.move_request_end_ms
             .store(self.connection.age_ms() + MOVE_REQUEST_MS, Relaxed);
         self.move_requested.notify_waiters();

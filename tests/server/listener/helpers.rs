@@ -1,6 +1,8 @@
 //! Test helpers: in-process servers, an HTTP client, and a network link that can be cut.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use domain::model::Md5;
 use support::http::{HttpResponse, request};
@@ -79,6 +81,21 @@ impl Client {
         decode_poll_result(&response.body)
     }
 
+    /// Like `poll`, but counts each response with status 503 and polls again.
+    pub(crate) async fn poll_until_accepted(self, listening: String, rejections: Arc<AtomicUsize>) -> String {
+        let client = self.with_header("long-pulling-timeout", "120000");
+        loop {
+            let response = client
+                .send("POST", LISTENER_PATH, &build_long_poll_form(&listening))
+                .await;
+            if response.status != 503 {
+                assert_eq!(response.status, 200, "{}", response.body);
+                return decode_poll_result(&response.body);
+            }
+            rejections.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
     /// Sends a long poll from a background task.
     pub(crate) fn spawn_poll(&self, listening: &str) -> JoinHandle<String> {
         let (client, listening) = (self.clone(), listening.to_owned());
@@ -97,11 +114,15 @@ impl Client {
 
     /// Waits until this number of polls is waiting on this node.
     pub(crate) async fn wait_for_pending_polls(&self, polls: usize) {
-        let line = format!("\nrnacos_config_listeners_waiting {polls}\n");
         wait_until(&format!("{polls} polls wait"), async || {
-            self.send("GET", "/metrics", "").await.body.contains(&line)
+            self.has_pending_polls(polls).await
         })
         .await;
+    }
+
+    pub(crate) async fn has_pending_polls(&self, polls: usize) -> bool {
+        let line = format!("\nrnacos_config_listeners_waiting {polls}\n");
+        self.send("GET", "/metrics", "").await.body.contains(&line)
     }
 }
 
