@@ -81,6 +81,11 @@ impl SimulatedNode {
         })
     }
 
+    /// Stops the tasks and connections of the node.
+    pub fn stop(&self) {
+        self.stopping.begin();
+    }
+
     /// Opens an HTTP connection to the node.
     pub fn connect(&self) -> DuplexStream {
         crate::http::connect_in_memory(Arc::clone(&self.services), self.stopping.clone())

@@ -190,6 +190,13 @@ impl DataDir {
         self.check_failpoint(FailPoint::FormationMark)
     }
 
+    /// Sets the former cluster ID that the end of the initialization stores.
+    pub(crate) fn set_former_cluster_id(&mut self, id: Option<ClusterId>) {
+        if let CheckpointSlots::Read { mark, .. } = &mut self.slots {
+            mark.former_cluster_id = id;
+        }
+    }
+
     /// Creates `wal/`, `state/` and finally the FORMAT file. A bootstrap node provides the first membership, which
     /// becomes entry 1 of term 1. A joining node provides none and starts with an empty log.
     ///

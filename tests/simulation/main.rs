@@ -4,5 +4,6 @@
 mod harness;
 mod migration;
 mod releases;
+mod safeguards;
 
 use watchdog as _;

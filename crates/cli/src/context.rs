@@ -1,6 +1,7 @@
 //! Builds the client of a command from its flags, a profile and the settings.
 
 use std::collections::BTreeMap;
+use std::io::IsTerminal as _;
 use std::path::PathBuf;
 
 use crate::arguments::server::ConnectionArgs;
@@ -108,6 +109,15 @@ impl Context {
             return Ok(());
         }
         confirm(shown, ConfirmationSource::Terminal)
+    }
+
+    /// Shows changes, and asks a user at a terminal unless `yes` is set. Only a protected server stops a script.
+    pub(crate) fn confirm_on_terminal(&self, changes: &str, yes: bool) -> Result<(), Failure> {
+        if self.is_protected || (!yes && std::io::stdin().is_terminal()) {
+            return confirm(changes, ConfirmationSource::Terminal);
+        }
+        engine::terminal::print_error(changes.trim_end());
+        Ok(())
     }
 
     /// Shows changes and asks for confirmation, unless `yes` is set and the server is not marked as protected.

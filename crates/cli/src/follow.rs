@@ -2,17 +2,21 @@
 
 mod preview;
 mod resolve;
+mod status;
 
 use http::Method;
 use serde_json::{Value, json};
 
+use self::preview::Preview;
+use self::status::Status;
 use crate::arguments::follow::{FollowCommand, RemoteRegistryArgs};
-use crate::output::{sanitize_line, warn};
+use crate::output::{format_count, parse_response, sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::follow::normalize_registry_address;
 use domain::model::without_credentials;
 use engine::settings::Settings;
 use engine::terminal::{print, print_error};
+use serde::{Deserialize, Serialize};
 
 /// The API route for all `follow` subcommands.
 const SYNC_API_PATH: &str = "/v3/console/rnacos/follow";
@@ -29,6 +33,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
             decrypt,
             ignore_base,
             same_as,
+            yes,
             server,
         } => {
             let mut context = Context::open(server, settings)?;
@@ -41,7 +46,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
                 ("ignoreBase", if *ignore_base { "true" } else { "false" }),
                 ("takeOver", if *take_over { "true" } else { "false" }),
             ];
-            start_sync(&mut context, remote, &more).await
+            start_sync(&mut context, remote, &more, *yes).await
         }
         FollowCommand::Rnacos {
             remote,
@@ -50,7 +55,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
         } => {
             let mut context = Context::open(server, settings)?;
             let more = [("namespaces", namespaces.as_str()), ("readOnly", "true")];
-            start_sync(&mut context, remote, &more).await
+            start_sync(&mut context, remote, &more, true).await
         }
         FollowCommand::Status { dismiss, server } => {
             let mut context = Context::read_only(server, settings)?;
@@ -65,11 +70,12 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
                 "paused registry sync (takes effect within a second); data that is already synced is kept",
             ))
         }
-        FollowCommand::Resume { remove, server } => {
+        FollowCommand::Resume { remove, yes, server } => {
             let mut context = Context::open(server, settings)?;
-            context.confirm_write("resume sync between the registries")?;
             if *remove {
-                send_sync_action(&mut context, "confirm").await?;
+                confirm_deletions(&mut context, *yes).await?;
+            } else {
+                context.confirm_write("resume sync between the registries")?;
             }
             send_sync_action(&mut context, "resume").await?;
             Ok(Output::success(context.json, "sync resumed"))
@@ -96,14 +102,30 @@ async fn show_status(context: &mut Context, dismiss: bool) -> CommandResult {
     if context.json {
         return Ok(Output::json(&status));
     }
-    let is_nothing = status.is_null();
-    Ok(Output::text(status_text(&status)).with_failure_exit_code(is_nothing))
+    Ok(match parse_response::<Option<Status>>(&status)? {
+        Some(status) => Output::text(status.to_text()),
+        None => Output::text("not syncing with any remote registry\n").with_failure_exit_code(true),
+    })
+}
+
+async fn confirm_deletions(context: &mut Context, yes: bool) -> Result<(), Failure> {
+    let response = context
+        .client
+        .request_extension(Method::GET, SYNC_API_PATH, &[])
+        .await?;
+    let status: Option<Status> = parse_response(&response)?;
+    match status.and_then(|status| status.describe_held_deletions()) {
+        Some(deletions) => context.confirm_on_terminal(&deletions, yes)?,
+        None => context.confirm_write("resume sync between the registries")?,
+    }
+    send_sync_action(context, "confirm").await
 }
 
 async fn start_sync(
     context: &mut Context,
     remote: &RemoteRegistryArgs,
     more: &[(&str, &str)],
+    yes: bool,
 ) -> CommandResult {
     let registry =
         normalize_registry_address(&remote.registry).map_err(|error| Failure::Failed(error.to_string()))?;
@@ -129,13 +151,12 @@ async fn start_sync(
         }
         plan => plan?,
     };
-    plan["warnings"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-        .for_each(warn);
-    let listed = preview::format_sync_plan(&plan, &registry, more.contains(&("readOnly", "true")));
+    let preview: Option<Preview> = parse_response(&plan)?;
+    let mut listed = String::new();
+    if let Some(preview) = &preview {
+        preview.warnings.iter().for_each(warn);
+        listed = preview.to_text(&registry, more.contains(&("readOnly", "true")));
+    }
     let document = |sentence: &str| {
         Output::result(json!({"done": null, "message": sentence, "dryRun": remote.dry_run, "plan": plan}))
     };
@@ -150,7 +171,10 @@ async fn start_sync(
         true => print_error(listed.trim_end()),
         false => drop(print(&listed).map_err(|error| Failure::Failed(error.to_string()))?),
     }
-    context.confirm_write(&format!("start sync with {registry}"))?;
+    match preview.map_or(0, |preview| preview.replaced_remote_items()) {
+ 0 => context.confirm_write(&format!("start sync with {registry}"))?,
+ count => context.confirm_on_terminal(&format!("The sync changes or deletes {} in {registry}. If you deleted a trial import in this cluster, start with --ignore-base instead.", format_count(count, "item")), yes)?,
+}
     context
         .client
         .request_extension(Method::POST, SYNC_API_PATH, &params)
@@ -162,6 +186,21 @@ async fn start_sync(
     })
 }
 
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct FinishResult {
+    remaining: Vec<FinishBlocker>,
+    conflicts: Vec<String>,
+}
+
+/// A client of the remote registry, or a difference between the two sides.
+#[derive(Deserialize, Serialize)]
+struct FinishBlocker {
+    service: String,
+    kind: String,
+    who: String,
+}
+
 /// Ends the sync, or lists the clients that still use the remote registry.
 async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
     context.client.set_response_timeout(FINISH_TIMEOUT);
@@ -170,16 +209,10 @@ async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
         .client
         .request_extension(Method::DELETE, SYNC_API_PATH, &[("force", force)])
         .await?;
-    let remaining = done.get("remaining").and_then(Value::as_array);
-    let remaining = remaining.map(Vec::as_slice).unwrap_or_default();
+    let FinishResult { remaining, conflicts } = parse_response(&done)?;
     if remaining.is_empty() {
         // The status, which has listed them so far, ends with the sync.
-        for item in done["conflicts"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_str)
-        {
+        for item in &conflicts {
             print_error(format!(
                 "conflict (changed on both sides): {}",
                 sanitize_line(item)
@@ -193,12 +226,9 @@ async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
     print_error("sync is still active; migrate or fix the listed items, or use --force to finish anyway");
     let rows: Vec<_> = remaining
         .iter()
-        .map(|user| ["service", "kind", "who"].map(|name| field_to_string(user, name)))
+        .map(|blocker| [&blocker.service, &blocker.kind, &blocker.who].map(|text| sanitize_line(text)))
         .collect();
-    let head = match remaining
-        .iter()
-        .all(|user| field_to_string(user, "kind") == "difference")
-    {
+    let head = match remaining.iter().all(|blocker| blocker.kind == "difference") {
         true => ["NOT EQUAL", "AS", "REASON"],
         false => ["STILL USED THERE", "AS", "BY"],
     };
@@ -211,179 +241,4 @@ async fn send_sync_action(context: &mut Context, action: &str) -> Result<(), cra
         .request_extension(Method::PUT, SYNC_API_PATH, &[("action", action)])
         .await?;
     Ok(())
-}
-
-fn field_to_string(value: &Value, name: &str) -> String {
-    match value.get(name) {
-        None | Some(Value::Null) => String::new(),
-        Some(Value::String(text)) => sanitize_line(text),
-        Some(other) => other.to_string(),
-    }
-}
-
-/// Formats the status as lines of name and value.
-fn status_text(status: &Value) -> String {
-    if status.is_null() {
-        return "not syncing with any remote registry\n".to_owned();
-    }
-    let number = |path: &str| status.pointer(path).and_then(Value::as_u64).unwrap_or_default();
-    let compared = match status.get("lagMs").and_then(Value::as_u64) {
-        Some(lag_ms) => format!("{} s ago", lag_ms / 1_000),
-        None => "never".to_owned(),
-    };
-    let mut lines = vec![
-        ("registry", field_to_string(status, "url")),
-        ("state", field_to_string(status, "phase")),
-        ("last comparison", compared),
-        ("configs in sync", number("/configs").to_string()),
-    ];
-    if status.get("isReadOnly").and_then(Value::as_bool) == Some(true) {
-        let namespaces = status.get("namespaces").and_then(Value::as_array);
-        let namespaces = namespaces.into_iter().flatten().filter_map(Value::as_str);
-        let namespaces: Vec<_> = namespaces.map(sanitize_line).collect();
-        lines.push(("read-only replicated namespaces", namespaces.join(", ")));
-        lines.push((
-            "instances mirrored from the remote registry",
-            number("/copiesHere").to_string(),
-        ));
-        lines.extend(sync_problems(status));
-        lines.extend(item_problem_lines(status));
-        return render_key_value_lines(&lines);
-    }
-    lines.extend([
-        (
-            "instances registered locally",
-            format!(
-                "{} ({} copied to remote)",
-                number("/registeredHere"),
-                number("/copiesThere")
-            ),
-        ),
-        (
-            "instances registered remotely",
-            format!(
-                "{} ({} copied to local)",
-                number("/registeredThere"),
-                number("/copiesHere")
-            ),
-        ),
-    ]);
-    lines.extend(sync_problems(status));
-    lines.extend(item_problem_lines(status));
-    render_key_value_lines(&lines)
-}
-
-fn render_key_value_lines(lines: &[(&str, String)]) -> String {
-    let lines = lines.iter().map(|(name, value)| format!("{name}: {value}\n"));
-    lines.collect()
-}
-
-/// Returns the problems in the status that need attention.
-fn sync_problems(status: &Value) -> Vec<(&'static str, String)> {
-    let number = |path: &str| status.pointer(path).and_then(Value::as_u64).unwrap_or_default();
-    let mut lines = Vec::new();
-    let waiting = number("/configRemovals/waiting") + number("/instanceRemovals/waiting");
-    let unconfirmed = number("/configRemovals/unconfirmed") + number("/instanceRemovals/unconfirmed");
-    if waiting > 0 {
-        lines.push(("deletions pending until the next sync", waiting.to_string()));
-    }
-    if unconfirmed > 0 {
-        let what = format!("{unconfirmed}; confirm with `rnacos follow resume --remove`");
-        lines.push(("deletions awaiting confirmation", what));
-    }
-    let error = field_to_string(status, "error");
-    if !error.is_empty() {
-        let is_passing = status.get("needsOperator").and_then(Value::as_bool) != Some(true);
-        let what = if is_passing {
-            "retrying automatically"
-        } else {
-            "operator action required"
-        };
-        lines.push(("problem", format!("{error}; {what}")));
-    }
-    if number("/standstillMs") > 0 {
-        lines.push((
-            "sync stalled",
-            format!("for {} s", number("/standstillMs") / 1_000),
-        ));
-    }
-    if status.get("isRestored").and_then(Value::as_bool) == Some(true) {
-        let reason = "the remote cluster has a new cluster ID, probably because it was restored from a backup. This \
-             cluster may have the only copy of newer data; save it with `rnacos export` before `rnacos follow resume` \
-             overwrites it with the remote data";
-        lines.push(("paused because", reason.to_owned()));
-    }
-    let other = field_to_string(status, "displacedBy");
-    if !other.is_empty() {
-        lines.push((
-            "paused because",
-            format!("cluster {other} has taken over the sync with the remote registry"),
-        ));
-    }
-    if status.get("isStale").and_then(Value::as_bool) == Some(true) {
-        let what = "the remote registry is not responding, so the data synced from it may be outdated";
-        lines.push(("stale", what.to_owned()));
-    }
-    lines
-}
-
-/// Returns the individual services, configs and other items that need attention.
-fn item_problem_lines(status: &Value) -> Vec<(&'static str, String)> {
-    let mut lines = Vec::new();
-    let list = |name: &str| {
-        status
-            .get(name)
-            .and_then(Value::as_array)
-            .cloned()
-            .unwrap_or_default()
-    };
-    let differences = list("differences");
-    for difference in &differences {
-        lines.push(("differs", sanitize_line(difference.as_str().unwrap_or_default())));
-    }
-    let more = status["differenceCount"]
-        .as_u64()
-        .unwrap_or_default()
-        .saturating_sub(differences.len() as u64);
-    if more > 0 {
-        lines.push(("differs", format!("{more} more")));
-    }
-    for item in list("undecided") {
-        let item = sanitize_line(item.as_str().unwrap_or_default());
-        lines.push((
-            "undecided",
-            format!("{item}; choose a side with `rnacos follow resolve`"),
-        ));
-    }
-    for failure in list("failures") {
-        lines.push((
-            "failed to copy",
-            sanitize_line(failure.as_str().unwrap_or_default()),
-        ));
-    }
-    for left in list("leftOut") {
-        lines.push((
-            "excluded from sync",
-            sanitize_line(left.as_str().unwrap_or_default()),
-        ));
-    }
-    // Without a last-synced state, it is only known that the two registries differed when the sync started.
-    let conflict = match status["hasBase"] == false {
-        true => "conflict (different before the sync started, or changed on both sides)",
-        false => "conflict (changed on both sides)",
-    };
-    for instance in list("instanceConflicts") {
-        lines.push((
-            conflict,
-            format!(
-                "instance {}",
-                sanitize_line(instance.as_str().unwrap_or_default())
-            ),
-        ));
-    }
-    for lost in list("lost") {
-        let parts = ["namespaceId", "groupName", "dataId"].map(|name| field_to_string(&lost, name));
-        lines.push((conflict, parts.join("/")));
-    }
-    lines
 }

@@ -29,6 +29,8 @@ use migration::source::SourceError;
 
 /// The server's import route.
 const IMPORT_API_PATH: &str = "/v3/console/rnacos/import";
+/// The largest request that the server accepts. A large item has a request of its own.
+const REQUEST_BYTES_MAX: usize = 32 << 20;
 /// Number of attempts for a request. A new leader is elected within two seconds.
 const REQUEST_ATTEMPTS_MAX: u32 = 5;
 
@@ -275,6 +277,13 @@ impl Import {
     ) -> Result<(Vec<String>, Vec<ItemImportResult>), Failure> {
         let (items, shown) = batch.into_parts();
         let json = serde_json::to_vec(&items).map_err(|error| Failure::Failed(error.to_string()))?;
+        if json.len() > REQUEST_BYTES_MAX {
+            let reason = format!("the item is too large ({} MiB)", json.len() >> 20);
+            return Ok((
+                shown,
+                vec![ItemImportResult::new(Outcome::Refused, reason); items.len()],
+            ));
+        }
         let params = [
             how,
             &[("message", self.message.as_str())],

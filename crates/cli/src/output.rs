@@ -152,6 +152,12 @@ pub(crate) fn format_count(count: impl ToString, noun: &str) -> String {
     format!("{count} {noun}{ending}")
 }
 
+/// Converts a response of the server to its type.
+pub(crate) fn parse_response<T: serde::de::DeserializeOwned>(response: &Value) -> Result<T, Failure> {
+    T::deserialize(response)
+        .map_err(|error| Failure::Failed(format!("failed to parse the response: {error}")))
+}
+
 /// Returns a string field of a server response; empty if it is missing.
 pub(crate) fn field_or_empty(value: &Value, name: &str) -> String {
     let text = value.get(name).and_then(Value::as_str);

@@ -140,7 +140,7 @@ fn open_error_to_failure(error: OpenError) -> Failure {
     Failure::Failed(error.to_string())
 }
 
-const EMPTY_NODE_WARNING: &str = "this node is EMPTY: it has no configs, users or permissions. Its previous files are quarantined in aside/ in \
+const EMPTY_NODE_WARNING: &str = "this node is EMPTY: it has no configs, users or permissions. Any files that it had are in aside/ in \
      the data directory. Recover a node that has data instead, or restore a backup \
      (docs/operations/runbooks/members-corrupt.md)";
 

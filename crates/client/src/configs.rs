@@ -40,6 +40,11 @@ pub struct Config {
 }
 
 impl Config {
+    /// Whether an MD5 identifies this version. The `md5` column of Nacos is outdated after an edit in its database.
+    pub fn is_version(&self, md5: &str) -> bool {
+        self.md5 == md5 || self.has_md5(md5)
+    }
+
     /// Whether the stored or the decrypted content has this MD5.
     pub fn has_md5(&self, md5: &str) -> bool {
         (self.is_decrypted && self.md5 == md5) || Md5::of(self.content.as_bytes()).to_string() == md5
@@ -84,7 +89,7 @@ impl Condition<'_> {
     fn is_satisfied_by(&self, there: Option<&Config>) -> bool {
         match self {
             Condition::Any => true,
-            Condition::Md5(md5) => there.is_some_and(|there| there.md5 == *md5 || there.has_md5(md5)),
+            Condition::Md5(md5) => there.is_some_and(|there| there.is_version(md5)),
             Condition::Replaces(old) => old.map(|it| &it.content) == there.map(|it| &it.content),
             Condition::Absent => there.is_none(),
         }

@@ -6,7 +6,7 @@
 //! | `three_way_merge` | which side of a stored item to write; also used by import and export |
 //! | `base`, `fingerprint` | the sync base, against which items are compared |
 //! | `last_synced` | recognizing a remote registry by its address or its configs |
-//! | `dubbo_mapping` | merging the lists in Dubbo's `dubbo_mapping` group |
+//! | `dubbo_mapping` | merging the lists in Dubbo's `mapping` group |
 //! | `removals` | whether a removal is applied immediately, deferred, or requires confirmation by an operator |
 //! | `service` | comparison of one service, using the next three modules; `plan` defines its input and output |
 //! | `remote_mirrors` | creating and removing remote mirrors of local instances |
@@ -52,7 +52,7 @@ pub use base::{
     Sides, SyncGuard, SyncSide, Synced,
 };
 pub use consistency::{DifferenceTracker, describe_difference};
-pub use dubbo_mapping::{DUBBO_MAPPING_GROUP as MAPPING_GROUP, merge_application_lists};
+pub use dubbo_mapping::{DUBBO_MAPPING_GROUP as MAPPING_GROUP, is_application_list, merge_application_lists};
 pub use fingerprint::{Field, Fingerprint};
 pub use instance_merge::diff_as_patches;
 pub use last_synced::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId, resembling_registries};

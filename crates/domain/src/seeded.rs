@@ -87,6 +87,14 @@ pub enum Bug {
     ClockTrusted,
     /// `prune-unread`: `export --prune` takes an item that it failed to read for deleted.
     PruneUnread,
+    /// `registration-ignored`: a registration with unchanged values does not protect an instance from a synced deletion.
+    RegistrationIgnored,
+    /// `marker-rewritten`: the sync writes a missing marker again, and so takes a restored registry for an edited one.
+    MarkerRewritten,
+    /// `displaced-finish`: `follow finish` compares nothing if the marker names another cluster.
+    DisplacedFinish,
+    /// `mapping-always-merged`: the sync merges every change in the group `mapping`.
+    MappingAlwaysMerged,
     /// `base-by-content`: a registry that resembles a known one uses the base of that one.
     BaseByContent,
     /// `instance-without-base`: the sync copies a persistent instance to this cluster without storing its base.
@@ -142,6 +150,10 @@ const BUGS_BY_NAME: &[(&str, Bug)] = &[
     ("revoked-writes", Bug::RevokedWrites),
     ("clock-trusted", Bug::ClockTrusted),
     ("prune-unread", Bug::PruneUnread),
+    ("registration-ignored", Bug::RegistrationIgnored),
+    ("marker-rewritten", Bug::MarkerRewritten),
+    ("displaced-finish", Bug::DisplacedFinish),
+    ("mapping-always-merged", Bug::MappingAlwaysMerged),
     ("base-by-content", Bug::BaseByContent),
     ("instance-without-base", Bug::InstanceWithoutBase),
     ("config-without-base", Bug::ConfigWithoutBase),

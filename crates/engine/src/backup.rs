@@ -267,6 +267,9 @@ impl Backup {
             incarnation: Incarnation(rand::rng().random_range(1..=u64::MAX)),
             address: address.to_owned(),
             cluster_id: ClusterId(rand::rng().random_range(1..=u128::MAX)),
+            former_cluster_id: u128::from_str_radix(&self.manifest.cluster, 16)
+                .ok()
+                .map(ClusterId),
             list_timestamp: self.manifest.restored_list_timestamp(now_ms),
         };
         storage::backup::restore(dir, &self.file, &new, |row, start| {

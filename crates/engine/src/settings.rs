@@ -17,6 +17,7 @@ mod service_links;
 mod sources;
 mod table;
 mod value;
+mod volume;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -43,6 +44,7 @@ pub use self::table::{
     unsupported_variables_markdown,
 };
 pub use self::value::{Secret, parse_boolean, parse_host_port, parse_interval};
+use self::volume::VolumeProblem;
 use crate::tls::peer::PeerTls;
 use domain::model::Subnet;
 
@@ -370,13 +372,27 @@ pub fn read(
     });
     let mut settings = Settings::from_sources(&mut sources);
     let mut reasons = refusals.always;
-    reasons.extend(
-        refusals
-            .without_data
-            .filter(|_| !sources.existing_data().has_data),
-    );
+    let is_new = !sources.existing_data().has_data;
+    if is_new {
+        reasons.extend(refusals.without_data);
+    }
     if settings.storage.requires_volume {
-        reasons.extend(nacos::compat::volume_refusal(&settings.storage.dir, &read_file));
+        let mounts = read_file(Path::new("/proc/self/mountinfo")).unwrap_or_default();
+        let is_single = settings.cluster.members.len() <= 1 && settings.cluster.join_address.is_none();
+        let imports = settings
+            .storage
+            .initial_data
+            .as_ref()
+            .is_some_and(|data| data.location != DataLocation::Nowhere);
+        match volume::find_problem(&settings.storage.dir, &String::from_utf8_lossy(&mounts)) {
+            Some(VolumeProblem::Missing(message)) => reasons.push(message),
+            // Each replacement of the node would silently return to the initial data.
+            Some(VolumeProblem::Temporary(message)) if is_new && is_single && imports => {
+                reasons.push(message)
+            }
+            Some(VolumeProblem::Temporary(message)) => sources.warn_once(message),
+            None => {}
+        }
     }
     settings.cluster.start_refusal = (!reasons.is_empty()).then(|| reasons.join("\n"));
     if sources.is_nacos_mode()

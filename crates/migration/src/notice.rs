@@ -13,6 +13,8 @@ const NAMES_PER_NOTICE_MAX: usize = 1_000;
 )]
 #[serde(rename_all = "camelCase")]
 pub enum Topic {
+    /// A user is created with a publicly known password.
+    PublicPasswords,
     /// The source server requires applications to authenticate.
     Logins,
     /// The source server checks the health of a service's persistent instances.
@@ -47,6 +49,9 @@ impl Topic {
     /// The text of the migration notice: an explanation and the recommended action.
     pub fn explanation(self) -> &'static str {
         match self {
+            Topic::PublicPasswords => {
+                "Anyone can log in as these users, because their passwords are publicly known: change the passwords, or import without users"
+            }
             Topic::Logins => {
                 "Client authentication is enabled in the source but not in this cluster: set \
                  RNACOS_ENABLE_OPEN_API_AUTH=true on all nodes, or anyone can read and modify configs"

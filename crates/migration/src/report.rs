@@ -6,7 +6,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::item::{ItemName, SkippedItem};
-use crate::notice::{Notice, Notices};
+use crate::notice::{Notice, Notices, Topic};
+
+/// The remark on a user who is created with a publicly known password.
+pub const PUBLIC_PASSWORD_REASON: &str =
+    "the password is publicly known or the same as the username: change it";
+/// The remark on an item that an export deletes. Its outcome is [`Outcome::Changed`].
+pub const DELETED_REASON: &str = "deleted from the target registry to match the source";
 
 /// The outcome of importing an item, or the predicted outcome in a dry run.
 #[derive(
@@ -145,6 +151,9 @@ impl Report {
     pub fn add(&mut self, item: String, imported: ItemImportResult) {
         let (count, named) = self.counts.entry(imported.outcome).or_default();
         *count += 1;
+        if imported.why == PUBLIC_PASSWORD_REASON {
+            self.notices.add(Topic::PublicPasswords, Some(item.clone()));
+        }
         if imported.is_newer {
             self.newer_in_target.insert(item.clone());
         }

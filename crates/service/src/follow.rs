@@ -23,6 +23,7 @@ mod attributes;
 mod bases;
 mod configs;
 mod consistency_check;
+mod dubbo_mapping;
 mod error;
 mod final_comparison;
 pub mod finish;
@@ -60,6 +61,7 @@ mod watch;
 mod worker;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use serde::Serialize;
 
@@ -69,6 +71,7 @@ pub use self::registries::{RegistryAddress, Selection};
 pub use self::report::{PendingRemovals, SyncReport};
 pub use self::site_replication::SiteInfo;
 pub(crate) use self::site_replication::is_same_cluster;
+use self::sync_ownership::MarkerOwner;
 pub use self::worker::SyncDependencies;
 use super::base::dependencies::SharedDependencies;
 use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
@@ -80,8 +83,12 @@ use domain::follow::{ItemBase, SyncEdit, SyncEditRejection, SyncKey, SyncKeyRang
 pub use domain::follow::{SyncPhase, SyncSide, SyncTask};
 use domain::state::{Command, NAMING_BATCH_MAX, Outcome, Reader};
 use engine::clock;
+use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
 use engine::metrics::{MetricsWriter, names};
+
+/// How long `resume` waits for the remote registry.
+const MARKER_READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Manages syncing with a remote registry, and reports its progress.
 #[derive(Debug)]
@@ -134,9 +141,21 @@ pub struct SyncStatus {
     pub instance_conflicts: Vec<String>,
     /// The items that are not synced until a user chooses a side, because it is unknown which one changed them.
     pub undecided: Vec<String>,
+    /// The deletions that await an operator, each with the side that it applies to.
+    pub held_deletions: Vec<HeldDeletion>,
     /// Whether the sync task began with a known last-synced state. Without it, any initial difference between
     /// the two registries counts as a conflict.
     pub has_base: bool,
+}
+
+/// A deletion that the sync copies only if an operator agrees.
+#[derive(Debug, Serialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HeldDeletion {
+    /// Kind and name of the item.
+    pub item: String,
+    /// Whether the item would be deleted in this cluster, rather than in the remote registry.
+    pub is_local: bool,
 }
 
 /// Config content that was overwritten with the other registry's version in a sync conflict.
@@ -177,7 +196,30 @@ impl RegistrySync {
         if phase == SyncPhase::Running && self.task_and_report()?.is_some_and(is_restored) {
             self.confirm_removals(caller).await?;
         }
+        if phase == SyncPhase::Running {
+            self.require_own_marker().await?;
+        }
         self.apply_sync_edit(SyncEdit::SetPhase(phase), caller).await
+    }
+
+    /// Fails if a migration needs a takeover. If the remote registry does not respond, the sync checks that later.
+    fn require_own_marker(&self) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let Some((task, report)) = self.task_and_report()?.filter(|(task, _)| !task.is_read_only) else {
+                return Ok(());
+            };
+            let mut pool = pool::RemoteClientPool::default();
+            let reading = async { MarkerOwner::read(pool.connect(&task).await?, &self.node).await };
+            let reason = match tokio::time::timeout(MARKER_READ_TIMEOUT, reading).await {
+                Ok(Ok(owner)) => owner.halt_reason(&task).unwrap_or_default(),
+                Ok(Err(_)) | Err(_) => report.halt_reason,
+            };
+            if reason.is_empty() {
+                Ok(())
+            } else {
+                Err(Error::Invalid(reason))
+            }
+        })
     }
 
     /// Confirms the deletions that the registry sync is holding back for operator confirmation.
@@ -185,6 +227,7 @@ impl RegistrySync {
     /// # Errors
     /// Same as [`RegistrySync::set_phase`].
     pub async fn confirm_removals(&self, caller: &Caller) -> Result<()> {
+        self.require_own_marker().await?;
         self.apply_sync_edit(SyncEdit::Confirm, caller).await
     }
 
@@ -246,9 +289,18 @@ impl RegistrySync {
             return Ok(None);
         };
         let (mut lost, mut instance_conflicts, mut undecided) = (Vec::new(), Vec::new(), Vec::new());
+        let mut held_deletions = Vec::new();
         let read = Bases::of_task(self, &task).for_each(&[SyncKeyRange::All], |key, bases| {
             if bases.own.undecided.is_some() && task.includes_namespace(&key.namespace_id()) {
                 undecided.push(key.to_string());
+            }
+            if let Some(side) = bases.own.held_deletion
+                && task.includes_namespace(&key.namespace_id())
+            {
+                held_deletions.push(HeldDeletion {
+                    item: key.to_string(),
+                    is_local: side == SyncSide::Local,
+                });
             }
             match (key, bases.own.conflict) {
                 (SyncKey::Config(key), Some(md5)) => lost.push(OverwrittenContent {
@@ -283,6 +335,7 @@ impl RegistrySync {
             lost,
             instance_conflicts,
             undecided,
+            held_deletions,
             has_base: !task.bases.is_empty(),
         }))
     }
@@ -336,7 +389,9 @@ impl RegistrySync {
         let report = seen.map(|(_, report)| report);
         page.add_float(&names::FOLLOW_LAG, &[], lag_s);
         let report = report.unwrap_or_default();
-        let is_halted = report.kept.restored.is_some() || !report.displaced_by.is_empty();
+        let is_halted = report.kept.restored.is_some()
+            || !report.displaced_by.is_empty()
+            || !report.halt_reason.is_empty();
         let stale = report.stale_item_count(is_read_only, now_ms);
         page.add_integer(&names::FOLLOW_COPIES, &[("side", "here")], report.copies_here);
         page.add_integer(&names::FOLLOW_COPIES, &[("side", "there")], report.copies_there);

@@ -459,6 +459,9 @@ pub struct Presence {
     pub identity: ::core::option::Option<Identity>,
     #[prost(message, optional, tag = "2")]
     pub configuration: ::core::option::Option<Configuration>,
+    /// The process has not been ready yet. Versions before 0.7 never set this.
+    #[prost(bool, tag = "3")]
+    pub starting: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CallRefused {

@@ -325,6 +325,15 @@ pub struct SyncBase {
     /// `synced` is the version that a user has chosen to discard.
     #[prost(bool, tag = "8")]
     pub chosen: bool,
+    /// A client has registered the instance in this cluster since the remote registry was last seen to have it. Level 7.
+    #[prost(bool, tag = "9")]
+    pub registered: bool,
+    /// The remote registry has gone back in time, so `synced` does not show which side has changed. Level 7.
+    #[prost(bool, tag = "10")]
+    pub distrusted: bool,
+    /// Present while a deletion awaits an operator: true if it applies to this cluster. Level 7.
+    #[prost(bool, optional, tag = "11")]
+    pub held_deletion_is_local: ::core::option::Option<bool>,
 }
 /// The new base of an item.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

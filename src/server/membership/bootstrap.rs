@@ -168,17 +168,21 @@ pub(crate) async fn decide_bootstrap(
                 waits_for.join(", ")
             ),
         });
-        log_bootstrap_progress(&mut next_log, &waits_for, is_first);
+        log_bootstrap_progress(&mut next_log, &waits_for, is_first, may_found);
         tokio::time::sleep(PROBE_ROUND_DELAY).await;
     }
 }
 
-fn log_bootstrap_progress(next_log: &mut Instant, waits_for: &[String], is_first: bool) {
+fn log_bootstrap_progress(next_log: &mut Instant, waits_for: &[String], is_first: bool, may_found: bool) {
     if clock::now() < *next_log {
         return;
     }
     *next_log = clock::now() + LOG_INTERVAL;
-    if waits_for.is_empty() {
+    if is_first && !may_found {
+        tracing::warn!(
+            "this node has tried to join a cluster before, so it does not bootstrap a new one: start a node that has data, or restore a backup into an empty data directory"
+        );
+    } else if waits_for.is_empty() {
         tracing::info!(
             is_first,
             "all nodes in RNACOS_RAFT_MEMBERS are reachable; the first one will bootstrap the cluster"

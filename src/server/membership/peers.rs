@@ -137,11 +137,6 @@ impl PeerHandler {
         self.stale_data_dir.subscribe()
     }
 
-    /// The ID of this node's cluster.
-    pub(crate) fn cluster_id(&self) -> Option<ClusterId> {
-        self.local.get().cluster_id
-    }
-
     /// Records that `member` of an existing cluster has connected, which means that its cluster lists this node's
     /// address or ID. Bootstrapping would then cause a split brain. A node that is already part of a cluster ignores
     /// this: its address may have belonged to another node before, or `member` may have been excluded by a disaster
@@ -186,6 +181,11 @@ impl PeerHandler {
         match call {
             Call::Status => self.status(handle),
             Call::Identify => CallReply::Presence(NodeDescription {
+                has_been_ready: self
+                    .services
+                    .get()
+                    .and_then(Weak::upgrade)
+                    .is_some_and(|services| services.cluster.readiness.has_been_ready()),
                 identity: (*self.local.get()).clone(),
                 configuration: handle.status().raft.configuration.clone(),
             }),

@@ -20,11 +20,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Records that the cluster that is being bootstrapped needs its initial data.
 pub(crate) fn mark_pending(settings: &Storage) -> io::Result<()> {
-    if settings
-        .initial_data
-        .as_ref()
-        .is_some_and(|data| data.location != DataLocation::Nowhere)
-    {
+    if has_source(settings) {
         File::create(settings.dir.join(MARKER_FILE))?.sync_all()?;
         sync_directory(&settings.dir)?;
     }
@@ -38,14 +34,17 @@ pub(super) async fn import_if_pending(
     let (settings, dir) = (from.settings, from.settings.storage.dir.clone());
     let marker = dir.join(MARKER_FILE);
     if !marker.try_exists()? {
-        if settings.storage.initial_data.is_some() {
-            tracing::info!("the initial data is not imported, because the cluster already exists");
+        if has_source(&settings.storage) {
+            tracing::warn!(
+                "the initial data is not imported, because the cluster already exists: only the node that bootstraps a \
+                 cluster reads RNACOS_INIT_DATA or the database of Nacos. To copy it now, use `rnacos import`"
+            );
         }
         return Ok(());
     }
     let incomplete = |cause: &dyn Display| {
         anyhow::anyhow!(
-            "the initial import is incomplete: {cause}\nCorrect its source, empty {}, and start again. Or set \
+            "the initial import is incomplete: {cause}\nCorrect its source, empty {}, and restart all nodes. Or set \
              RNACOS_INIT_DATA=none to start with the configs and users imported so far",
             dir.display()
         )
@@ -74,4 +73,11 @@ pub(super) async fn import_if_pending(
         .import_initial_data(data, settings.access.first_administrator.as_ref());
     Box::pin(imported).await.map_err(|error| incomplete(&error))?;
     Ok(run_blocking(move || fs::remove_file(marker).and_then(|()| sync_directory(&dir))).await??)
+}
+
+fn has_source(settings: &Storage) -> bool {
+    settings
+        .initial_data
+        .as_ref()
+        .is_some_and(|data| data.location != DataLocation::Nowhere)
 }

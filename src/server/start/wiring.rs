@@ -10,6 +10,7 @@ use super::observers::Observers;
 use super::ports::Ports;
 use super::{access, capacity};
 use crate::server::Tuning;
+use crate::server::membership::cluster_mismatch;
 use crate::server::membership::peer_connections::PeerConnections;
 use crate::server::membership::repair;
 use crate::server::tasks::retention::RetentionTask;
@@ -325,6 +326,12 @@ pub(crate) async fn start_service_tasks(
     let udp = UdpSocket::bind((from.ports.http_address.ip(), 0)).await?;
     let (settings, stopping) = (from.settings, from.stopping);
     capacity::log_limits(&from.ports.capacity);
+    stopping.spawn_until_shutdown(cluster_mismatch::start_watching(
+        from.handle.clone(),
+        from.connections,
+        &settings.cluster,
+        Arc::clone(&services.cluster.readiness),
+    ));
     let cluster = Arc::clone(&services.cluster);
     stopping.spawn_until_shutdown(async move { cluster.notices.log_periodically().await });
     start_client_tasks(services, stopping);

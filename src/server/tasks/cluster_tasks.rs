@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use super::log_compaction;
 use crate::server::membership::peer_connections::PeerConnections;
 use crate::server::membership::removal::{self, Removal};
-use crate::server::membership::{address_change, cluster_mismatch, feature_level};
+use crate::server::membership::{address_change, feature_level};
 use domain::state::Reader;
 use engine::consensus::Handle;
 use engine::settings::Settings;
@@ -34,12 +34,6 @@ pub(crate) fn start(
         handle.clone(),
         connections.transport.clone(),
         settings.cluster.node_address.clone(),
-    ));
-    node.spawn_until_shutdown(cluster_mismatch::watch_for_mismatch(
-        handle.clone(),
-        connections.credentials.token.clone(),
-        settings.cluster.clone(),
-        Arc::clone(&connections.peers),
     ));
     node.spawn_until_shutdown(log_compaction::compact_periodically(handle.clone()));
     node.spawn_until_shutdown(feature_level::raise_feature_level(

@@ -28,6 +28,8 @@ pub struct NewNode {
     pub address: String,
     /// ID of the new cluster. It must be random, so that members of the old cluster cannot be mixed with the new one.
     pub cluster_id: ClusterId,
+    /// The cluster that made the backup.
+    pub former_cluster_id: Option<ClusterId>,
     /// The first timestamp for instance lists. Clients ignore a list with a lower timestamp than they have seen.
     pub list_timestamp: u64,
 }
@@ -93,6 +95,7 @@ pub fn restore(
     let configuration = single_member_configuration(node);
     dir::write_file_atomically(&paths.restore_marker_file(), b"")?;
     directory.begin_init(node.id, node.incarnation, Some(node.cluster_id))?;
+    directory.set_former_cluster_id(node.former_cluster_id);
     let beginning = InitialContents {
         first: None,
         base: CompactionRecord {

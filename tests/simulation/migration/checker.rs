@@ -13,7 +13,11 @@ type History = Vec<Option<String>>;
 
 /// The histories of rnacos and the registry at one address.
 #[derive(Clone)]
-pub(super) struct Checker(BTreeMap<(Key, &'static str), [History; 2]>);
+pub(super) struct Checker {
+    fields: BTreeMap<(Key, &'static str), [History; 2]>,
+    /// The instances that a client has registered in rnacos. Each registration may undo one remote deletion.
+    registrations: BTreeMap<Key, u32>,
+}
 
 /// A write that discarded a change, and so must be reported.
 pub(super) struct Conflict {
@@ -28,11 +32,14 @@ pub(super) fn field(value: &Value, name: &str) -> Option<String> {
 impl Checker {
     pub(super) fn new() -> Checker {
         let fields = all_keys().flat_map(|key| key.fields().iter().map(move |(name, _)| (key, *name)));
-        Checker(fields.map(|field| (field, [vec![None], vec![None]])).collect())
+        Checker {
+            fields: fields.map(|field| (field, [vec![None], vec![None]])).collect(),
+            registrations: BTreeMap::new(),
+        }
     }
 
     fn histories(&mut self, key: Key) -> impl Iterator<Item = (&'static str, &mut [History; 2])> {
-        self.0
+        self.fields
             .iter_mut()
             .filter(move |((of, _), _)| *of == key)
             .map(|((_, name), sides)| (*name, sides))
@@ -43,6 +50,10 @@ impl Checker {
             sides[side].push(field(value, name));
             sides[side].dedup();
         }
+    }
+
+    pub(super) fn client_registered(&mut self, key: Key) {
+        *self.registrations.entry(key).or_default() += 1;
     }
 
     /// An update has left fields that an older override hides. Their local changes have yet to be copied.
@@ -57,7 +68,12 @@ impl Checker {
 
     /// Starts from the histories of a resembling registry, as a copied base does.
     pub(super) fn inherit(&mut self, other: &Checker) {
-        for (own, other) in self.0.values_mut().flatten().zip(other.0.values().flatten()) {
+        for (own, other) in self
+            .fields
+            .values_mut()
+            .flatten()
+            .zip(other.fields.values().flatten())
+        {
             own.splice(0..0, other.iter().cloned());
         }
     }
@@ -72,7 +88,7 @@ impl Checker {
 
     /// Whether only rnacos has changed the content since a command wrote this one.
     pub(super) fn would_revert_content(&self, key: Key, value: &Value) -> bool {
-        self.0.get(&(key, "content")).is_some_and(|sides| {
+        self.fields.get(&(key, "content")).is_some_and(|sides| {
             let content = field(value, "content");
             content.is_some() && sides[LOCAL].last() != Some(&content) && sides[REMOTE] == [content]
         })
@@ -88,6 +104,15 @@ impl Checker {
     ) -> Result<Option<Conflict>, String> {
         let source = 1 - target;
         let has_item_changed = self.histories(key).any(|(_, sides)| sides[source].len() > 1);
+        let recreates = target == REMOTE
+            && value.is_some()
+            && self
+                .histories(key)
+                .any(|(_, sides)| sides[REMOTE].last() == Some(&None));
+        let registrations = self.registrations.entry(key).or_default();
+        let copies_registration = recreates && *registrations > 0;
+        *registrations -= u32::from(copies_registration);
+        let has_item_changed = has_item_changed || copies_registration;
         let mut conflict = None;
         for (name, sides) in self.histories(key) {
             let (old, new) = (sides[target].last().cloned().flatten(), field(value, name));
@@ -128,6 +153,6 @@ impl Checker {
             sides[source].drain(..read);
             sides[target] = vec![new];
         }
-        Ok(conflict)
+        Ok(conflict.filter(|_| !copies_registration))
     }
 }

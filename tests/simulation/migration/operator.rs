@@ -135,12 +135,12 @@ async fn base(address: Address) -> Vec<Value> {
 
 async fn follow(address: Address, flags: &str) {
     world(|w| w.writer = address);
-    run(&format!("follow {} {flags}", arguments(address).await)).await;
+    run(&format!("follow {} {flags} --yes", arguments(address).await)).await;
 }
 
 async fn confirm_deletions() {
     world(|w| w.has_confirmed_deletions = true);
-    run("follow resume --remove").await;
+    run("follow resume --remove --yes").await;
 }
 
 async fn resolve(random: &mut StdRng) {

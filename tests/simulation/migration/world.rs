@@ -110,6 +110,8 @@ pub(super) struct World {
     reads: HashMap<Option<Id>, BTreeMap<Key, u64>>,
     /// The value of `reads` when each instance was last registered. The override that follows is part of that write.
     registrations: BTreeMap<Key, u64>,
+    /// The instances that a client has registered in rnacos while Nacos did not have them. No command may delete them.
+    unmatched_registrations: BTreeSet<(usize, Key)>,
 }
 
 impl World {
@@ -136,6 +138,7 @@ impl World {
                 .collect(),
             reads: HashMap::new(),
             registrations: BTreeMap::new(),
+            unmatched_registrations: BTreeSet::new(),
         };
         world.network.seed = seed;
         for key in CHANGING
@@ -206,16 +209,29 @@ impl World {
     pub(super) fn edit_locally(&mut self, key: Key, random: &mut StdRng) {
         let before = key.read(&self.node);
         let updates = before.is_some() && (key == Key::Namespace || random.random());
-        let outcome = self
-            .node
-            .log
-            .execute(&key.command(&key.edit(before, random), updates));
+        let is_registration = matches!(key, Key::Instance(_)) && !updates;
+        let is_restart = is_registration && before.is_some() && random.random_bool(0.3);
+        let wanted = if is_restart {
+            before
+        } else {
+            key.edit(before, random)
+        };
+        let outcome = self.node.log.execute(&key.command(&wanted, updates));
         let value = key.read(&self.node);
         self.note(format!(
             "user: rnacos {key:?} = {value:?} ({:?})",
             outcome.expect("applied")
         ));
         self.record(RNACOS, key, &value, None);
+        if is_registration && value.is_some() {
+            self.checkers
+                .iter_mut()
+                .chain(self.without_export.as_mut().map(|(_, checker)| checker))
+                .for_each(|checker| checker.client_registered(key));
+            let without_instance = (0..RNACOS).filter(|server| self.servers[*server].get(key).is_none());
+            self.unmatched_registrations
+                .extend(without_instance.map(|server| (server, key)));
+        }
     }
 
     pub(super) fn edit_remotely(&mut self, address: Address, key: Key, random: &mut StdRng) {
@@ -241,6 +257,9 @@ impl World {
             .entry((server, key))
             .or_default()
             .push((now, value.clone()));
+        if value.is_some() {
+            self.unmatched_registrations.remove(&(server, key));
+        }
         let checkers = [Address::Nacos, self.other].into_iter().zip(&mut self.checkers);
         let checkers = checkers.filter(|(address, _)| Some(address.registry()) != writer);
         for (address, checker) in
@@ -257,6 +276,8 @@ impl World {
             checker.user_wrote(REMOTE, key, &self.servers[address.server()].get(key));
             checker.user_chose(side, key);
         }
+        self.unmatched_registrations
+            .retain(|(_, registered)| *registered != key);
         self.last_written.remove(&key);
     }
 
@@ -394,6 +415,11 @@ impl World {
                 .any(|it| it.is_some());
             if value.is_none() && !was_there && !self.has_confirmed_deletions {
                 self.fail(format!("S5: deleted {key:?}, which {address:?} never had"));
+            }
+            if value.is_none() && self.unmatched_registrations.contains(&(address.server(), key)) {
+                self.fail(format!(
+                    "S6: deleted {key:?}, which was registered after its deletion in Nacos"
+                ));
             }
             let alias = 1 - address.registry();
             let is_newer = self.other == Address::Alias && self.last_written.get(&key) == Some(&alias);

@@ -23,7 +23,7 @@ pub(crate) enum FollowCommand {
             hide_default_value = true
         )]
         namespaces: String,
-        /// Start even if another cluster is already syncing with the remote registry. That cluster stops syncing.
+        /// Continue after either side was restored from a backup, or replace another cluster that syncs with the registry.
         #[arg(long)]
         take_over: bool,
         /// Store encrypted configs as plaintext if Nacos can decrypt them.
@@ -36,6 +36,9 @@ pub(crate) enum FollowCommand {
         /// Address under which the same registry was imported, synced or exported to before, such as its database.
         #[arg(long, value_name = "ADDRESS")]
         same_as: Option<String>,
+        /// Do not ask before the first sync changes or deletes items in the remote registry.
+        #[arg(short, long)]
+        yes: bool,
         #[command(flatten)]
         server: ConnectionArgs,
     },
@@ -65,17 +68,22 @@ pub(crate) enum FollowCommand {
         #[command(flatten)]
         server: ConnectionArgs,
     },
-    /// Resume the sync after a pause or a restore from a backup.
+    /// Resume the sync after a pause.
+    ///
+    /// After either side of a migration was restored from a backup, use `follow nacos --take-over` instead.
     Resume {
         /// Also sync the config and instance deletions that await confirmation by an operator.
         #[arg(long)]
         remove: bool,
+        /// Do not ask before the deletions.
+        #[arg(short, long)]
+        yes: bool,
         #[command(flatten)]
         server: ConnectionArgs,
     },
     /// List the undecided items of a sync, import or export, or choose a side for them.
     ///
-    /// An item is undecided if it cannot be known which registry changed it. Neither side is overwritten until you
+    /// An item is undecided if it cannot be known which registry changed it, or if its deletion is held. Neither side is overwritten until you
     /// choose one. A running sync then copies that side; otherwise, repeat the import or export.
     Resolve(ResolveArgs),
     /// Stop the sync and remove the synced copies of ephemeral instances.
@@ -92,8 +100,8 @@ pub(crate) enum FollowCommand {
 
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub(crate) struct ResolveArgs {
-    /// Items as they are listed, such as prod/DEFAULT_GROUP/app.yaml.
-    #[arg(value_name = "ITEM", group = "selection", requires = "keep")]
+    /// Items as they are listed, such as prod/DEFAULT_GROUP/app.yaml. Without --keep, shows both versions.
+    #[arg(value_name = "ITEM", group = "selection")]
     pub(crate) items: Vec<String>,
     /// Choose the side for all undecided items.
     #[arg(long, group = "selection", requires = "keep")]
@@ -104,6 +112,9 @@ pub(crate) struct ResolveArgs {
     /// Include only the items of the registry at this address [default: all].
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) registry: Option<String>,
+    /// Do not ask before --all deletes items.
+    #[arg(short, long)]
+    pub(crate) yes: bool,
     #[command(flatten)]
     pub(crate) server: ConnectionArgs,
 }

@@ -164,7 +164,12 @@ impl PublishPlan {
         if current.md5.is_none() || (has_attributes && current.attributes.is_none()) {
             let key = (namespace, current.group.as_str(), current.data_id.as_str());
             let known = context.client.get_config(key).await?.unwrap_or_default();
-            current.md5 = Md5::from_hex(&known.md5).map(|md5| md5.hex());
+            let md5 = if known.is_decrypted {
+                Md5::from_hex(&known.md5)
+            } else {
+                Some(Md5::of(known.content.as_bytes()))
+            };
+            current.md5 = md5.map(|md5| md5.hex());
             current.attributes = Some(Box::new(known.attributes));
         }
         let has_text = desired.has_same_content(&current);
@@ -486,7 +491,7 @@ async fn prepare_publish(
                 .get_config(key)
                 .await?
                 .ok_or_else(|| changed("deleted"))?;
-            if planned.md5.is_some() && planned.md5() != known.md5 {
+            if planned.md5.is_some() && !known.is_version(planned.md5()) {
                 return Err(changed("changed"));
             }
             Some(known)
@@ -532,7 +537,7 @@ async fn delete_planned_config(
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
     match context.client.get_config(key).await? {
         None => Ok(()),
-        Some(there) if one.md5.is_some() && there.md5 != one.md5() => Err(ClientError::Conflict(
+        Some(there) if one.md5.is_some() && !there.is_version(one.md5()) => Err(ClientError::Conflict(
             "not deleted because the config was modified concurrently".into(),
         )),
         Some(_) => context.client.delete_config(key).await,

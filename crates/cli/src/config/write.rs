@@ -390,6 +390,7 @@ async fn try_put(
         attributes: &attributes,
         message: how.message,
         condition: match (new.if_md5, known) {
+            (Some(md5), Some(known)) if known.is_version(md5) => Condition::Md5(&known.md5),
             (Some(md5), _) => Condition::Md5(md5),
             (None, Some(known)) => Condition::Md5(&known.md5),
             (None, None) => Condition::Absent,

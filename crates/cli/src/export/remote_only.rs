@@ -9,6 +9,7 @@ use domain::seeded::{self, Bug};
 use migration::batcher::ImportFilter;
 use migration::item::{Item, SkippedItem, SourceEvent};
 use migration::live_server::{self, SourceProduct};
+use migration::report::DELETED_REASON;
 use migration::report::{ItemImportResult, Report};
 use migration::sync::{RemoteRegistry, item_name, sync_key};
 use tokio::sync::mpsc;
@@ -189,9 +190,8 @@ impl RemoteOnlyScan<'_> {
         }
         let is_deleted = item.decision.writes.remote == Some(ItemWrite::Delete);
         if item.decision.hold.is_some() || (is_deleted && self.prunes) {
-            let note = "deleted from the target registry to match the source";
             return pass
-                .apply(&mut self.clients, &item, note, false)
+                .apply(&mut self.clients, &item, DELETED_REASON, false)
                 .await
                 .map(Finding::Result);
         }

@@ -1,49 +1,67 @@
 //! `rnacos follow resolve`
 
 use http::Method;
+use serde::Deserialize;
 
-use super::field_to_string;
 use crate::arguments::follow::{ConflictWinner, ResolveArgs};
-use crate::output::format_count;
+use crate::output::{format_count, parse_response, sanitize_line};
 use crate::{CommandResult, Context, Output};
 use domain::model::without_credentials;
 use engine::settings::Settings;
 
 const UNDECIDED_API_PATH: &str = "/v3/console/rnacos/follow/undecided";
+const VERSIONS_API_PATH: &str = "/v3/console/rnacos/follow/versions";
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct UndecidedItem {
+    item: String,
+    registry: String,
+    #[serde(rename = "ours")]
+    exists_locally: bool,
+    #[serde(rename = "theirs")]
+    exists_remotely: bool,
+    differences: Vec<String>,
+    reason: String,
+    ours_md5: Option<String>,
+    theirs_md5: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Versions {
+    ours: Option<String>,
+    theirs: Option<String>,
+}
 
 pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> CommandResult {
     let mut context = Context::read_only(&arguments.server, settings)?;
     let address = without_credentials(arguments.registry.as_deref().unwrap_or_default());
     let registry = ("registry", address.as_str());
+    if arguments.keep.is_none() && !arguments.items.is_empty() {
+        return show_versions(&mut context, &arguments.items).await;
+    }
+    let response = context
+        .client
+        .request_extension(Method::GET, UNDECIDED_API_PATH, &[registry])
+        .await?;
+    let items: Vec<UndecidedItem> = parse_response(&response)?;
     let Some(kept) = arguments.keep else {
-        let items = context
-            .client
-            .request_extension(Method::GET, UNDECIDED_API_PATH, &[registry])
-            .await?;
-        let rows = Vec::from_iter(items.as_array().into_iter().flatten().map(|it| {
-            let state = |side: &str| if it[side] == true { "exists" } else { "missing" }.to_owned();
-            [
-                field_to_string(it, "item"),
-                field_to_string(it, "registry"),
-                state("ours"),
-                state("theirs"),
-                Vec::from_iter(
-                    it["differences"]
-                        .as_array()
-                        .into_iter()
-                        .flatten()
-                        .filter_map(|it| it.as_str()),
-                )
-                .join(","),
-            ]
-        }));
-        return Ok(Output::table(
-            context.json,
-            &items,
-            ["ITEM", "REGISTRY", "OURS", "THEIRS", "DIFFERENCES"],
-            &rows,
-        ));
+        let header = [
+            "ITEM",
+            "REGISTRY",
+            "OURS",
+            "THEIRS",
+            "DIFFERENCES",
+            "OUR MD5",
+            "THEIR MD5",
+            "REASON",
+        ];
+        let rows = Vec::from_iter(items.iter().map(UndecidedItem::to_row));
+        let hint = "`rnacos follow resolve ITEM` shows both versions; add --keep ours or --keep theirs to choose one";
+        return Ok(Output::table(context.json, &response, header, &rows)
+            .with_stderr_message((!rows.is_empty() && !context.json).then(|| hint.to_owned())));
     };
+
     let (version, command) = match kept {
         ConflictWinner::Ours => (
             "this cluster's version",
@@ -54,7 +72,13 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
             "import copies it (an import never deletes: delete the item here if it is missing there)",
         ),
     };
-    context.confirm_write(&format!("keep {version} of undecided items"))?;
+    let deletions = String::from_iter(items.iter().filter_map(|item| item.describe_deletion(kept)));
+    if arguments.all && !deletions.is_empty() {
+        context.confirm_on_terminal(&deletions, arguments.yes)?;
+    } else {
+        context.confirm_write(&format!("keep {version} of undecided items"))?;
+    }
+
     let mut count = 0;
     for selection in arguments
         .items
@@ -78,4 +102,55 @@ pub(super) async fn run(arguments: &ResolveArgs, settings: &Settings) -> Command
         ),
     };
     Ok(Output::success(context.json, sentence))
+}
+
+async fn show_versions(context: &mut Context, items: &[String]) -> CommandResult {
+    let mut responses = serde_json::Map::new();
+    let mut text = String::new();
+    for item in items {
+        let response = context
+            .client
+            .request_extension(Method::GET, VERSIONS_API_PATH, &[("item", item)])
+            .await?;
+        let versions: Versions = parse_response(&response)?;
+        for (side, version) in [("ours", versions.ours), ("theirs", versions.theirs)] {
+            text.push_str(&format!("=== {side}: {item}\n"));
+            for line in version.as_deref().unwrap_or("(missing)").lines() {
+                text.push_str(&format!("{}\n", sanitize_line(line)));
+            }
+        }
+        responses.insert(item.clone(), response);
+    }
+    Ok(if context.json {
+        Output::json(&responses)
+    } else {
+        Output::text(text)
+    })
+}
+
+impl UndecidedItem {
+    fn to_row(&self) -> [String; 8] {
+        let state = |exists| if exists { "exists" } else { "missing" }.to_owned();
+        let short = |md5: &Option<String>| md5.as_deref().unwrap_or("-").chars().take(8).collect();
+        [
+            sanitize_line(&self.item),
+            sanitize_line(&self.registry),
+            state(self.exists_locally),
+            state(self.exists_remotely),
+            self.differences.join(","),
+            short(&self.ours_md5),
+            short(&self.theirs_md5),
+            sanitize_line(&self.reason),
+        ]
+    }
+
+    /// A line that names the side on which this choice deletes the item, if it does.
+    fn describe_deletion(&self, kept: ConflictWinner) -> Option<String> {
+        let side = match kept {
+            ConflictWinner::Ours if !self.exists_locally => &self.registry,
+            ConflictWinner::Theirs if !self.exists_remotely => "this cluster",
+            _ => return None,
+        };
+        Some(sanitize_line(&format!("to delete in {side}: {}", self.item)) + "\n")
+    }
 }

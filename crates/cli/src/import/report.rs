@@ -1,7 +1,8 @@
 //! Formats the import report: one line for each imported or skipped item.
 
 use migration::item::SkippedItem;
-use migration::notice::{Notices, Topic};
+use migration::notice::{Notice, Topic};
+use migration::report::DELETED_REASON;
 use migration::report::{ItemImportResult, Outcome, Report};
 
 use super::sources::MYSQL_UNSUPPORTED_MESSAGE;
@@ -43,6 +44,19 @@ pub(crate) fn print_conflicts(report: &Report) {
 /// Formats the items, one per line, and their counts.
 fn report_text(report: &Report, is_dry_run: bool) -> String {
     let mut text = String::new();
+    let (urgent, notices): (Vec<_>, Vec<_>) = report
+        .notices
+        .all()
+        .into_iter()
+        .partition(|notice| notice.topic == Topic::PublicPasswords);
+    for notice in urgent {
+        text.push_str(&format!(
+            "WARNING: {}.\n  {}\n\n",
+            notice.text,
+            sanitize_line(&notice.names.join(", "))
+        ));
+    }
+    let mut deleted = 0;
     let mut line = |sign: char, what: &str, why: &str| {
         let why = if why.is_empty() {
             String::new()
@@ -53,7 +67,12 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
     };
     let is_news = |(_, it): &&(String, ItemImportResult)| it.outcome != Outcome::Equal || !it.why.is_empty();
     for (item, it) in report.items().iter().filter(is_news) {
-        line(outcome_marker_and_label(it.outcome).0, item, &it.why);
+        if it.outcome == Outcome::Changed && it.why.contains(DELETED_REASON) {
+            deleted += 1;
+            line('x', item, &it.why);
+        } else {
+            line(outcome_marker_and_label(it.outcome).0, item, &it.why);
+        }
     }
     for SkippedItem { what, why, .. } in report.skipped_items() {
         line('-', what, why);
@@ -61,9 +80,16 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
     for SkippedItem { what, why, .. } in report.target_only_items() {
         line('?', what, why);
     }
-    let counts = Outcome::ALL.map(|outcome| (report.count(outcome), outcome_marker_and_label(outcome).1));
+    let counts = Outcome::ALL.map(|outcome| {
+        let counted_separately = if outcome == Outcome::Changed { deleted } else { 0 };
+        (
+            report.count(outcome) - counted_separately,
+            outcome_marker_and_label(outcome).1,
+        )
+    });
     let mut counts: Vec<_> = counts
         .into_iter()
+        .chain([(deleted, "deleted")])
         .filter(|(count, _)| *count > 0)
         .map(|(count, words)| format!("{count} {words}"))
         .collect();
@@ -88,14 +114,14 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
             sanitize_line(why)
         ));
     }
-    text.push_str(&notices_text(&report.notices));
+    text.push_str(&notices_text(&notices));
     text.push_str(&comparison_text(report));
     text
 }
 
-fn notices_text(notices: &Notices) -> String {
+fn notices_text(notices: &[&Notice]) -> String {
     let mut text = String::new();
-    for notice in notices.all() {
+    for notice in notices {
         text.push_str(&format!("* {}.\n", notice.text));
         let mut names: Vec<_> = notice.names.iter().take(NAMES_SHOWN_MAX).cloned().collect();
         if notice.count > names.len() {

@@ -43,7 +43,15 @@ pub(crate) async fn open_http2_stream(
             secured.map_err(|reason| unreachable_error(url, reason))?,
         ))
     };
-    with_connect_timeout(route, Box::pin(opening)).await
+    if let Some(simulated) = super::simulation::GRPC_NETWORK
+        .get()
+        .and_then(|connect| connect(&route.url.host))
+    {
+        return Ok(Either::Left(simulated));
+    }
+    with_connect_timeout(route, Box::pin(opening))
+        .await
+        .map(Either::Right)
 }
 
 async fn with_connect_timeout<T>(route: &Route, connecting: impl Future<Output = Result<T>>) -> Result<T> {

@@ -13,3 +13,6 @@ pub type Exchange = Pin<Box<dyn Future<Output = Result<Response<Bytes>>> + Send>
 
 /// Once set, this function receives each HTTP request with the name of its host, and no client opens a socket.
 pub static NETWORK: OnceLock<fn(&str, Request<Bytes>) -> Exchange> = OnceLock::new();
+
+/// Once set, this function opens the gRPC connections to a host. It returns `None` to refuse one.
+pub static GRPC_NETWORK: OnceLock<fn(&str) -> Option<tokio::io::DuplexStream>> = OnceLock::new();

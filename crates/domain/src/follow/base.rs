@@ -107,6 +107,13 @@ pub struct ItemBase {
     pub is_copied: bool,
     /// Whether `synced` is the version that a user has chosen to discard.
     pub is_chosen: bool,
+    /// Whether a client has registered the instance in this cluster since the remote registry was last seen to have it.
+    /// Such an instance wins over a remote deletion, even if its values are unchanged.
+    pub is_registered: bool,
+    /// Whether the remote registry was restored from a backup since `synced`. Any difference is then undecided.
+    pub is_distrusted: bool,
+    /// The side from which the sync deletes the item if an operator agrees.
+    pub held_deletion: Option<SyncSide>,
 }
 
 /// A write to the remote registry. It is committed before it is sent.
@@ -136,7 +143,7 @@ impl PendingWrite {
 impl ItemBase {
     /// Whether the record only says that neither side had the item.
     pub fn is_tombstone(&self) -> bool {
-        self.synced.is_none() && self.pending.is_none() && self.undecided.is_none()
+        self.synced.is_none() && self.pending.is_none() && self.undecided.is_none() && !self.is_distrusted
     }
 
     /// The record that replaces this one when the common state is known.
@@ -150,6 +157,7 @@ impl ItemBase {
                 0
             },
             conflict: self.conflict.filter(|_| synced.is_some()),
+            is_registered: self.is_registered && synced.is_some(),
             synced,
             ..ItemBase::default()
         }
@@ -168,11 +176,32 @@ impl ItemBase {
         }
     }
 
+    /// The record that replaces this one after the remote registry was restored from a backup.
+    #[must_use]
+    pub fn distrusted(&self) -> ItemBase {
+        ItemBase {
+            is_distrusted: true,
+            ..self.with_synced(self.synced.clone())
+        }
+    }
+
+    /// The versions between which a user must choose, if the item is undecided or its deletion is held.
+    pub fn choices(&self) -> Option<Sides<Option<Fingerprint>>> {
+        if self.undecided.is_some() {
+            return self.undecided.clone();
+        }
+        let remaining_side = self.held_deletion?;
+        let mut versions = Sides::default();
+        versions[remaining_side] = Some(self.synced.as_ref()?[remaining_side].clone());
+        Some(versions)
+    }
+
     /// Resolves an undecided item: the other side's version becomes the base, so that `kept` counts as the only change.
     pub fn choose(&self, kept: SyncSide) -> Option<ItemBase> {
-        let discarded = self.undecided.as_ref()?[kept.other()].clone();
+        let discarded = self.choices()?[kept.other()].clone();
         Some(ItemBase {
             is_chosen: true,
+            is_registered: false,
             synced_at: 0,
             ..self.with_synced(discarded.map(Sides::both))
         })

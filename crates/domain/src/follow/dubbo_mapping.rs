@@ -9,6 +9,14 @@ use std::collections::BTreeSet;
 /// The config group of Dubbo's mappings.
 pub const DUBBO_MAPPING_GROUP: &str = "mapping";
 
+/// Whether the content is a list of application names. Users can have other configs in a group of the same name.
+pub fn is_application_list(content: &str) -> bool {
+    let is_name_character = |character: char| character.is_alphanumeric() || "._-".contains(character);
+    content
+        .split(',')
+        .all(|name| name.trim().chars().all(is_name_character))
+}
+
 /// Returns the union of both lists, sorted so that the result is the same in both registries.
 pub fn merge_application_lists(theirs: &str, ours: &str) -> String {
     let names = theirs.split(',').chain(ours.split(','));

@@ -39,7 +39,9 @@ pub enum RemovalEffect {
     /// The remote registry removed the instance without a restart, so its own clients no longer receive the instance
     /// either.
     Observed,
-    /// Only a copied base says that the remote registry ever had the item.
+    /// This cluster received the deregistration while the sync ran. A delay could hit the application's next registration.
+    Received,
+    /// The removal is already held for an operator, or only a copied base says that the remote registry had the item.
     Unverified,
 }
 
@@ -49,16 +51,15 @@ pub struct RemovalGuard<K> {
     /// Pending removals, with the time of the first list that omitted the entry, in milliseconds.
     waiting: BTreeMap<K, u64>,
     /// Recent removals, oldest first.
-    recent: VecDeque<RemovalBatch>,
+    recent: VecDeque<RecentRemoval<K>>,
 }
 
-/// The removals that resulted from one comparison of the two registries.
-#[derive(Clone, Copy, Debug)]
-struct RemovalBatch {
+#[derive(Debug)]
+struct RecentRemoval<K> {
+    key: K,
     at_ms: u64,
-    count: usize,
-    /// Number of removals, excluding instances whose applications appear to have migrated.
-    lost: usize,
+    /// False for an instance whose application appears to have migrated.
+    is_loss: bool,
 }
 
 /// Which missing configs or instances are removed now, and how many removals must wait.
@@ -68,8 +69,8 @@ pub struct RemovalDecision<K> {
     pub remove: Vec<K>,
     /// Number of removals that are deferred until a later listing confirms them.
     pub waiting: usize,
-    /// Number of removals that require confirmation by an operator.
-    pub needs_confirmation: usize,
+    /// The removals that require confirmation by an operator.
+    pub needs_confirmation: Vec<K>,
 }
 
 impl<K> Default for RemovalGuard<K> {
@@ -85,6 +86,11 @@ impl<K: Ord + Clone> RemovalGuard<K> {
     /// Returns the configs or instances whose removal is deferred or requires operator confirmation.
     pub fn pending_removals(&self) -> impl Iterator<Item = &K> {
         self.waiting.keys()
+    }
+
+    /// Stops counting the removed items that exist again, so that a rolling restart is not taken for a mass removal.
+    pub fn forget_returned(&mut self, exists: impl Fn(&K) -> bool) {
+        self.recent.retain(|removal| !exists(&removal.key));
     }
 
     /// Decides which missing configs or instances to remove. `kept` is the number that still exist. `confirmed` is the
@@ -111,8 +117,8 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         let certain: Vec<K> = certain.map(|(thing, _)| thing).collect();
         let is_lost = |effect: RemovalEffect| effect != RemovalEffect::Replaced;
         let lost_now = missing.iter().filter(|(_, effect)| is_lost(*effect)).count();
-        let lost = lost_now + self.recent.iter().map(|removed| removed.lost).sum::<usize>();
-        let together = missing.len() + self.recent.iter().map(|removed| removed.count).sum::<usize>();
+        let lost = lost_now + self.recent.iter().filter(|removal| removal.is_loss).count();
+        let together = missing.len() + self.recent.len();
         let is_most = lost > 1 && lost * 2 > kept + lost;
         let is_much = together > 1 && together * 10 > kept + together;
         let needs_operator = |effect| (is_most && is_lost(effect)) || effect == RemovalEffect::Unverified;
@@ -122,32 +128,34 @@ impl<K: Ord + Clone> RemovalGuard<K> {
             .count();
         let covers = |count: usize| confirmed.is_some_and(|confirmed| count as u64 <= confirmed);
         let before = std::mem::take(&mut self.waiting);
-        let (mut remove, mut lost, mut needs_confirmation) = (Vec::new(), 0, 0);
+        let mut remove = Vec::new();
+        let mut needs_confirmation = Vec::new();
         for (thing, effect) in missing {
             let since_ms = before.get(&thing).copied().unwrap_or(now_ms);
             let is_listed_again = confirmed.is_some() && now_ms - since_ms >= REMOVAL_DELAY_MS;
-            let is_sure = is_listed_again || !(is_much || effect == RemovalEffect::EmptiesService);
+            let is_sure = is_listed_again
+                || effect == RemovalEffect::Received
+                || !(is_much || effect == RemovalEffect::EmptiesService);
             let needs_operator = needs_operator(effect);
             let is_confirmed = covers(if needs_operator { held } else { lost_now });
             if (is_confirmed && is_lost(effect)) || (is_sure && !needs_operator) {
-                lost += usize::from(is_lost(effect));
+                self.recent.push_back(RecentRemoval {
+                    key: thing.clone(),
+                    at_ms: now_ms,
+                    is_loss: is_lost(effect),
+                });
                 remove.push(thing);
             } else {
-                needs_confirmation += usize::from(needs_operator);
+                if needs_operator {
+                    needs_confirmation.push(thing.clone());
+                }
                 self.waiting.insert(thing, since_ms);
             }
-        }
-        if !remove.is_empty() {
-            self.recent.push_back(RemovalBatch {
-                at_ms: now_ms,
-                count: remove.len(),
-                lost,
-            });
         }
         remove.extend(certain);
         RemovalDecision {
             remove,
-            waiting: self.waiting.len() - needs_confirmation,
+            waiting: self.waiting.len() - needs_confirmation.len(),
             needs_confirmation,
         }
     }
@@ -164,7 +172,11 @@ mod tests {
     }
 
     fn decision_counts(judged: &RemovalDecision<u32>) -> (usize, usize, usize) {
-        (judged.remove.len(), judged.waiting, judged.needs_confirmation)
+        (
+            judged.remove.len(),
+            judged.waiting,
+            judged.needs_confirmation.len(),
+        )
     }
 
     #[test]

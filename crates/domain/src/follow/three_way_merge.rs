@@ -107,11 +107,11 @@ pub fn decide(now: Versions<'_>, bases: &KnownBases, rules: MergeRules) -> Decis
             decision.base.pending.clone_from(&base.pending);
         }
     }
-    if bases
+    let may_be_synced_already = bases
         .resembling
         .iter()
-        .any(|other| explains_remote_change(other, base, now))
-    {
+        .any(|other| explains_remote_change(other, base, now));
+    if may_be_synced_already || (base.is_distrusted && !decision.is_in_sync()) {
         decision = held(Hold::Undecided);
     }
     let is_undecided = matches!(decision.hold, Some(Hold::Undecided | Hold::UndecidedFields));
@@ -184,6 +184,7 @@ fn merge_existence(side: SyncSide, print: &Fingerprint, base: &ItemBase, rules: 
             decision.writes[side.other()] = Some(ItemWrite::Create);
             decision.conflicts[side.other()] = before.is_some();
         }
+        (_, SyncSide::Local) if base.is_registered => decision.writes.remote = Some(ItemWrite::Create),
         _ => decision.writes[side] = Some(ItemWrite::Delete),
     }
     decision
@@ -299,6 +300,9 @@ impl Decision {
             synced = Some(common);
         }
         let mut base = self.base.with_synced(synced);
+        if target == SyncSide::Remote {
+            base.is_registered = false;
+        }
         if self.conflicts[target] {
             base.conflict = old
                 .or(self.base.synced.as_ref().map(|it| &it.local))

@@ -342,6 +342,10 @@ impl State {
             Ok(Command::SyncWrite(write)) => {
                 self.execute_sync_write(pending, *write, envelope.author, index)?
             }
+            Ok(Command::Naming(command @ crate::state::NamingCommand::InstancePut { .. })) => {
+                self.record_registration(pending, &command, index)?;
+                self.execute_if_approved(pending, Command::Naming(command), envelope.author, index)?
+            }
             Ok(Command::Secret(edit)) => {
                 self.execute_secret_command(pending, edit, envelope.author, index)?
             }

@@ -76,6 +76,7 @@ features! {
     NewerSecrets = 7, "A proposal becomes outdated if a secret is created that it refers to in literal text";
     LabelRemoval = 7, "Deleting an instance's label restores the value that its application registered";
     LastingMaintenance = 7, "A machine that was taken offline stays offline after a reboot";
+    SyncSafeguards = 7, "A sync base records registrations, held deletions and a restore of the remote registry";
 }
 
 impl Feature {

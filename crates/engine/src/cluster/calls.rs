@@ -79,6 +79,8 @@ pub struct MembershipChange {
 /// Identity of a node and its view of the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeDescription {
+    /// Whether the process has been ready since its start.
+    pub has_been_ready: bool,
     /// The responding node.
     pub identity: Identity,
     /// The current membership according to this node.
@@ -206,6 +208,7 @@ impl CallReply {
             CallReply::Presence(presence) => pb::call_reply::Body::Presence(pb::Presence {
                 identity: Some(presence.identity.to_proto()),
                 configuration: Some(configuration_to_proto(&presence.configuration)),
+                starting: !presence.has_been_ready,
             }),
             CallReply::Answer(response) => pb::call_reply::Body::Told(response.clone()),
             CallReply::Refused(rejected) => pb::call_reply::Body::Refused(rejection_to_proto(rejected)),
@@ -226,6 +229,7 @@ impl CallReply {
             pb::call_reply::Body::Presence(presence) => CallReply::Presence(NodeDescription {
                 identity: identity_from_proto(presence.identity)?,
                 configuration: membership_from_proto(presence.configuration)?,
+                has_been_ready: !presence.starting,
             }),
             pb::call_reply::Body::Told(response) => CallReply::Answer(response),
             pb::call_reply::Body::Refused(rejected) => CallReply::Refused(rejection_from_proto(rejected)?),

@@ -79,8 +79,8 @@ pub enum HandshakeRejection {
     /// The remote node has left the connecting node's cluster, because it was recovered as the only member of a new
     /// one.
     #[error(
-        "node {node} has left cluster {}: that cluster lost its quorum, and the node was recovered as cluster {}. \
-         The calling node still has its old data: stop it, empty its data directory, then start it with \
+        "node {node} has left cluster {}: the node was restored or recovered as cluster {}. \
+         The calling node still has its old data: stop it, move its data directory aside, then start it with \
          RNACOS_RAFT_JOIN_ADDR={address} and RNACOS_RAFT_AUTO_INIT=false",
         format_cluster_id(.ours), format_cluster_id(.theirs)
     )]

@@ -160,7 +160,8 @@ families! {
          cluster and the remote registry for at least ten seconds during registry sync.";
     FOLLOW_STANDSTILL = Gauge "rnacos_follow_standstill_seconds" "How long sync with the remote registry has been \
         stalled. 0 for stalls shorter than five seconds.";
-    FOLLOW_HALTED = Gauge "rnacos_follow_halted" "1 if registry sync was paused automatically because the remote cluster was restored from a backup, or another cluster has taken over the sync.";
+    FOLLOW_HALTED = Gauge "rnacos_follow_halted" "1 if registry sync was halted automatically because either side was restored from a backup, or another cluster has taken over the sync.";
+    CLUSTER_SPLIT = Gauge "rnacos_cluster_split" "1 if a node that this node lists as a member belongs to another cluster.";
     BACKUP_FAILURES = Counter "rnacos_backup_failures_total" "Failed scheduled backups of this node.";
     DISK_FREE = Gauge "rnacos_disk_free_bytes" "Free bytes on the data volume.";
     TABLES_DAMAGED = Gauge "rnacos_tables_damaged" "Log and state files of this node that are missing or fail checksum verification.";

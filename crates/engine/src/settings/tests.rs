@@ -473,6 +473,7 @@ fn pod_settings_select_address_family_and_maintenance() {
     }
     for (nodes, expected) in [
         ("all", Some(true)),
+        ("", Some(false)),
         ("rnacos-1, rnacos-2", Some(true)),
         ("1", Some(false)),
         ("2,x", None),

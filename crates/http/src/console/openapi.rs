@@ -37,7 +37,7 @@ use rnacos_service::config::gray_releases::{PercentPlan, RunningGrayRelease};
 use rnacos_service::config::preview::GrayRuleMatches;
 use rnacos_service::follow::finish::RemainingClient;
 use rnacos_service::follow::preview::Preview;
-use rnacos_service::follow::undecided::UndecidedItem;
+use rnacos_service::follow::undecided::{UndecidedItem, UndecidedVersions};
 use rnacos_service::follow::{SiteInfo, SyncStatus};
 use rnacos_service::imports::JobStatus;
 use rnacos_service::namespace::settings::NamespaceSettingsView;
@@ -472,6 +472,10 @@ pub(crate) static OPERATIONS: &[Operation] = operations! {
         Optional "registry": String, "Address of the remote registry. The default is all registries.";
     } => v3_json::<Vec<UndecidedItem>>();
 
+    /// Returns both versions of an item that is undecided in the running sync.
+    Get "/v3/console/rnacos/follow/versions" getUndecidedVersions {
+        Required "item": String, "The item, as listed.";
+    } => v3_json::<UndecidedVersions>();
     /// Chooses a side for undecided items, and returns their number.
     Put "/v3/console/rnacos/follow/undecided" resolveUndecidedItems {
         Required "keep": String, "`ours` or `theirs`.";

@@ -28,6 +28,7 @@ pub(super) static ROUTE_TABLE: &[Route] = route_table! {
     Post   "/v3/console/rnacos/follow/registry"  OperatorWrite Log V3 update_base;
     Get    "/v3/console/rnacos/follow/undecided" Operator      Log V3 list_undecided;
     Put    "/v3/console/rnacos/follow/undecided" OperatorWrite Leader V3 resolve_undecided;
+    Get    "/v3/console/rnacos/follow/versions"  Users         Log V3 get_undecided_versions;
     Post   "/v3/console/rnacos/follow/plan"      OperatorWrite Leader V3 preview_sync;
     Get    "/v3/console/rnacos/follow/remaining" Operator      Log V3 list_unmigrated_clients;
     Get    "/v3/console/rnacos/follow/site"      Operator      Log V3 get_replication_info;
@@ -153,6 +154,16 @@ fn list_undecided(call: Call<'_>) -> Result<HandlerOutput> {
         parse_address(&call, "registry"),
     );
     call.reply_async(async move { follow.undecided_items(registry).await })
+}
+
+fn get_undecided_versions(call: Call<'_>) -> Result<HandlerOutput> {
+    let item = call
+        .params
+        .get("item")
+        .ok_or(Error::missing_parameter("item"))?
+        .to_owned();
+    let sync = Arc::clone(&call.services.migration.sync_dependencies);
+    call.reply_async(async move { sync.undecided_versions(&item).await })
 }
 
 /// Chooses the side `keep` for the undecided `item`, or for `all`.

@@ -62,6 +62,23 @@ pub(super) enum Expression {
 use Expression::{Apply, Constant};
 
 impl Expression {
+    /// The text that each column of a matching row must equal, as far as the condition shows it.
+    pub(super) fn required_texts(&self) -> BTreeMap<usize, &str> {
+        let Apply(operator, operands) = self else {
+            return BTreeMap::new();
+        };
+        match (operator, &operands[..]) {
+            (Operator::And, _) => operands.iter().flat_map(Expression::required_texts).collect(),
+            (
+                Operator::Compare(Ordering::Equal),
+                [Expression::Column(column, left), Constant(Some(text), right)],
+            ) if matches!(left.max(right), Collation::Binary | Collation::IgnoreCase) => {
+                BTreeMap::from([(*column, text.as_str())])
+            }
+            _ => BTreeMap::new(),
+        }
+    }
+
     pub(super) fn parse(
         lexer: &mut Lexer<'_>,
         variables: &Variables,

@@ -209,7 +209,12 @@ impl TableStatement<'_, '_> {
             .table
             .id_column()
             .and_then(|column| condition.as_ref()?.required_id(column));
-        for id in only.map_or_else(|| self.table.ids(), |id| vec![id]) {
+        let candidates = match (only, &condition) {
+            (Some(id), _) => vec![id],
+            (None, Some(condition)) => self.table.candidates(self.file, &condition.required_texts())?,
+            (None, None) => self.table.ids(),
+        };
+        for id in candidates {
             let Some(mut row) = self.table.get(self.file, id)? else {
                 continue;
             };

@@ -15,6 +15,9 @@ const MEMORY_BYTES_MAX: usize = 8 << 20;
 /// Maximum number of columns and unique keys of a table.
 pub(super) const DEFINITIONS_MAX: usize = 128;
 
+/// Maximum number of search indexes of a table. Further kinds of conditions read all rows.
+const SEARCH_INDEXES_MAX: usize = 4;
+
 /// Offset and length of a row in the [`RowFile`].
 type Location = (u64, usize);
 
@@ -74,6 +77,29 @@ impl UniqueKey {
     }
 }
 
+/// Finds rows by the text of some columns, ignoring case.
+#[derive(Debug)]
+struct SearchIndex {
+    columns: Vec<usize>,
+    /// The hash of the texts, and the ID of the row.
+    entries: BTreeSet<([u8; 16], u64)>,
+}
+
+impl SearchIndex {
+    fn hash<'a>(texts: impl Iterator<Item = &'a str>) -> [u8; 16] {
+        let keys = Vec::from_iter(texts.map(|text| Collation::IgnoreCase.key(text)));
+        Md5::of(keys.join("\0").as_bytes()).0
+    }
+
+    fn hash_row(&self, row: &[Value]) -> [u8; 16] {
+        SearchIndex::hash(
+            self.columns
+                .iter()
+                .map(|column| row[*column].as_deref().unwrap_or_default()),
+        )
+    }
+}
+
 /// What happens to a row whose key exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OnDuplicate {
@@ -90,6 +116,7 @@ pub(super) struct Table {
     pub(super) is_case_sensitive: bool,
     pub(super) last_id: u64,
     keys: Vec<UniqueKey>,
+    indexes: Vec<SearchIndex>,
     rows: BTreeMap<u64, Location>,
 }
 
@@ -105,6 +132,37 @@ impl Table {
 
     pub(super) fn ids(&self) -> Vec<u64> {
         self.rows.keys().copied().collect()
+    }
+
+    /// The IDs of the rows that may have these texts in these columns. The first search builds an index.
+    pub(super) fn candidates(
+        &mut self,
+        file: &mut RowFile,
+        texts: &BTreeMap<usize, &str>,
+    ) -> io::Result<Vec<u64>> {
+        let columns = Vec::from_iter(texts.keys().copied());
+        let is_indexed = self.indexes.iter().any(|index| index.columns == columns);
+        if !is_indexed && !columns.is_empty() && self.indexes.len() < SEARCH_INDEXES_MAX {
+            let mut index = SearchIndex {
+                columns: columns.clone(),
+                entries: BTreeSet::new(),
+            };
+            for id in self.ids() {
+                if let Some(row) = self.get(file, id)? {
+                    index.entries.insert((index.hash_row(&row), id));
+                }
+            }
+            self.indexes.push(index);
+        }
+        let Some(index) = self.indexes.iter().find(|index| index.columns == columns) else {
+            return Ok(self.ids());
+        };
+        let hash = SearchIndex::hash(texts.values().copied());
+        Ok(index
+            .entries
+            .range((hash, 0)..=(hash, u64::MAX))
+            .map(|(_, id)| *id)
+            .collect())
     }
 
     pub(super) fn add_column(&mut self, column: Column) -> Parsed<usize> {
@@ -201,6 +259,9 @@ impl Table {
             }
         }
         self.rows.insert(id, file.append(&row)?);
+        for index in &mut self.indexes {
+            index.entries.insert((index.hash_row(&row), id));
+        }
         for (key, hash) in self.keys.iter_mut().zip(hashes) {
             key.ids.extend(hash.map(|hash| (hash, id)));
         }
@@ -216,11 +277,15 @@ impl Table {
                 key.ids.remove(&hash);
             }
         }
+        for index in &mut self.indexes {
+            index.entries.remove(&(index.hash_row(&row), id));
+        }
         self.rows.remove(&id);
         Ok(())
     }
 
     pub(super) fn truncate(&mut self) {
+        self.indexes.clear();
         self.keys.iter_mut().for_each(|key| key.ids.clear());
         (self.rows, self.last_id) = (BTreeMap::new(), 0);
     }

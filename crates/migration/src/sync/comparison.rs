@@ -147,6 +147,10 @@ impl Comparison {
             (Some(Hold::Undecided), ..) => Err(ItemImportResult::new(Outcome::Refused, UNDECIDED)),
             (_, Some(ItemWrite::Create), _) => Ok(Outcome::Created),
             (_, Some(_), _) if overwrites || self.decision.base.is_chosen => Ok(Outcome::Changed),
+            (_, Some(_), None) if self.stored.synced.is_some() && !self.decision.conflicts[target] => kept(
+                &format!("{differs}; only the source has changed it, so --policy overwrite loses nothing"),
+                false,
+            ),
             (_, Some(_), _) => kept(differs, false),
             (_, None, Some(ItemWrite::Delete)) => kept(
                 "the item was deleted in the target since the last sync; use --ignore-base to recreate it",

@@ -59,6 +59,8 @@ pub struct TrustedSources {
 pub struct ClusterLabel {
     /// ID of the cluster; empty while it is not known.
     id: String,
+    /// ID of the cluster from whose data this one was restored or recovered.
+    pub(crate) former_id: Option<String>,
     /// Display name of the cluster, if any.
     pub title: Option<String>,
     /// Display colour of the cluster, as `#rrggbb`.
@@ -79,6 +81,7 @@ impl ThisNode {
             id: identity.node_id.0,
             cluster: ClusterLabel {
                 id: cluster_id.unwrap_or_default(),
+                former_id: identity.former_cluster_id.map(|id| id.to_string()),
                 title: settings.cluster.name.clone(),
                 colour: settings.cluster.colour.clone(),
             },

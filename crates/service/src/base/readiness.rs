@@ -17,6 +17,7 @@
 
 pub mod duties;
 pub mod move_requests;
+pub mod split;
 pub mod staleness;
 
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
@@ -58,6 +59,8 @@ const STAGE_UP_TO_DATE: u8 = 3;
 /// Tracks whether the state of this node is up to date.
 #[derive(Debug, Default)]
 pub struct Readiness {
+    /// Whether the listed members belong to this cluster.
+    pub split: split::SplitCheck,
     /// Startup stage. It never decreases.
     stage: AtomicU8,
     /// The current [`Staleness`], stored as an integer.
@@ -103,6 +106,11 @@ impl Readiness {
     /// True once this node has applied all writes that were acknowledged before it started.
     pub fn has_caught_up(&self) -> bool {
         self.stage() == STAGE_UP_TO_DATE
+    }
+
+    /// True once this node has caught up, and no other cluster among its members takes precedence.
+    pub fn has_been_ready(&self) -> bool {
+        self.has_caught_up() && self.split.check().is_ok()
     }
 
     /// Whether this node may return "not found": it has caught up, and knows of no log entry that it is missing.

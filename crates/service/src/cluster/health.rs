@@ -86,6 +86,7 @@ impl Cluster {
                     .to_owned(),
             );
         }
+        self.readiness.split.check()?;
         if let Some(found) = self.differs_from_majority() {
             return Err(found.to_string());
         }

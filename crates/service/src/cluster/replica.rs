@@ -181,6 +181,11 @@ impl Cluster {
     }
 
     pub(crate) fn render_replica_metrics(&self, page: &mut MetricsWriter) {
+        page.add_integer(
+            &names::CLUSTER_SPLIT,
+            &[],
+            u64::from(self.readiness.split.is_split()),
+        );
         let present = self.readiness.state();
         for state in ReplicaState::ALL {
             page.add_integer(

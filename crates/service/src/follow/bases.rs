@@ -7,6 +7,7 @@ use super::registries::{RegistryAddress, Selection};
 use super::{RegistrySync, SyncEdit, SyncKey, SyncTask};
 use crate::base::caller::Caller;
 use crate::base::error_mapping::{table_read_error, unexpected_outcome_error};
+use domain::follow::ANY_REVISION;
 use domain::follow::{ItemBase, ItemBases, KnownBases, KnownRegistry, RegistryId, SyncGuard, SyncKeyRange};
 use domain::state::{Command, Feature, NAMING_BATCH_MAX, Outcome, ReadError, Reader};
 use engine::error::{Error, Result};
@@ -182,6 +183,29 @@ impl Bases {
         Ok(Some(0))
     }
 
+    /// Records that the remote registry has gone back in time. `listed` adds the items that have no base.
+    pub(super) async fn distrust(self: &Arc<Self>, listed: Vec<SyncKey>) -> Result<()> {
+        let mut bases = self.load(vec![SyncKeyRange::All]).await?;
+        for key in listed {
+            bases.entry(key).or_default();
+        }
+        let updates = bases.into_iter().map(|(key, known)| {
+            let base = match key {
+                // Without a base, a namespace that the restore has removed is created again.
+                SyncKey::Namespace(_) => ItemBase::default(),
+                _ => known.own.distrusted(),
+            };
+            (
+                key,
+                ItemBase {
+                    revision: ANY_REVISION,
+                    ..base
+                },
+            )
+        });
+        self.store(updates.collect()).await.map(drop)
+    }
+
     /// Returns a caller whose next write is conditional on the guard, and stores its base. Below feature level 6, also
     /// returns the base, which must then be stored after the write.
     pub(crate) fn guarded(&self, caller: &Caller, guard: SyncGuard) -> (Caller, Option<(SyncKey, ItemBase)>) {
@@ -202,6 +226,10 @@ impl RegistrySync {
     /// Whether the feature level supports a base for each registry.
     pub fn has_registry_bases(&self) -> bool {
         self.state.has_feature(Feature::RegistryBases)
+    }
+
+    pub(super) fn has_safeguards(&self) -> bool {
+        self.state.has_feature(Feature::SyncSafeguards)
     }
 
     /// Reads from storage on a blocking thread.

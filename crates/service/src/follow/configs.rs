@@ -95,6 +95,7 @@ impl SyncedKind for RemoteConfigs {
             due: backlog
                 .unfinished
                 .union(&backlog.unverified)
+                .chain(backlog.removals())
                 .filter_map(config_key)
                 .collect(),
             wants_list,
@@ -228,7 +229,12 @@ impl SyncWorker {
             let md5 = theirs.md5(&config_key(&key).filter(is_included)?);
             Some(self.listed(key, bases, md5.map(Into::into)))
         });
-        Ok(listed.collect())
+        let mut listed = Vec::from_iter(listed);
+        for config in &mut listed {
+            config.has_own_gray_version =
+                config.prints.remote.is_none() && self.has_own_gray_version(&config.key).await?;
+        }
+        Ok(listed)
     }
 
     /// Schedules the configs after `last` for a comparison of their attributes, which lists and notifications omit.

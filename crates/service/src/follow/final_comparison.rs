@@ -23,6 +23,14 @@ pub(super) async fn differences(parts: &Arc<SyncDependencies>, task: &SyncTask) 
     let mut context = SyncContext::new(open_worker(parts, task, None).await?);
     let (worker, mut lines) = (Arc::clone(&context.worker), Vec::new());
     list_namespaces(parts, task, &mut context, &mut lines).await?;
+    if !task.is_read_only
+        && let Some(reason) = worker
+            .check_marker(context.pool.primary_client()?)
+            .await?
+            .halt_reason(task)
+    {
+        return Ok(vec![format!("copying: {reason}")]);
+    }
     let configs = worker
         .list_configs(&RemoteConfigs::list(&mut context).await?, None)
         .await?;

@@ -8,6 +8,7 @@ use futures_util::future::try_join_all;
 use serde::Serialize;
 use tokio::time::sleep;
 
+use super::RegistryAddress;
 use super::error::Result;
 use super::keys::service_path;
 use super::pool::RemoteClientPool;
@@ -89,8 +90,15 @@ impl RegistrySync {
                 (seconds > 0).then(|| format!("copying: registry sync has been stalled for {seconds} s"));
             // During a live migration, report each item that failed to sync as a difference, even if no
             // consistency check has detected it yet.
-            let is_moving = !task.is_read_only && report.displaced_by.is_empty();
-            let paused = (is_moving && task.phase == SyncPhase::Paused).then(|| PAUSED_MESSAGE.to_owned());
+            let is_moving = !task.is_read_only
+                && (report.halt_reason.is_empty() || !seeded::is_enabled(Bug::DisplacedFinish));
+            let paused = (is_moving && task.phase == SyncPhase::Paused).then(|| {
+                if report.halt_reason.is_empty() {
+                    PAUSED_MESSAGE.to_owned()
+                } else {
+                    format!("copying: {}", report.halt_reason)
+                }
+            });
             let failed = report
                 .failures
                 .iter()
@@ -101,8 +109,12 @@ impl RegistrySync {
                 false => Vec::new(),
             };
             let undecided = self.undecided_items(Some(task.base_id())).await?.into_iter();
-            let undecided =
-                Vec::from_iter(undecided.map(|it| format!("{}: {}", it.item, migration::sync::UNDECIDED)));
+            let undecided = Vec::from_iter(undecided.map(|it| {
+                format!(
+                    "{}: undecided: {}; choose a side with `rnacos follow resolve`",
+                    it.item, it.reason
+                )
+            }));
             let mut named = BTreeSet::new();
             let items = undecided
                 .iter()
@@ -268,6 +280,17 @@ impl SyncWorker {
         notes.retain(|about, note| self.task.owns_sync_record(about, *note));
         if self.task.is_read_only && follow.has_registry_bases() {
             follow.remove_bases(self.task.base_id(), |_| true).await?;
+            // Replication has not updated the base of an earlier import from the same cluster.
+            for url in self.task.urls() {
+                let imported = follow.select_base(&RegistryAddress::new(url)).await?.registry.id;
+                follow
+                    .remove_bases(imported, |key| self.task.includes_namespace(&key.namespace_id()))
+                    .await?;
+            }
+        }
+        let is_marker_missing = self.lock_report().kept.is_marker_missing;
+        if is_marker_missing && follow.has_safeguards() {
+            self.bases.distrust(Vec::new()).await?;
         }
         follow.store_sync_records(self.final_sync_records(notes)).await?;
         Ok(follow

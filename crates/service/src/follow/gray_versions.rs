@@ -8,8 +8,65 @@ use super::keys::config_path;
 use super::pool::RemoteClientPool;
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
+use client::Client;
+use domain::follow::{Decision, ItemWrite, SyncGuard};
+use domain::model::ConfigKey;
 
 impl SyncWorker {
+    /// Whether a gray version of the config was created or changed in this cluster. That makes a remote deletion of the
+    /// config a conflict, which the config wins.
+    pub(super) async fn has_own_gray_version(&self, key: &SyncKey) -> Result<bool> {
+        let Some(key) = self.config_with_gray_bases(key) else {
+            return Ok(false);
+        };
+        for gray in self.services.configs.gray_versions(key).as_slice() {
+            if self.unchanged_gray_version(key, &gray.name).await?.is_none() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Deletes the unchanged gray versions of a config, because the state rejects a sync write that would delete any.
+    pub(super) async fn delete_imported_gray_versions(
+        &self,
+        client: &mut Client,
+        key: &SyncKey,
+    ) -> Result<()> {
+        let Some(key) = self.config_with_gray_bases(key) else {
+            return Ok(());
+        };
+        for gray in self.services.configs.gray_versions(key).as_slice() {
+            if let Some(guard) = self.unchanged_gray_version(key, &gray.name).await? {
+                self.write_local(client, None, guard).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn config_with_gray_bases<'a>(&self, key: &'a SyncKey) -> Option<&'a ConfigKey> {
+        match key {
+            SyncKey::Config(key) if !self.task.is_read_only && self.services.follow.has_registry_bases() => {
+                Some(key)
+            }
+            _ => None,
+        }
+    }
+
+    /// If a local gray version equals its base, returns the guard for deleting it.
+    async fn unchanged_gray_version(&self, config: &ConfigKey, name: &str) -> Result<Option<SyncGuard>> {
+        let key = SyncKey::Gray(config.clone(), name.into());
+        let base = self.bases.load_one(&key).await?.own;
+        let expected = self.services.local_print(&key);
+        let is_unchanged = expected.as_ref() == base.synced.as_ref().map(|synced| &synced.local);
+        Ok(is_unchanged.then(|| SyncGuard {
+            registry: self.bases.registry().id,
+            key,
+            expected,
+            base: base.with_synced(None),
+        }))
+    }
+
     /// Stops the local gray versions that were stopped remotely, and reports those that differ.
     pub(super) async fn compare_gray_versions(&self, pool: &mut RemoteClientPool) -> Result<()> {
         let (state, mut failures) = (&self.services.configs.state, Vec::new());
@@ -31,6 +88,9 @@ impl SyncWorker {
                 let reason = match done.remote {
                     Some(remote) if remote.md5 == gray.md5 => continue,
                     None if state.gray_version(&key, &gray.name).is_none() => continue,
+                    None if !is_listed && self.unchanged_gray_version(&key, &gray.name).await?.is_some() => {
+                        continue;
+                    }
                     Some(_) => "the content differs in the remote registry",
                     None => {
                         "this gray release is active only in this cluster; stop it here if its clients should get the \
@@ -47,5 +107,14 @@ impl SyncWorker {
         self.lock_sync_state()
             .set_failures(FailureCategory::GrayVersions, failures);
         Ok(())
+    }
+}
+
+/// Turns the local deletion of a config into a conflict that recreates it remotely.
+pub(super) fn keep_config(decision: &mut Decision) {
+    if decision.writes.local == Some(ItemWrite::Delete) {
+        decision.writes.local = None;
+        decision.writes.remote = Some(ItemWrite::Create);
+        decision.conflicts.remote = true;
     }
 }

@@ -5,17 +5,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures_util::future::join_all;
 
 use super::error::{Result, SyncError};
+use super::gray_versions::keep_config;
 use super::pool::{RemoteClientPool, WORKERS};
 use super::progress::SyncLoopKind;
+use super::sync_ownership::MarkerOwner;
 use super::worker::SyncWorker;
 use super::{SyncKey, SyncSide};
 use client::Client;
 use domain::follow::{
-    Decision, Field, Fingerprint, Hold, ItemBase, ItemWrite, KnownBases, LOCAL_ONLY_REASON, MAPPING_GROUP,
-    MergeMode, MergeRules, Sides, SyncGuard, merge_application_lists,
+    Field, Fingerprint, Hold, ItemBase, ItemWrite, KnownBases, LOCAL_ONLY_REASON, MergeMode, MergeRules,
+    Sides,
 };
 use engine::clock;
-use migration::item::{Config, Item};
+use migration::item::Config;
 use migration::sync::{BaseStore, Comparison, RemoteRegistry, Written, group_by_address};
 
 /// Number of concurrent instance writes. Each waits about half a second until Nacos lists it.
@@ -91,21 +93,6 @@ impl SyncWorker {
             },
             can_defer: self.services.follow.has_registry_bases(),
             now_ms: clock::wall_ms(),
-        }
-    }
-
-    /// A local gray version makes the remote deletion of its config a conflict, which the config wins.
-    pub(super) fn protect_gray_versions(&self, key: &SyncKey, decision: &mut Decision) {
-        if let (SyncKey::Config(key), Some(ItemWrite::Delete)) = (key, &decision.writes.local)
-            && !self.task.is_read_only
-            && self.services.follow.has_registry_bases()
-            && !self.services.configs.gray_versions(key).as_slice().is_empty()
-        {
-            decision.writes = Sides {
-                local: None,
-                remote: Some(ItemWrite::Create),
-            };
-            decision.conflicts.remote = true;
         }
     }
 
@@ -210,7 +197,9 @@ impl SyncWorker {
             ));
         }
         let mut item = Comparison::new(key.clone(), items, bases, self.merge_rules(key, bases));
-        self.protect_gray_versions(key, &mut item.decision);
+        if item.items.remote.is_none() && self.has_own_gray_version(key).await? {
+            keep_config(&mut item.decision);
+        }
         let mut done = Attempt {
             remote: item.items.remote.as_ref().map(|it| it.print.clone()),
             difference: item.difference(),
@@ -219,6 +208,14 @@ impl SyncWorker {
         };
         if item.decision.hold == Some(Hold::LocalOnly) && matches!(permit, Permit::Copy(_)) {
             return Err(SyncError::NeedsOperator(LOCAL_ONLY_REASON.to_owned()));
+        }
+        // The remote version may come from a registry that was restored a moment ago.
+        let takes_remote_version = permit.allows(&item, SyncSide::Local) && !self.task.is_read_only;
+        if takes_remote_version && self.check_marker(client).await? != MarkerOwner::ThisCluster {
+            return Ok(done);
+        }
+        if self.is_halted() {
+            return Ok(done);
         }
         if matches!(permit, Permit::Copy(_)) && self.merge_dubbo_mapping(client, &item).await? {
             return Ok(done);
@@ -254,43 +251,6 @@ impl SyncWorker {
             is_written && item.decision.writes[side.other()].is_none() && item.decision.hold.is_none()
         });
         Ok(done)
-    }
-
-    /// Whether both sides of an item are merged instead of one replacing the other.
-    pub(super) fn is_dubbo_mapping(&self, key: &SyncKey) -> bool {
-        !self.task.is_read_only && matches!(key, SyncKey::Config(key) if key.group() == MAPPING_GROUP)
-    }
-
-    /// Stores the union of both application lists as a local change, which the next attempt copies to the remote
-    /// registry. Returns false if there is nothing to merge.
-    async fn merge_dubbo_mapping(&self, client: &mut Client, item: &Comparison) -> Result<bool> {
-        let (true, Some(local), Some(remote)) = (
-            self.is_dubbo_mapping(&item.key),
-            &item.items.local,
-            &item.items.remote,
-        ) else {
-            return Ok(false);
-        };
-        let (Item::Config(ours), Item::Config(theirs)) = (&local.item, &remote.item) else {
-            return Ok(false);
-        };
-        let content = merge_application_lists(&theirs.content, &ours.content);
-        let is_local_change = item.decision.writes.local.is_none()
-            && !item.decision.conflicts.remote
-            && item.decision.hold.is_none();
-        if ours.content == theirs.content || (content == ours.content && is_local_change) {
-            return Ok(false);
-        }
-        let base = item.stored.with_synced(Some(Sides::both(remote.print.clone())));
-        let guard = SyncGuard {
-            base,
-            ..item.guard(self.bases.registry().id, &None)
-        };
-        let merged = Item::Config(Box::new(Config {
-            content,
-            ..(**theirs).clone()
-        }));
-        self.write_local(client, Some(merged), guard).await.map(|_| true)
     }
 }
 

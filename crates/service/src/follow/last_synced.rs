@@ -137,6 +137,12 @@ impl RegistrySync {
                 true => self.open_base(&named, |_| false).await?,
                 false => self.select_base(&named).await?,
             };
+            if let Some((task, report)) = self.task_and_report()?
+                && report.kept.is_marker_missing
+                && selection.registry.has_address(task.base_id())
+            {
+                return Err(Error::Invalid(report.halt_reason));
+            }
             let (revision, bases) = (self.state.applied_index().0, Bases::new(&self, named, None));
             let items = self.read_tables(move |_| {
                 let mut items = Vec::new();

@@ -159,7 +159,11 @@ impl SyncWorker {
                 }
             }
             SyncPhase::Paused => {
-                tokio::join!(Box::pin(self.run_heartbeats()), self.report_periodically());
+                tokio::join!(
+                    Box::pin(self.run_heartbeats()),
+                    Box::pin(self.watch_marker()),
+                    self.report_periodically()
+                );
             }
             SyncPhase::Ending | SyncPhase::Dropping => {
                 tokio::select! {

@@ -166,6 +166,9 @@ impl SyncWorker {
             remote.restore_ciphertext(client).await?;
         }
         let value = item.value_for(SyncSide::Local);
+        if value.is_none() {
+            self.delete_imported_gray_versions(client, &item.key).await?;
+        }
         let mut guard = item.guard(self.bases.registry().id, &value);
         if seeded::is_enabled(if matches!(item.key, SyncKey::Config(_)) {
             Bug::ConfigWithoutBase

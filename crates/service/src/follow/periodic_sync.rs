@@ -51,6 +51,9 @@ impl SyncWorker {
             .await?;
         self.sync_namespaces(pool).await?;
         self.find_implicit_namespaces(pool.primary_client()?).await?;
+        if self.is_halted() {
+            return Ok(());
+        }
         if let Err(error) = isolate_item_failure(self.compare_gray_versions(pool).await)? {
             let failure = format!("failed to compare gray versions: {error}");
             self.lock_sync_state()

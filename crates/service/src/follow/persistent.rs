@@ -1,9 +1,11 @@
 //! Syncs persistent instances. This is a separate loop, because each remote write waits until Nacos lists it, and must
 //! not delay the ephemeral instances. It works on the lists that the loop in `instances` reads.
 
+use std::collections::HashSet;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
+use tokio::time::Instant;
 use tokio::time::{sleep, timeout};
 
 use super::SyncKey;
@@ -12,11 +14,14 @@ use super::pool::RemoteClientPool;
 use super::progress::SyncLoopKind;
 use super::selection::{Backlog, Listed};
 use super::worker::SyncWorker;
+use domain::follow::ItemBase;
 use domain::follow::{Fingerprint, RemoteService, RemovalEffect, SyncKeyRange};
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::LocalInstances;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// After this time, a remote list shows any deregistration that preceded a local registration.
+const REMOTE_LIST_DELAY: Duration = Duration::from_secs(2);
 
 /// The persistent instances of the services that have been compared.
 #[derive(Debug, Default)]
@@ -58,6 +63,10 @@ struct PersistentSync {
     changed: BTreeSet<ServiceKey>,
     /// The session with the remote registry in which each instance was last listed.
     listed_in: HashMap<SyncKey, u64>,
+    /// The instances that this worker has seen in this cluster.
+    seen_locally: HashSet<SyncKey>,
+    /// The bases that record a local registration, each with the time at which it was first read.
+    registrations: BTreeMap<SyncKey, (ItemBase, Instant)>,
 }
 
 impl SyncWorker {
@@ -115,6 +124,21 @@ impl SyncWorker {
                     .unwrap_or_default()
                     .map(|it| it.print);
             }
+            if it.prints.local.is_some() {
+                sync.seen_locally.insert(it.key.clone());
+            } else if sync.seen_locally.contains(&it.key) {
+                it.effect = RemovalEffect::Received;
+            }
+            let base = &it.bases.own;
+            if base.is_registered
+                && sync
+                    .registrations
+                    .get(&it.key)
+                    .is_none_or(|(known, _)| known != base)
+            {
+                sync.registrations
+                    .insert(it.key.clone(), (base.clone(), engine::clock::now()));
+            }
             let session = service_of(&it.key)
                 .and_then(|service| sync.lists.services.get(&service)?.as_ref()?.session_id);
             match session {
@@ -126,6 +150,7 @@ impl SyncWorker {
         let keys = BTreeSet::from_iter(listed.iter().map(|it| &it.key));
         if sync.lists.confirmed.is_some() {
             sync.listed_in.retain(|key, _| keys.contains(key));
+            sync.seen_locally.retain(|key| keys.contains(key));
             sync.backlog.equal.retain(|key| keys.contains(key));
         }
         self.forget_unlisted(&mut sync.backlog, |key| keys.contains(key));
@@ -147,6 +172,30 @@ impl SyncWorker {
             }
         }
         sync.changed.clear();
+        self.settle_registrations(sync).await
+    }
+
+    /// Ends the protection of registered instances that the remote registry still has, so that a later deletion is copied.
+    async fn settle_registrations(&self, sync: &mut PersistentSync) -> Result<()> {
+        let due = Vec::from_iter(
+            sync.registrations
+                .extract_if(.., |_, (_, read_at)| read_at.elapsed() >= REMOTE_LIST_DELAY),
+        );
+        let remote = sync.pool.remote_registry();
+        let mut settled = Vec::new();
+        for (key, (base, _)) in due {
+            let client = sync.pool.connect(&self.task).await?;
+            if base.pending.is_none() && remote.read(client, &key).await.known()?.is_some() {
+                settled.push((
+                    key,
+                    ItemBase {
+                        is_registered: false,
+                        ..base
+                    },
+                ));
+            }
+        }
+        self.bases.store(settled).await?;
         Ok(())
     }
 

@@ -15,6 +15,7 @@ use super::start::SyncOptions;
 use super::sync_loop::{SyncContext, SyncedKind};
 use super::worker::{SyncDependencies, SyncWorker};
 use super::{RegistryAddress, SyncReport, SyncSide, SyncTask};
+use domain::follow::SyncKey;
 use domain::follow::{
     ItemBase, ItemWrite, RegistryId, RemoteService, ServiceSyncSnapshot, WriteOperation,
     resembling_registries,
@@ -66,15 +67,28 @@ impl Preview {
     }
 }
 
-/// Compares both registries and returns the writes that the sync would make. Also returns the registry, with the bases that
-/// it resembles, and its configs.
+/// The comparison that precedes a sync.
+pub(super) struct InitialComparison {
+    pub(super) preview: Preview,
+    /// The remote registry, with the bases that it resembles.
+    pub(super) registry: RegistryAddress,
+    pub(super) remote_configs: RemoteConfigs,
+    /// All compared items, if the remote registry has gone back in time.
+    pub(super) distrusted: Option<Vec<SyncKey>>,
+}
+
+/// Compares both registries, and writes nothing.
 pub(super) async fn preview(
     parts: &Arc<SyncDependencies>,
     task: &mut SyncTask,
     options: SyncOptions,
-) -> Result<(Preview, RegistryAddress, RemoteConfigs)> {
+) -> Result<InitialComparison> {
     let mut context = SyncContext::new(open_worker(parts, task, None).await?);
     let listed = list_namespaces(parts, task, &mut context, &mut Vec::new()).await?;
+    let is_restored = parts
+        .follow
+        .check_restore(context.pool.primary_client()?, options)
+        .await?;
     let names: Vec<_> = listed
         .iter()
         .map(|it| (it.id.as_str(), it.name.as_str()))
@@ -94,7 +108,7 @@ pub(super) async fn preview(
     };
     let named = select_bases(parts, task, options, &theirs).await?;
     if !task.is_read_only {
-        let used = if options.ignores_base && parts.follow.state.sync_task().is_none() {
+        let used = if options.ignores_base {
             RegistryAddress::default()
         } else {
             named.clone()
@@ -119,20 +133,26 @@ pub(super) async fn preview(
     let (instances, copies_there) = list_all_instances(&mut context.for_other_resource_kind()).await?;
     worker.preview_namespaces(&created_there, &namespaces, &mut preview);
     preview.has_base = namespaces.values().any(|it| it.synced.is_some());
-    for it in configs.iter().chain(&instances) {
+    let mut keys = Vec::new();
+    for mut it in configs.into_iter().chain(instances) {
+        if is_restored {
+            it.bases.own = it.bases.own.distrusted();
+        }
         preview.has_base |= it.bases.own.synced.is_some();
-        worker.preview_item(it, &mut preview);
+        worker.preview_item(&it, &mut preview);
+        keys.push(it.key);
     }
     preview.there.sort_unstable();
     preview.here.sort_unstable();
-    Ok((
-        Preview {
+    Ok(InitialComparison {
+        preview: Preview {
             copies_there,
             ..preview
         },
-        named,
-        theirs,
-    ))
+        registry: named,
+        remote_configs: theirs,
+        distrusted: is_restored.then_some(keys),
+    })
 }
 
 /// Names the registry of a task. At feature level 5, the task also takes over the bases that the registry resembles.
@@ -285,9 +305,8 @@ impl SyncWorker {
 
     fn preview_item(&self, it: &Listed, preview: &mut Preview) {
         let (decision, item) = (self.predict(it), it.key.to_string());
-        let is_merged =
-            self.is_dubbo_mapping(&it.key) && it.prints.local.is_some() && it.prints.remote.is_some();
-        if decision.base.undecided.is_some() && !is_merged {
+        let is_merged = self.is_mapping_conflict(&it.key, it.prints.map(Option::as_ref), &decision);
+        if decision.base.undecided.is_some() {
             preview
                 .warnings
                 .push(format!("{item}: {}", migration::sync::UNDECIDED));

@@ -11,6 +11,7 @@ use super::worker::SyncWorker;
 use super::{SyncEdit, SyncReport};
 use crate::base::caller::Caller;
 use crate::base::failure_log::FailureLog;
+use domain::follow::SyncKey;
 use engine::clock;
 
 /// Time without progress after which a registry sync loop counts as stalled.
@@ -104,6 +105,10 @@ impl SyncWorker {
             let memory = self.lock_sync_state();
             report.copies_there = memory.instances_synced_to_remote().count() as u64;
             report.failures = memory.failures(REPORTED_NAMES_MAX);
+            let held = memory.copy_removals.pending_removals().take(REPORTED_NAMES_MAX);
+            report.held_mirrors = held
+                .map(|(service, endpoint)| SyncKey::Copy(service.clone(), endpoint.clone()).to_string())
+                .collect();
         }
         let progress = self.lock_progress();
         let needs_operator = |error: &&SyncError| matches!(error, SyncError::NeedsOperator(_));

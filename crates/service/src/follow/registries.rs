@@ -74,7 +74,9 @@ impl Selection {
                 is_carried_over: copy_of.as_ref().is_some_and(|it| it.is_carried_over),
                 ..KnownRegistry::default()
             });
-        if registry.address.is_empty() {
+        // Messages name the running server rather than its database or dump.
+        let is_first_url = named.address.starts_with("http") && !registry.address.starts_with("http");
+        if registry.address.is_empty() || is_first_url {
             registry.address.clone_from(&named.address);
         }
         for id in known
@@ -131,6 +133,7 @@ impl Selection {
                         is_copied: true,
                         conflict: None,
                         undecided: None,
+                        held_deletion: None,
                         ..base
                     }
                 }

@@ -53,6 +53,10 @@ pub struct SyncReport {
     pub differences: Vec<String>,
     /// The other cluster that has taken over syncing with the remote registry; empty if there is none.
     pub displaced_by: String,
+    /// Why stored items are not synced until an operator takes over, with the command; empty if they are synced.
+    pub halt_reason: String,
+    /// The mirrored instances whose removal from this cluster is delayed or held (truncated if there are many).
+    pub held_mirrors: Vec<String>,
     /// The items that could not be copied, each with its reason.
     pub failures: Vec<String>,
     /// Kinds of resources that are never copied, and why.
@@ -70,6 +74,9 @@ pub(super) struct HandoverState {
     pub(super) site: String,
     /// Set if a different cluster now responds at the remote address, as after a restore from backup.
     pub(super) restored: Option<RestoredSite>,
+    /// Whether the marker config was missing when it was last read.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_marker_missing: bool,
     /// Namespaces that have existed in both registries. If one of these namespaces is missing from a registry, it was
     /// deleted there.
     pub(super) namespaces: BTreeSet<String>,
@@ -104,7 +111,7 @@ pub struct PendingRemovals {
 impl PendingRemovals {
     pub(super) fn add<K>(&mut self, judged: &RemovalDecision<K>) {
         self.waiting += judged.waiting as u64;
-        self.unconfirmed += judged.needs_confirmation as u64;
+        self.unconfirmed += judged.needs_confirmation.len() as u64;
     }
 
     fn sum(self) -> u64 {
@@ -135,6 +142,7 @@ impl SyncReport {
                 &mut report.failures,
                 &mut report.differences,
                 &mut report.left_out,
+                &mut report.held_mirrors,
             ];
             match lists.into_iter().max_by_key(|list| list.len()) {
                 Some(longest) if !longest.is_empty() => longest.truncate(longest.len() / 2),
@@ -149,9 +157,12 @@ impl SyncReport {
     /// Whether a newer report has the same problems as this one, so that it need not be published urgently.
     pub(super) fn has_same_problems(&self, newer: &SyncReport) -> bool {
         (self.standstill_ms > 0) == (newer.standstill_ms > 0)
+            && self.halt_reason == newer.halt_reason
+            && self.config_removals == newer.config_removals
+            && self.instance_removals == newer.instance_removals
             && (&self.error, &self.differences, &self.failures)
                 == (&newer.error, &newer.differences, &newer.failures)
-            && (self.pending_removal_count(), &self.kept) == (newer.pending_removal_count(), &newer.kept)
+            && self.kept == newer.kept
     }
 
     /// Time since the last full comparison of both registries, in milliseconds.

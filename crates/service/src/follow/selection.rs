@@ -6,12 +6,14 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::{Mutex, PoisonError};
 
 use super::error::Result;
+use super::gray_versions::keep_config;
 use super::item_sync::{Attempt, Permit, Work};
 use super::pool::RemoteClientPool;
 use super::report::PendingRemovals;
 use super::worker::SyncWorker;
 use super::{SyncKey, SyncSide};
 use client::Product;
+use domain::follow::ItemBase;
 use domain::follow::{
     Decision, Fingerprint, ItemWrite, KnownBases, RemovalEffect, RemovalGuard, Sides, decide,
 };
@@ -21,8 +23,10 @@ pub(super) struct Listed {
     pub(super) key: SyncKey,
     pub(super) bases: KnownBases,
     pub(super) prints: Sides<Option<Fingerprint>>,
-    /// How to judge its absence from the remote list.
+    /// How to judge its absence from one side.
     pub(super) effect: RemovalEffect,
+    /// Set only for a config that the remote list does not have.
+    pub(super) has_own_gray_version: bool,
 }
 
 /// The progress of one kind of item.
@@ -63,7 +67,13 @@ impl Listed {
         };
         match (&base.undecided, &base.synced) {
             (Some(versions), _) => matches(versions.map(Option::as_ref)),
-            _ if base.pending.is_some() || base.is_copied => false,
+            _ if base.pending.is_some()
+                || base.is_copied
+                || base.is_distrusted
+                || base.held_deletion.is_some() =>
+            {
+                false
+            }
             (None, synced) => matches(synced.as_ref().map(|it| it.map(Some)).unwrap_or_default()),
         }
     }
@@ -79,6 +89,7 @@ impl SyncWorker {
             key,
             bases,
             effect: RemovalEffect::LeavesOthers,
+            has_own_gray_version: false,
         }
     }
 
@@ -89,7 +100,9 @@ impl SyncWorker {
             &it.bases,
             self.merge_rules(&it.key, &it.bases),
         );
-        self.protect_gray_versions(&it.key, &mut decision);
+        if it.has_own_gray_version {
+            keep_config(&mut decision);
+        }
         decision
     }
 
@@ -102,6 +115,9 @@ impl SyncWorker {
         listed: Vec<Listed>,
         confirmed: Option<u64>,
     ) -> Result<Vec<(SyncKey, Option<Fingerprint>)>> {
+        if self.is_halted() {
+            return Ok(Vec::new());
+        }
         let changed = self.select_changed(backlog, listed);
         let md5s: BTreeMap<_, _> = changed
             .iter()
@@ -112,7 +128,9 @@ impl SyncWorker {
                 )
             })
             .collect();
-        let mut work = self.hold_deletions(backlog, changed, confirmed, pool.product);
+        let mut work = self
+            .hold_deletions(backlog, changed, confirmed, pool.product)
+            .await?;
         backlog.unfinished.extend(work.iter().map(|(key, _)| key.clone()));
         work.retain(|(key, _)| !self.lock_sync_state().is_in_retry_backoff(key, md5s[key]));
         let results = Mutex::new((backlog, Vec::new()));
@@ -172,21 +190,28 @@ impl SyncWorker {
         listed
     }
 
-    fn hold_deletions(
+    /// Returns the work for the changed items, without the deletions that must wait.
+    async fn hold_deletions(
         &self,
         backlog: &mut Backlog,
         changed: Vec<Listed>,
         confirmed: Option<u64>,
         product: Product,
-    ) -> Vec<Work> {
+    ) -> Result<Vec<Work>> {
         let (mut work, mut missing, mut held) = (Vec::new(), Sides::<Vec<_>>::default(), BTreeMap::new());
+        let mut settled_bases = BTreeMap::new();
         let kept = backlog.equal.len()
             + changed
                 .iter()
                 .filter(|it| it.prints.local.is_some() && it.prints.remote.is_some())
                 .count();
         for it in changed {
-            let (writes, base) = (self.predict(&it).writes, &it.bases.own);
+            let Decision {
+                writes,
+                base: settled,
+                ..
+            } = self.predict(&it);
+            let base = &it.bases.own;
             let deleted = [SyncSide::Local, SyncSide::Remote]
                 .into_iter()
                 .find(|side| writes[*side] == Some(ItemWrite::Delete));
@@ -195,12 +220,14 @@ impl SyncWorker {
                 && writes.remote == Some(ItemWrite::Create);
             match deleted {
                 Some(side) if !base.is_chosen => {
-                    let effect = if base.is_copied && side == SyncSide::Local {
-                        RemovalEffect::Unverified
-                    } else {
-                        it.effect
-                    };
+                    let effect =
+                        if base.held_deletion == Some(side) || (base.is_copied && side == SyncSide::Local) {
+                            RemovalEffect::Unverified
+                        } else {
+                            it.effect
+                        };
                     missing[side].push((it.key.clone(), effect));
+                    settled_bases.insert(it.key.clone(), settled);
                     held.insert(it.key, it.bases);
                 }
                 None if is_new_config && product == Product::Own => {
@@ -210,15 +237,37 @@ impl SyncWorker {
             }
         }
         backlog.held = PendingRemovals::default();
+        let mut newly_held = Vec::new();
         for (side, missing) in [
             (SyncSide::Local, missing.local),
             (SyncSide::Remote, missing.remote),
         ] {
+            backlog.removals[side].forget_returned(|key| backlog.equal.contains(key));
             let judged = backlog.removals[side].decide_removals(self.now_ms(), missing, kept, confirmed);
             backlog.held.add(&judged);
             let allowed = judged.remove.iter().filter_map(|key| held.remove_entry(key));
             work.extend(allowed.map(|(key, bases)| (key, (bases, Permit::Copy(Some(side))))));
+            for (key, bases) in judged
+                .needs_confirmation
+                .iter()
+                .filter_map(|key| held.remove_entry(key))
+            {
+                // With a pending write, the stored base is not the version that the operator would decide about.
+                let base = settled_bases.remove(&key).unwrap_or_default();
+                if bases.own.held_deletion != Some(side) {
+                    newly_held.push((
+                        key,
+                        ItemBase {
+                            held_deletion: Some(side),
+                            ..base
+                        },
+                    ));
+                }
+            }
         }
-        work
+        if self.services.follow.has_safeguards() {
+            self.bases.store(newly_held).await?;
+        }
+        Ok(work)
     }
 }

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
+use super::preview::InitialComparison;
 use super::preview::{Preview, preview};
+use super::sync_ownership::MarkerOwner;
+use super::{Bases, SyncPhase};
 use super::{
     RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, is_same_cluster, pool, site_replication,
     sync_ownership,
@@ -37,7 +40,7 @@ impl SyncDependencies {
     ) -> BoxFuture<'static, Result<Preview>> {
         Box::pin(async move {
             self.follow.validate_task(&mut task, options, true).await?;
-            Ok(Box::pin(preview(&self, &mut task, options)).await?.0)
+            Ok(Box::pin(preview(&self, &mut task, options)).await?.preview)
         })
     }
 
@@ -55,7 +58,12 @@ impl SyncDependencies {
         Box::pin(async move {
             self.follow.validate_task(&mut task, options, true).await?;
             if !task.is_read_only {
-                let (planned, named, configs) = Box::pin(preview(&self, &mut task, options)).await?;
+                let InitialComparison {
+                    preview: planned,
+                    registry: named,
+                    remote_configs: configs,
+                    distrusted,
+                } = Box::pin(preview(&self, &mut task, options)).await?;
                 let (url, writes) = (task.redacted_url(), planned.there.len());
                 tracing::info!(
                     url,
@@ -63,17 +71,24 @@ impl SyncDependencies {
                     has_base = planned.has_base,
                     "computed the changes that the initial sync will write to the remote registry"
                 );
+                // A running sync continues as soon as the marker is written, so its bases are changed first.
+                if let Some(listed) = distrusted {
+                    Bases::of_task(&self.follow, &task).distrust(listed).await?;
+                }
+                let is_ignored = |key: &SyncKey, task: &SyncTask| {
+                    options.ignores_base && task.includes_namespace(&key.namespace_id())
+                };
+                if options.ignores_base && self.follow.state.sync_task().is_some() {
+                    let id = self.follow.select_base(&named).await?.registry.id;
+                    self.follow.remove_bases(id, |key| is_ignored(key, &task)).await?;
+                }
                 self.follow.validate_task(&mut task, options, false).await?;
                 if self.follow.has_registry_bases() {
                     let is_listed =
                         |key: &SyncKey| matches!(key, SyncKey::Config(key) if configs.md5(key).is_some());
                     let id = self.follow.open_base(&named, is_listed).await?.registry.id;
                     if self.follow.state.sync_task().is_none() {
-                        self.follow
-                            .remove_bases(id, |key| {
-                                options.ignores_base && task.includes_namespace(&key.namespace_id())
-                            })
-                            .await?;
+                        self.follow.remove_bases(id, |key| is_ignored(key, &task)).await?;
                         // Earlier commands have reported their conflicts.
                         self.follow.dismiss_conflicts_of(&task).await?;
                         task.bases = Vec::from_iter(planned.has_base.then_some(id));
@@ -86,6 +101,34 @@ impl SyncDependencies {
 }
 
 impl RegistrySync {
+    /// Returns whether the bases must be distrusted, because the marker of the running migration is missing.
+    pub(super) async fn check_restore(&self, client: &mut Client, options: SyncOptions) -> Result<bool> {
+        let running = self.task_and_report()?.map(|(task, _)| task);
+        let Some(task) = running.filter(|task| {
+            !task.is_read_only && matches!(task.phase, SyncPhase::Running | SyncPhase::Paused)
+        }) else {
+            return Ok(false);
+        };
+        if options.ignores_base {
+            self.log
+                .require_feature(Feature::RegistryBases, "changes to the base of a running sync")?;
+        }
+        let owner = MarkerOwner::read(client, &self.node).await?;
+        if let Some(reason) = owner.halt_reason(&task)
+            && !options.take_over
+        {
+            return Err(Error::Invalid(reason));
+        }
+        let is_restored = owner == MarkerOwner::Nobody && !options.ignores_base;
+        if is_restored {
+            self.log.require_feature(
+                Feature::SyncSafeguards,
+                "takeovers of a restored registry without --ignore-base",
+            )?;
+        }
+        Ok(is_restored)
+    }
+
     /// Validates a sync task and fills in its derived fields. Unless it is a dry run, this also writes this
     /// cluster's marker to the remote registry.
     async fn validate_task(&self, task: &mut SyncTask, options: SyncOptions, is_dry_run: bool) -> Result<()> {

@@ -3,14 +3,77 @@
 //! cluster that syncs.
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use super::error::{Result, SyncError};
 use super::keys::MARKER_CONFIG;
+use super::pool::RemoteClientPool;
 use super::report::RestoredSite;
 use super::worker::SyncWorker;
 use super::{SyncPhase, site_replication};
 use crate::base::caller::Caller;
+use crate::base::node::ThisNode;
 use client::{Attributes, Client, Condition, NewConfig};
+use domain::follow::{SyncSide, SyncTask};
+use domain::seeded::{self, Bug};
+
+/// Interval at which a paused sync reads the marker.
+const PAUSED_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The cluster that the marker config names.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum MarkerOwner {
+    ThisCluster,
+    /// The cluster from whose backup this one was restored. It may still be running.
+    FormerCluster,
+    OtherCluster(String),
+    /// The marker is missing, as after a restore of the remote registry.
+    Nobody,
+}
+
+impl MarkerOwner {
+    pub(super) async fn read(client: &mut Client, node: &ThisNode) -> Result<MarkerOwner> {
+        Ok(match sync_owner_cluster(client).await? {
+            None => MarkerOwner::Nobody,
+            Some(id) if id == node.cluster_id() => MarkerOwner::ThisCluster,
+            Some(id) if node.cluster.former_id.as_ref() == Some(&id) => MarkerOwner::FormerCluster,
+            Some(id) => MarkerOwner::OtherCluster(id),
+        })
+    }
+
+    /// Why an operator must take over before stored items are synced again.
+    pub(super) fn halt_reason(&self, task: &SyncTask) -> Option<String> {
+        let cause = match self {
+  MarkerOwner::ThisCluster => return None,
+  MarkerOwner::FormerCluster => "this cluster was restored, and the sync still belongs to the original cluster".to_owned(),
+  MarkerOwner::OtherCluster(id) => format!("cluster {id} has taken over the sync"),
+  MarkerOwner::Nobody => "the config rnacos.follow is missing, so the remote registry may have been restored from a backup".to_owned(),
+ };
+        Some(format!(
+            "{cause}; to sync from this cluster, run `{}`",
+            takeover_command(task)
+        ))
+    }
+}
+
+/// The command replaces the options of the sync, so it must repeat them.
+fn takeover_command(task: &SyncTask) -> String {
+    let mut command = format!("rnacos follow nacos {} --take-over", task.redacted_url());
+    if !task.user.is_empty() {
+        command.push_str(&format!(" --remote-user {}", task.user));
+    }
+    if !task.namespaces.is_empty() {
+        let ids = Vec::from_iter(task.namespaces.iter().map(ToString::to_string));
+        command.push_str(&format!(" --namespaces {}", ids.join(",")));
+    }
+    if task.conflict_winner == SyncSide::Local {
+        command.push_str(" --configs ours");
+    }
+    if task.decrypts {
+        command.push_str(" --decrypt");
+    }
+    command
+}
 
 /// ID of the cluster that has claimed the remote registry for syncing, if any.
 pub(super) async fn sync_owner_cluster(client: &mut Client) -> Result<Option<String>> {
@@ -56,17 +119,55 @@ impl SyncWorker {
             let id = site_replication::check_source_cluster(client, &self.task, self.cluster_id()).await?;
             return self.verify_remote_cluster_id(id).await;
         }
-        match sync_owner_cluster(client).await? {
-            Some(id) if id == self.cluster_id() => Ok(()),
-            // The marker config may have been deleted, so write it again.
-            None => acquire_sync_ownership(client, self.cluster_id()).await,
-            Some(other) => {
-                let reason = format!(
-                    "cluster {other} has taken over the registry sync, so this cluster has paused it"
-                );
-                self.lock_report().displaced_by = other;
-                self.pause(reason).await
+        match self.check_marker(client).await? {
+            MarkerOwner::Nobody if seeded::is_enabled(Bug::MarkerRewritten) => {
+                acquire_sync_ownership(client, self.cluster_id()).await
             }
+            // Without a marker, ephemeral instances are still synced, because applications depend on them.
+            MarkerOwner::ThisCluster | MarkerOwner::Nobody => Ok(()),
+            other => {
+                self.pause(other.halt_reason(&self.task).unwrap_or_default())
+                    .await
+            }
+        }
+    }
+
+    /// Reads the marker, and halts or continues the sync of stored items accordingly.
+    pub(super) async fn check_marker(&self, client: &mut Client) -> Result<MarkerOwner> {
+        let owner = MarkerOwner::read(client, &self.services.follow.node).await?;
+        let reason = owner.halt_reason(&self.task).unwrap_or_default();
+        let mut report = self.lock_report();
+        if !reason.is_empty() && reason != report.halt_reason {
+            tracing::warn!("configs and persistent instances are not synced: {reason}");
+        }
+        report.halt_reason = reason;
+        report.heard_ms = engine::clock::wall_ms();
+        report.kept.is_marker_missing = owner == MarkerOwner::Nobody;
+        report.displaced_by = match &owner {
+            MarkerOwner::OtherCluster(id) => id.clone(),
+            _ => String::new(),
+        };
+        Ok(owner)
+    }
+
+    /// Whether stored items must not be written.
+    pub(super) fn is_halted(&self) -> bool {
+        !self.lock_report().halt_reason.is_empty()
+    }
+
+    /// Keeps the status of a paused migration up to date, so that its heartbeats stop after a takeover.
+    pub(super) async fn watch_marker(&self) {
+        if self.task.is_read_only {
+            return;
+        }
+        let mut pool = RemoteClientPool::default();
+        loop {
+            let checked = async { self.check_marker(pool.connect(&self.task).await?).await };
+            if let Err(error) = checked.await {
+                tracing::debug!(%error, "failed to read the sync marker; will retry");
+                pool.handle_error(&error);
+            }
+            tokio::time::sleep(PAUSED_CHECK_INTERVAL).await;
         }
     }
 

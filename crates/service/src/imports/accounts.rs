@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use migration::item::{Permission, Role, User};
+use migration::report::PUBLIC_PASSWORD_REASON;
 
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::access::Access;
@@ -13,6 +14,9 @@ use engine::error::{Error, Result};
 
 /// Prefix of the names of users that Nacos creates for LDAP logins.
 const LDAP_PREFIX: &str = "LDAP_";
+
+/// Passwords of the accounts in public SQL files. Older versions of Nacos and r-nacos also use the username.
+const PUBLIC_PASSWORDS: [&str; 2] = ["nacos", "123456"];
 
 /// Users and roles that a dry run would have created.
 #[derive(Debug, Default)]
@@ -68,15 +72,25 @@ impl Access {
             }
         };
         let name = it.user.clone();
-        let is_guessable = tokio::task::spawn_blocking(move || hash.verify(&name)).await;
+        let checking = tokio::task::spawn_blocking(move || {
+            hash.verify(&name) || PUBLIC_PASSWORDS.iter().any(|password| hash.verify(password))
+        });
+        let is_public = checking
+            .await
+            .map_err(|error| Error::Internal(error.to_string()))?;
+        if is_public && outcome != Outcome::Created {
+            return Ok(ItemImportResult::new(
+                Outcome::Equal,
+                "kept the existing password because the imported one is publicly known",
+            ));
+        }
         let write = self.accounts.apply_edit(edit, &options.caller);
         let mut done = options.write_unless_dry_run(outcome, write).await?;
         if options.caller.release_options.is_dry_run {
             lock(&options.dry_run_accounts.users).insert(it.user.clone());
         }
-        if is_guessable.unwrap_or(false) {
-            // The default users of older Nacos and r-nacos versions have their username as password.
-            "the password is the same as the username: change it".clone_into(&mut done.why);
+        if is_public {
+            PUBLIC_PASSWORD_REASON.clone_into(&mut done.why);
         }
         Ok(done)
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::{ImportJobs, ImportOptions, ImportSource, Outcome};
 use crate::base::caller::{Caller, Identity};
+use crate::follow::RegistryAddress;
 use domain::access::{ADMINISTRATOR_ROLE, DirectoryEdit, PasswordHash};
 use engine::cluster::BoxFuture;
 use engine::error::{Error, Result};
@@ -34,7 +35,7 @@ impl ImportJobs {
                 let options = ImportOptions {
                     overwrites: true,
                     message: format!("from {name}"),
-                    registry: None,
+                    registry: source.registry_address().as_deref().map(RegistryAddress::new),
                     since: None,
                     ignores_base: false,
                     caller: caller.clone(),

@@ -154,9 +154,18 @@ impl ImportSource {
         }
     }
 
-    /// The address for the sync base. Uploaded dumps have none, because they cannot be told apart.
+    /// The address of the sync base, as `rnacos import` names it. All uploaded dumps share one, because they have no name.
     pub fn registry_address(&self) -> Option<String> {
-        (!matches!(self.0, ImportSourceKind::Dump(..))).then(|| self.to_string())
+        match &self.0 {
+            ImportSourceKind::Dump(..) => Some("an uploaded SQL dump".to_owned()),
+            // A zip file or directory is often an export for another environment.
+            ImportSourceKind::Path(path, namespace, _) => {
+                matches!(PathKind::detect(path, namespace), Ok(PathKind::Dump)).then(|| self.to_string())
+            }
+            #[cfg(feature = "mysql")]
+            ImportSourceKind::Mysql(url, _) => url.expose().rsplit('@').next().map(without_credentials),
+            _ => Some(self.to_string()),
+        }
     }
 
     /// Number of items that are read ahead. Only those of a running server come without megabytes of history.

@@ -86,7 +86,9 @@ impl Client {
     }
 
     pub async fn connect(address: std::net::SocketAddr) -> Client {
-        Client::from_stream(TcpStream::connect(address).await.expect("a connection")).await
+        let stream = TcpStream::connect(address).await.expect("a connection");
+        stream.set_nodelay(true).expect("a socket option");
+        Client::from_stream(stream).await
     }
 
     /// Opens a connection and registers it like an SDK: server check, stream, setup.

@@ -7,7 +7,9 @@ use crate::follow::{
     ANY_REVISION, Fingerprint, ItemBase, ItemBases, KnownRegistry, RegistryId, SyncGuard, SyncKey,
     SyncRecord, SyncTask, diff_as_patches,
 };
+use crate::naming::OverridePatch;
 use crate::seeded::{self, Bug};
+use crate::state::Feature;
 use crate::state::outcome::Outcome;
 use crate::state::row_codec::follow as rows;
 use crate::state::{Author, Command, NamingCommand, State};
@@ -60,7 +62,16 @@ impl State {
         if let (SyncKey::Persistent(service, at), Some(wanted)) = (&guard.key, registered)
             && let Some(shown) = self.effective_instance(pending, service, at)?
         {
-            for patch in diff_as_patches(&shown, &wanted) {
+            let mut patches = diff_as_patches(&shown, &wanted);
+            // Lists do not show who took an instance offline. An override keeps it offline when its application moves here.
+            let is_replica = guard.registry == RegistryId::CURRENT_SYNC_TASK;
+            if !wanted.enabled && !is_replica && Feature::SyncSafeguards.is_enabled_at_level(self.level) {
+                patches.push(OverridePatch {
+                    enabled: Some(false),
+                    ..OverridePatch::default()
+                });
+            }
+            for patch in patches {
                 let patched = self.put_overrides(pending, service, vec![at.clone()], &patch, index)?;
                 if patched != Outcome::NamingDone {
                     return Ok(patched);
@@ -69,6 +80,39 @@ impl State {
         }
         pending.put_base(guard.registry, &guard.key, Some(guard.base), index)?;
         Ok(outcome)
+    }
+
+    /// Marks the bases of an instance that a client registers. Their new revision cancels any deletion that is in progress.
+    pub(super) fn record_registration(
+        &self,
+        pending: &mut PendingChanges,
+        command: &NamingCommand,
+        index: Index,
+    ) -> Result<(), ApplyError> {
+        let NamingCommand::InstancePut {
+            service, endpoint, ..
+        } = command
+        else {
+            return Ok(());
+        };
+        if !Feature::SyncSafeguards.is_enabled_at_level(self.level)
+            || seeded::is_enabled(Bug::RegistrationIgnored)
+        {
+            return Ok(());
+        }
+        let key = SyncKey::Persistent(service.clone(), endpoint.clone());
+        for (registry, base) in pending.item_bases(&key)? {
+            if !base.is_tombstone() {
+                let marked = ItemBase {
+                    is_registered: true,
+                    held_deletion: None,
+                    undecided: None,
+                    ..base
+                };
+                pending.put_base(registry, &key, Some(marked), index)?;
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn put_bases(

@@ -8,7 +8,8 @@ use proto::command as wire;
 use super::follow::{check_string_length, convert_batch, sync_entry_from_wire, sync_entry_to_wire};
 use super::{CommandError, md5_from_wire};
 use crate::follow::{
-    Field, Fingerprint, ItemBase, KnownRegistry, PendingWrite, RegistryId, Sides, SyncGuard, SyncKey, Synced,
+    Field, Fingerprint, ItemBase, KnownRegistry, PendingWrite, RegistryId, Sides, SyncGuard, SyncKey,
+    SyncSide, Synced,
 };
 
 const INVALID: CommandError = CommandError::Malformed("invalid sync base");
@@ -82,6 +83,9 @@ pub(in crate::state) fn base_to_wire(base: &ItemBase) -> wire::SyncBase {
         }),
         copied: base.is_copied,
         chosen: base.is_chosen,
+        registered: base.is_registered,
+        distrusted: base.is_distrusted,
+        held_deletion_is_local: base.held_deletion.map(|side| side == SyncSide::Local),
     }
 }
 
@@ -102,6 +106,15 @@ pub(in crate::state) fn base_from_wire(base: wire::SyncBase) -> Result<ItemBase,
         undecided: base.undecided.map(versions_from_wire).transpose()?,
         is_copied: base.copied,
         is_chosen: base.chosen,
+        is_registered: base.registered,
+        is_distrusted: base.distrusted,
+        held_deletion: base.held_deletion_is_local.map(|is_local| {
+            if is_local {
+                SyncSide::Local
+            } else {
+                SyncSide::Remote
+            }
+        }),
     })
 }
 

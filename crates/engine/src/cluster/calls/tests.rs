@@ -111,6 +111,7 @@ fn sample_replies() -> Vec<CallReply> {
             configuration: sample_configuration(),
         }),
         CallReply::Presence(NodeDescription {
+            has_been_ready: false,
             identity: sample_identity(),
             configuration: sample_configuration(),
         }),

@@ -2,7 +2,6 @@
 //! data or protection.
 
 use std::io::ErrorKind;
-use std::path::Path;
 
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
@@ -13,6 +12,7 @@ use domain::model::address::split_host_port;
 /// The origin of the defaults of this mode.
 pub(in crate::settings) const MODE_SETTING: &str = "RNACOS_NACOS_COMPAT";
 const GUIDE: &str = "docs/guides/migrate-from-docker-compose.md";
+const CHART_GUIDE: &str = "docs/operations/kubernetes.md#migrate-from-the-nacos-chart";
 
 /// Settings, and the properties that have the same meaning.
 const EQUIVALENTS: &[(&str, &[&str])] = &[
@@ -53,7 +53,7 @@ pub(in crate::settings) const EMPTY_START_WARNING: &str = "no database is config
 #[derive(Debug, Default)]
 pub(in crate::settings) struct Refusals {
     pub(in crate::settings) always: Vec<String>,
-    pub(in crate::settings) without_data: Option<String>,
+    pub(in crate::settings) without_data: Vec<String>,
 }
 
 /// Adds the settings of Nacos to the sources. Outside this mode, only warns about them.
@@ -114,17 +114,17 @@ pub(in crate::settings) fn adopt(sources: &mut Sources, read_file: ReadFile<'_>)
         );
         sources.adopt("RNACOS_REQUIRE_VOLUME", "true", MODE_SETTING);
     }
-    let without_data = adopt_database(sources, &nacos, read_file).err();
-    let always = [
-        auth_refusal(sources, &nacos),
-        topology_refusal(sources, &nacos, read_file),
-    ];
+    let mut without_data = Vec::from_iter(adopt_database(sources, &nacos, read_file).err());
+    let auth = auth_refusal(sources, &nacos);
+    let topology = topology_refusal(sources, &nacos, read_file);
+    if topology.is_none() && !has_explicit_topology(sources, &nacos) {
+        without_data.extend(cluster_sign(sources, &nacos, read_file).map(|sign| format!("{sign}, so this may be one node of a Nacos cluster, and each node would become a separate registry. For one node, set MODE=standalone. For a cluster, see {CHART_GUIDE}")));
+        sources.warn_once(
+            "MODE=standalone is not set, but this node has no cluster settings and runs alone".to_owned(),
+        );
+    }
     Refusals {
-        always: nacos
-            .errors
-            .into_iter()
-            .chain(always.into_iter().flatten())
-            .collect(),
+        always: nacos.errors.into_iter().chain(auth).chain(topology).collect(),
         without_data,
     }
 }
@@ -165,6 +165,43 @@ fn is_standalone(sources: &Sources, nacos: &Properties) -> bool {
             .is_some_and(|it| value::parse_boolean(&it.value) == Ok(true))
 }
 
+fn has_explicit_topology(sources: &Sources, nacos: &Properties) -> bool {
+    let cluster_settings = [
+        "RNACOS_RAFT_MEMBERS",
+        "RNACOS_RAFT_JOIN_ADDR",
+        "RNACOS_RAFT_AUTO_INIT",
+    ];
+    is_standalone(sources, nacos) || cluster_settings.iter().any(|name| sources.is_set(name))
+}
+
+/// Describes a sign that Nacos would look for other members: a list, an address server, or the plugin for Kubernetes.
+fn cluster_sign(sources: &Sources, nacos: &Properties, read_file: ReadFile<'_>) -> Option<String> {
+    if sources.value("MODE").is_some_and(|mode| mode == "cluster") {
+        return Some("MODE=cluster is set".to_owned());
+    }
+    let variables = [
+        "NACOS_REPLICAS",
+        "NACOS_SERVERS",
+        "address_server_domain",
+        "KUBERNETES_SERVICE_HOST",
+    ];
+    if let Some(name) = variables.into_iter().find(|name| sources.is_set(name)) {
+        return Some(format!("{name} is set"));
+    }
+    if let Some(property) = nacos.get(&[
+        "nacos.member.list",
+        "nacos.core.member.lookup.type",
+        "address.server.domain",
+    ]) {
+        return Some(format!("{} configures the discovery of members", property.origin));
+    }
+    let paths = ["conf/cluster.conf", "plugins/peer-finder"].map(|path| nacos.home.join(path));
+    let found = paths
+        .iter()
+        .find(|path| !read_file(path).is_err_and(|error| error.kind() == ErrorKind::NotFound))?;
+    Some(format!("{} exists", found.display()))
+}
+
 fn topology_refusal(sources: &Sources, nacos: &Properties, read_file: ReadFile<'_>) -> Option<String> {
     if nacos
         .get(&["nacos.deployment.type"])
@@ -175,15 +212,7 @@ fn topology_refusal(sources: &Sources, nacos: &Properties, read_file: ReadFile<'
                 .to_owned(),
         );
     }
-    if is_standalone(sources, nacos)
-        || [
-            "RNACOS_RAFT_MEMBERS",
-            "RNACOS_RAFT_JOIN_ADDR",
-            "RNACOS_RAFT_AUTO_INIT",
-        ]
-        .iter()
-        .any(|it| sources.is_set(it))
-    {
+    if has_explicit_topology(sources, nacos) {
         return None;
     }
     let file = read_file(&nacos.home.join("conf/cluster.conf"))
@@ -198,24 +227,17 @@ fn topology_refusal(sources: &Sources, nacos: &Properties, read_file: ReadFile<'
         .value("RNACOS_HTTP_PORT")
         .and_then(|port| port.parse().ok())
         .unwrap_or(8848);
-    let Some(members) = lists
+    let members = lists
         .iter()
         .flatten()
         .map(|list| grpc_addresses(list, port))
-        .find(|it| it.len() > 1)
-    else {
-        // On Kubernetes, a plugin writes the member list.
-        let replicas = sources.value("NACOS_REPLICAS").filter(|count| count != "1")?;
-        return Some(format!(
-            "NACOS_REPLICAS={replicas} describes a cluster: see docs/operations/kubernetes.md"
-        ));
-    };
+        .find(|it| it.len() > 1)?;
     let nodes = (1..)
         .zip(&members)
         .map(|(id, address)| format!("\n  RNACOS_RAFT_NODE_ID={id} RNACOS_RAFT_NODE_ADDR={address}"));
     Some(format!(
         "the settings describe a Nacos cluster. For one node, set MODE=standalone. For a cluster, set on every node\n  \
-         RNACOS_RAFT_MEMBERS={}\n  RNACOS_CLUSTER_TOKEN=(one random secret for all)\nand on each node its line:{}",
+         RNACOS_RAFT_MEMBERS={}\n  RNACOS_CLUSTER_TOKEN=(one random secret for all)\nand on each node its line:{}\nOn Kubernetes, see {CHART_GUIDE}",
         members.join(","),
         String::from_iter(nodes)
     ))
@@ -322,27 +344,6 @@ fn adopt_mysql(sources: &mut Sources, nacos: &Properties, url: Option<Property>)
         );
     }
     Ok(())
-}
-
-/// The refusal for a data directory that would be deleted with its container.
-pub(in crate::settings) fn volume_refusal(dir: &Path, read_file: ReadFile<'_>) -> Option<String> {
-    let (dir, mounts) = (
-        std::path::absolute(dir).ok()?,
-        read_file(Path::new("/proc/self/mountinfo")).unwrap_or_default(),
-    );
-    let mounts = String::from_utf8_lossy(&mounts);
-    let mut points = mounts.lines().filter_map(|line| line.split(' ').nth(4));
-    let target = dir
-        .parent()
-        .filter(|_| dir.ends_with("data/rnacos"))
-        .unwrap_or(&dir);
-    (!points.any(|point| point != "/" && dir.starts_with(point.replace("\\040", " ")))).then(|| {
-        format!(
-            "all changes would be lost when this container is recreated: mount a volume at {}, or set \
-             RNACOS_REQUIRE_VOLUME=false if the data is disposable",
-            target.display()
-        )
-    })
 }
 
 #[cfg(test)]
