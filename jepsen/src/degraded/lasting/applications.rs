@@ -63,6 +63,21 @@ impl Applications {
             .map(|(sdk, first)| (sdk, first + PROVIDERS..first + 10))
     }
 
+    /// Restarts the listener tasks that the Python SDK has cancelled, and returns their number.
+    pub(super) async fn resume_python_listeners(&self) -> anyhow::Result<usize> {
+        let mut cancelled = 0;
+        for (sdk, first) in self.0.iter().filter(|(sdk, _)| sdk.name == "python3") {
+            for port in *first..first + APPLICATIONS {
+                cancelled += usize::from(
+                    sdk.call(&format!("config-{port}"), json!({"op": "resume"}))
+                        .await?
+                        == true,
+                );
+            }
+        }
+        Ok(cancelled)
+    }
+
     /// The ports of all providers.
     pub(super) fn ports(&self) -> Vec<u64> {
         self.0

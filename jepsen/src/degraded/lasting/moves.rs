@@ -25,6 +25,8 @@ use crate::session::{ADMIN, PASSWORD, Session, retry};
 
 /// The Python SDK does not move while it sends requests more often than every 5 s.
 const READ_INTERVAL: Duration = Duration::from_secs(8);
+/// An isolated node asks nobody to move before this time.
+const BEFORE_FIRST_MOVE: Duration = Duration::from_secs(18);
 /// The lease that the Java client program requests.
 const LEASE: Duration = Duration::from_secs(20);
 
@@ -57,7 +59,7 @@ impl MoveChecks<'_> {
     }
 
     pub(super) async fn run(&self, locks: Option<SdkProcess>, start: Instant) -> anyhow::Result<Findings> {
-        let (early_moves, lost_locks, late_starts, reads, throttled) = tokio::join!(
+        let (early_moves, lost_locks, late_starts, reads, throttled, resumed) = tokio::join!(
             self.count_early_moves(start),
             count_lost_locks(locks, start),
             self.start_late_providers(start),
@@ -67,9 +69,13 @@ impl MoveChecks<'_> {
                     .map(|(sdk, _)| self.read_until_quorum(sdk, start))
             ),
             self.throttle(start),
+            self.resume_listeners_before_moves(start),
         );
         throttled?;
         let mut findings = Findings::default();
+        findings
+            .figures
+            .extend(resumed?.map(|count| format!("python3: {count} listeners stopped before any move")));
         let early_moves = early_moves?;
         findings.require(early_moves == 0.0, || {
             format!("A5: short outages moved {early_moves} clients")
@@ -104,6 +110,16 @@ impl MoveChecks<'_> {
             findings.figures.push(figure);
         }
         Ok(findings)
+    }
+
+    /// Known client issue: the Python SDK cancels its listener if it leaves a dead machine during a listen request. That
+    /// happens without moves too. A listener that stops after the first request to move is still a violation.
+    async fn resume_listeners_before_moves(&self, start: Instant) -> anyhow::Result<Option<usize>> {
+        if !self.scenario.has(Fault::MachinesOff) {
+            return Ok(None);
+        }
+        tokio::time::sleep(BEFORE_FIRST_MOVE.saturating_sub(start.elapsed())).await;
+        self.applications.resume_python_listeners().await.map(Some)
     }
 
     /// The requests to move before the last, long outage.
