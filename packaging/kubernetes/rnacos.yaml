@@ -1,6 +1,6 @@
 # A cluster of three nodes. docs/operations/kubernetes.md, "Without Helm", tells how to use this file.
 # It is made from the chart in packaging/helm: REWRITE=1 cargo test --workspace --test project chart
-# Checksum of the chart and of the text below: 9a80ca13
+# Checksum of the chart and of the text below: 60054d78
 ---
 # Source: rnacos/templates/disruption-budget.yaml
 # When machines are drained, one node stops at a time.
@@ -12,6 +12,17 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels: { app: rnacos }
+---
+# Source: rnacos/templates/maintenance.yaml
+# Pods read this when they start. A change of the pod template would need a rollout, which cannot proceed without a quorum.
+# It exists even without maintenance, because `kubectl apply` deletes no objects.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: rnacos-maintenance
+  labels: { app: rnacos }
+data:
+  nodes: ""
 ---
 # Source: rnacos/templates/services.yaml
 # The nodes find one another by name, also before they serve.

@@ -341,6 +341,15 @@ tests:
       - {eval_time: 60s, expr: *firing}
       - {eval_time: 70s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosFollowHalted", instance="failing"}'}]}
 
+  - name: ClusterSplit
+    interval: 10s
+    input_series:
+      - {series: 'rnacos_cluster_split{instance="failing"}', values: 0 1x8}
+      - {series: 'rnacos_cluster_split{instance="recovered"}', values: 0 1 0x7}
+    promql_expr_test:
+      - {eval_time: 60s, expr: *firing}
+      - {eval_time: 70s, expr: *firing, exp_samples: [{value: 1, labels: '{alertname="RnacosClusterSplit", instance="failing"}'}]}
+
   - name: FollowStale
     interval: 10s
     input_series:

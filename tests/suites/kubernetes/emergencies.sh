@@ -4,6 +4,7 @@
 runbook() { guide=runbooks/kubernetes follow "$@"; }
 backup_guide() { guide=kubernetes-backup follow "$@"; }
 has_crashed() { kubectl logs rnacos-2 2>&1 | grep jsno; }
+stops() { if runbook "$@"; then echo "not stopped: $*"; exit 1; fi; }
 
 # Upgrades. Helm must print the warning $1; then runs the command below it.
 follow_warning() {
@@ -50,10 +51,13 @@ rollout() {
 
   helm upgrade nacos packaging/helm -f values.yaml --set env.RNACOS_LOG_FORMAT=jsno
   eventually has_crashed
-  upgrade "$(block Rollouts)"
+  values "$(block Rollouts)"
+  helm upgrade nacos packaging/helm -f values.yaml
+  ready
   helm upgrade nacos packaging/helm -f values.yaml --set replicas=5,nodeSelector.disk=none
   kubectl wait pvc/data-rnacos-4 --for=create
-  follow 'Change the cluster'
+  helm upgrade nacos packaging/helm -f values.yaml
+  ready
   runbook 'Inspect the data of a pod'
   runbook 'Inspect the data of a pod' 2
   replaced_pod_is_current
@@ -79,7 +83,12 @@ repairs() {
 
   kubectl delete pvc data-rnacos-0 data-rnacos-1 --wait=false
   kubectl delete pod rnacos-0 rnacos-1
-  for step in 2 3; do survivor=rnacos-2 runbook 'Recover from quorum loss' $step; done
+  # From here on, the runbooks use `helm template | kubectl apply`. The operator first chooses an empty pod.
+  export prelude
+  prelude=$(guide=runbooks/kubernetes block 'Without Helm')
+  survivor=rnacos-0 stops 'Recover from quorum loss' 2
+  survivor=rnacos-2 runbook 'Recover from quorum loss' 2
+  survivor=rnacos-1 stops 'Recover from quorum loss' 2
   has_members 3
 
   runbook 'Access the files of a pod'
@@ -89,7 +98,7 @@ repairs() {
   has_downloaded() { runbook 'Access the files of a pod' 2 && in_pod backup cat - first --group g < cluster.backup; }
   eventually has_downloaded
   answers true -X POST "$nacos/cs/configs?dataId=first&group=g&content=later"
-  for step in 1 3 4; do runbook 'Restore a backup' $step; done
+  for step in 1 3; do runbook 'Restore a backup' $step; done
   nacos=http://$(address nacos):8848/nacos/v1
   has_members 3
   leave
@@ -148,8 +157,7 @@ drill() {
   }
   eventually application_reads
   kubectl wait pod/rnacos-0 --for='jsonpath={.status.containerStatuses[0].started}=true'
-  runbook 'Recover from quorum loss'
-  for step in 2 3; do survivor=rnacos-0 runbook 'Recover from quorum loss' $step; done
+  for step in 1 2; do survivor=rnacos-0 runbook 'Recover from quorum loss' $step; done
   has_members 3
   application_receives recovered
 
@@ -161,10 +169,10 @@ drill() {
   kubectl delete namespace drill
   enter drill
   backup_guide 'Download a backup'
-  for step in 2 3 4; do runbook 'Restore a backup' $step; done
+  for step in 2 3; do runbook 'Restore a backup' $step; done
   application_receives restored
   # Again, to replace a running cluster.
-  for step in 1 3 4; do runbook 'Restore a backup' $step; done
+  for step in 1 3; do runbook 'Restore a backup' $step; done
   nacos=http://$(address nacos):8848/nacos/v1
   has_members 3
   logs_in
