@@ -23,6 +23,7 @@ mod secrets;
 mod testbed;
 mod write_tracker;
 
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
@@ -54,6 +55,12 @@ pub struct DegradedPlan {
     /// Run only this many conditions, chosen by the seed.
     #[arg(long)]
     pub count: Option<usize>,
+    /// Divide the conditions and lasting faults into this many parts.
+    #[arg(long, default_value_t = NonZeroUsize::MIN)]
+    pub parts: NonZeroUsize,
+    /// Run only this part, counted from 1.
+    #[arg(long, default_value_t = NonZeroUsize::MIN)]
+    pub part: NonZeroUsize,
     /// The SDKs to use.
     #[arg(long, value_delimiter = ',', num_args = 0.., default_values = SDKS_WITH_HTTP, value_parser = ALL_SDKS)]
     pub with: Vec<String>,
@@ -71,8 +78,18 @@ pub struct DegradedPlan {
     pub network: PartitionMethod,
 }
 
+impl DegradedPlan {
+    fn selected_part<T>(&self, all: Vec<T>) -> Vec<T> {
+        all.into_iter()
+            .skip(self.part.get() - 1)
+            .step_by(self.parts.get())
+            .collect()
+    }
+}
+
 /// Tests each degraded condition on a new cluster.
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DegradedPlan) -> anyhow::Result<Report> {
+    anyhow::ensure!(plan.part <= plan.parts, "--part exceeds --parts");
     let mut report = Report::new("degraded");
     let seed = plan.seed.unwrap_or_else(seed_from_clock);
     report.add_measurement("seed", seed);
@@ -114,7 +131,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DegradedPlan) -> an
             report.add_violation(format!("{condition}: {violation}"));
         }
     }
-    for scenario in lasting::select_scenarios(plan, seed) {
+    for scenario in plan.selected_part(lasting::select_scenarios(plan, seed)) {
         let directory = scratch.path().join(format!("lasting-{scenario}"));
         Box::pin(lasting::run(
             &template,
@@ -135,6 +152,7 @@ fn select_conditions(plan: &DegradedPlan, seed: u64) -> Vec<DegradedCondition> {
         true => DegradedCondition::value_variants().to_vec(),
         false => plan.only.clone(),
     };
+    conditions = plan.selected_part(conditions);
     let mut rng = SeededRng::new(seed);
     conditions.sort_by_cached_key(|_| rng.next_u64());
     conditions.truncate(plan.count.unwrap_or(usize::MAX));
