@@ -2,7 +2,7 @@
 
     licences.py TARGET...
 
-It lists the crates for these targets and the packages of the web console. The licence files of the crates follow.
+It lists the crates for these targets with their licence files, and then the packages of the web console.
 """
 
 import json
@@ -31,12 +31,9 @@ def main(targets: list[str]) -> None:
         print(f"{name}: {crate['license']}")
         for text in licence_texts(Path(crate["manifest_path"]).parent):
             users_of_text[text].append(name)
-    print("\nPackages of the web console (https://www.npmjs.com)\n")
-    for path, package in json.loads((ROOT / "console/package-lock.json").read_text())["packages"].items():
-        if path and not package.get("dev") and not package.get("devOptional"):
-            print(f"{path.rpartition('node_modules/')[2]} {package['version']}: {package['license']}")
     for text, names in users_of_text.items():
         print(f"\n{'=' * 80}\n{', '.join(dict.fromkeys(names))}\n\n{text}")
+    print(f"\n{'=' * 80}\n{(ROOT / 'console/THIRD-PARTY.txt').read_text(encoding='utf-8')}")
 
 
 def crates(targets: list[str]) -> list[Package]:

@@ -5,7 +5,7 @@ umask 022
 export LC_ALL=C TZ=UTC
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct 2> /dev/null || date +%s)
 export SOURCE_DATE_EPOCH
-version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)
+. packaging/names.sh
 built=${CARGO_TARGET_DIR:-target}
 # Cargo.toml lists the files in this directory for the Debian package.
 made=target/packaging
@@ -38,7 +38,9 @@ pack_linux() {
   fill_folder "$name" "$1" packaging/rnacos.env packaging/systemd/rnacos.service "$made"/rnacos.{1.gz,bash,zsh,fish}
   pack_tar "$made" "$name" | gzip -9n > "$out/$name.tar.gz"
   cp "$1" "$made/rnacos"
-  cargo deb --quiet --no-build --no-strip --locked -p rnacos --target "$2" --output "$out/" "${@:3}" > /dev/null
+  local maintainer=()
+  [ -z "${GITHUB_REPOSITORY:-}" ] || maintainer=(--maintainer "${GITHUB_REPOSITORY%/*} <${GITHUB_REPOSITORY%/*}@users.noreply.github.com>")
+  cargo deb "${maintainer[@]}" --quiet --no-build --no-strip --locked -p rnacos --target "$2" --output "$out/" "${@:3}" > /dev/null
 }
 
 # pack_windows PROGRAM
@@ -54,6 +56,7 @@ pack_windows() {
 pack_chart() {
   helm package packaging/helm --version "$version" --app-version "$version" --destination "$made/chart" > /dev/null
   tar -C "$made/chart" -xzf "$made/chart/rnacos-$version.tgz"
+  sed -i "s|^  repository: rnacos\$|  repository: $image|" "$made/chart/rnacos/values.yaml"
   local files
   mapfile -t files < <(cd "$made/chart" && find rnacos -type f | sort)
   pack_tar "$made/chart" "${files[@]}" | gzip -9n > "$out/rnacos-$version.tgz"

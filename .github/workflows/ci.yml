@@ -13,7 +13,9 @@ jobs:
     uses: ./.github/workflows/script.yml
     with:
       command: .ci/run
+      cache: checks
   advisories:
     uses: ./.github/workflows/script.yml
     with:
       command: .ci/run advisories
+      cache: advisories

@@ -14,11 +14,23 @@ jobs:
     outputs:
       steps: ${{ steps.list.outputs.steps }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - id: list
-        run: echo "steps=$(bash .ci/nightly --list | jq -cnR '[inputs]')" >> "$GITHUB_OUTPUT"
+        run: echo "steps=$(bash .ci/nightly --list-hosted | jq -cnR '[inputs]')" >> "$GITHUB_OUTPUT"
+  # Fills the cache for all steps.
+  build:
+    uses: ./.github/workflows/script.yml
+    with:
+      command: .ci/nightly build
+      cache: nightly
+  containers:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+      - run: bash tests/suites/install/containers
   step:
-    needs: list
+    needs: [list, build]
     strategy:
       fail-fast: false
       matrix:
@@ -26,7 +38,9 @@ jobs:
     uses: ./.github/workflows/script.yml
     with:
       command: .ci/nightly ${{ matrix.step }}
+      cache: nightly
   advisories:
     uses: ./.github/workflows/script.yml
     with:
       command: .ci/run advisories
+      cache: advisories

@@ -1,4 +1,4 @@
-# Three nodes on one machine, to try a cluster, from the image that Containerfile makes: docker compose -f packaging/container/compose.yaml up
+# Three nodes on one machine, to try a cluster, from the image `rnacos`: docker compose -f packaging/container/compose.yaml up
 # The console and the API: http://127.0.0.1:8848
 x-node: &node
   image: rnacos

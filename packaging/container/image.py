@@ -2,7 +2,7 @@
 
     image.py VERSION FOLDER layer-PROCESSOR.tar...
 
-The runtime configuration is read from the Containerfile, so the image matches one built from that file.
+The runtime configuration is read from the Dockerfile, so the image matches one built from that file.
 """
 
 import gzip
@@ -37,6 +37,8 @@ def image(folder: Path, layer: Path, version: str) -> Json:
     platform = {"os": "linux", "architecture": layer.stem.removeprefix("layer-")}
     created = datetime.fromtimestamp(int(os.environ["SOURCE_DATE_EPOCH"]), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     labels = {"org.opencontainers.image.title": "rnacos", "org.opencontainers.image.version": version}
+    if repository := os.environ.get("GITHUB_REPOSITORY"):
+        labels["org.opencontainers.image.source"] = f"https://github.com/{repository}"
     config = platform | {
         "created": created,
         "config": runtime_config(version) | {"Labels": labels},
@@ -53,13 +55,15 @@ def image(folder: Path, layer: Path, version: str) -> Json:
 
 
 def runtime_config(version: str) -> Json:
-    """Converts the instructions of the Containerfile to an image configuration."""
+    """Converts the instructions of the Dockerfile to an image configuration."""
     config: Json = {}
-    file = "Containerfile.nacos" if version.endswith("-nacos") else "Containerfile"
-    for line in Path(__file__).with_name(file).read_text().splitlines():
+    stage = "nacos" if version.endswith("-nacos") else "rnacos"
+    dockerfile = (Path(__file__).resolve().parents[2] / "Dockerfile").read_text()
+    instructions = dockerfile.split(f"FROM scratch AS {stage}\n")[1].partition("\nFROM ")[0]
+    for line in instructions.splitlines():
         instruction, _, rest = line.partition(" ")
         match instruction:
-            case "" | "#" | "FROM" | "COPY":
+            case "" | "#" | "COPY":
                 pass
             case "USER":
                 config["User"] = rest
@@ -80,7 +84,7 @@ def runtime_config(version: str) -> Json:
                     name, seconds = flag.removesuffix("s").split("=")
                     config["Healthcheck"][name.title().replace("-", "")] = int(seconds) * 10**9
             case _:
-                sys.exit(f"unsupported instruction in the Containerfile: {line}")
+                sys.exit(f"unsupported instruction in the Dockerfile: {line}")
     return config
 
 

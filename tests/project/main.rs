@@ -2,6 +2,7 @@
 
 mod chart;
 mod docs;
+mod images;
 mod openapi;
 mod promises;
 mod tidy;

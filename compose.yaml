@@ -1,0 +1,20 @@
+# One node, built from this checkout: docker compose up
+# Its log has the link that sets up the console, at http://127.0.0.1:8848.
+services:
+  rnacos:
+    build:
+      context: .
+      target: rnacos
+      # Optional, and taken from the environment. See docs/operations/docker.md.
+      args: [RUST_IMAGE, DEBIAN_MIRROR, CARGO_MIRROR]
+    ports:
+      - 127.0.0.1:8848:8848
+      - 127.0.0.1:9848:9848
+    volumes:
+      - data:/data
+    read_only: true
+    restart: unless-stopped
+    stop_grace_period: 30s
+
+volumes:
+  data:
