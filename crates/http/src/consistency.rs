@@ -2,7 +2,7 @@
 
 use std::pin::Pin;
 
-use super::routes::{Call, RequiredData, RouteAccess, Verb};
+use super::routes::{Call, Policy, RequiredData, RouteAccess, Verb};
 use engine::error::Result;
 use engine::settings::Consistency;
 
@@ -40,13 +40,8 @@ pub(crate) fn allows_failover(call: &Call<'_>) -> bool {
 
 /// True for the heartbeat of an instance, in any API version.
 pub(crate) fn is_heartbeat(call: &Call<'_>) -> bool {
-    match call.route.method {
-        Verb::Put => call.route.path.ends_with("/instance/beat"),
-        Verb::Post => {
-            call.route.path == "/v3/client/ns/instance" && call.params.flag("heartBeat") == Ok(Some(true))
-        }
-        Verb::Get | Verb::Delete | Verb::Patch => false,
-    }
+    call.route.has(Policy::Heartbeat)
+        || (call.route.has(Policy::HeartbeatByFlag) && call.params.flag("heartBeat") == Ok(Some(true)))
 }
 
 /// Rejects reads of the replicated state on a lagging node, unless the client accepts stale data.
@@ -73,7 +68,7 @@ fn needs_linearizable_read(call: &Call<'_>) -> bool {
         }
         (_, RequiredData::Leader) => true,
         _ => {
-            route.path == "/v1/cs/configs"
+            route.has(Policy::BulkByFlag)
                 && BULK_PARAMETERS.iter().any(|name| {
                     call.params
                         .get(name)

@@ -9,7 +9,7 @@ use http::StatusCode;
 use super::cookie::CONSOLE_HEADER;
 use super::reply::Reply;
 use super::request::Request;
-use super::routes::{Call, Route, RouteAccess, Verb};
+use super::routes::{Call, Policy, Route, RouteAccess, Verb};
 use rnacos_service::access::Identity;
 
 /// Host name suffixes that no public DNS server can resolve.
@@ -45,7 +45,7 @@ fn is_write_route(route: &Route) -> bool {
         | RouteAccess::ConfigList
         | RouteAccess::NamingRead
         | RouteAccess::NamingList => false,
-        _ => route.method != Verb::Get && !route.path.ends_with("/login"),
+        _ => route.method != Verb::Get && !route.has(Policy::CrossSite),
     }
 }
 

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::form::ApiVersion;
 use super::reply::{self, JSON, JSON_UTF8, Reply, RestResult, ResultV2, TEXT_PLAIN_UTF8, with_result_code};
+use crate::routes::Api;
 use engine::error::Error;
 use engine::shared_json::{SHARED_JSON_BYTES_MIN, SharedJson};
 use rnacos_service::api_code::{self, CodedError, PlainTextError};
@@ -182,7 +183,7 @@ impl Dialect {
     }
 
     /// The error for an unsupported HTTP method. As in Nacos, its status is 500 in most API versions.
-    pub(super) fn render_wrong_method(self, method: &str, path: &str) -> Reply {
+    pub(super) fn render_wrong_method(self, api: Api, method: &str, path: &str) -> Reply {
         let method = api_code::truncate_input(method);
         let caused = |text: String| format!("caused: {};", api_code::escape_html(&text));
         match self {
@@ -194,7 +195,7 @@ impl Dialect {
                 let text = caused(format!("Request method '{method}' not supported"));
                 with_result_code(StatusCode::INTERNAL_SERVER_ERROR, 500, &text, ())
             }
-            Dialect::V3 if path.contains("/v3/console/") => {
+            Dialect::V3 if api == Api::Console => {
                 let text = caused(format!("Request method '{method}' is not supported"));
                 reply::reply(StatusCode::INTERNAL_SERVER_ERROR, Some(TEXT_PLAIN_UTF8), text)
             }

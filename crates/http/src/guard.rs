@@ -12,7 +12,7 @@ use super::dialect::Dialect;
 use super::form::Params;
 use super::reply::{self, JSON, JSON_UTF8, Reply, with_result_code};
 use super::request::Request;
-use super::routes::{Call, Route, RouteAccess, Verb};
+use super::routes::{Api, Call, Policy, Route, RouteAccess, Verb};
 use super::server::proxying::ProxyInfo;
 use super::{cookie, names};
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
@@ -49,23 +49,15 @@ fn api_area(services: &Services, route: &Route) -> Option<ApiArea> {
         RouteAccess::Users | RouteAccess::OwnPassword => ApiArea::Access,
     };
     Some(match by_class {
-        _ if route.path.starts_with("/v3/console/") => ApiArea::Access,
-        ApiArea::Applications if route.path.starts_with("/v3/admin/") => ApiArea::Administration,
+        _ if route.api == Api::Console => ApiArea::Access,
+        ApiArea::Applications if route.api == Api::Admin => ApiArea::Administration,
         ApiArea::Administration
-            if services.access.settings.scripts_are_applications && is_for_init_scripts(route) =>
+            if services.access.settings.scripts_are_applications && route.has(Policy::InitScripts) =>
         {
             ApiArea::Applications
         }
         area => area,
     })
-}
-
-fn is_for_init_scripts(route: &Route) -> bool {
-    !route.path.starts_with("/v3/")
-        && (matches!(
-            route.access,
-            RouteAccess::NamespaceRead | RouteAccess::NamespaceWrite
-        ) || route.path.ends_with("/health"))
 }
 
 /// True for operations of administrators, which are written to the audit log. (Changes of configs are

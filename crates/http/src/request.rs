@@ -19,6 +19,8 @@ pub(super) struct Request {
     pub method: Method,
     /// The request target. For a very long request line, only the part before the `?`.
     pub uri: Uri,
+    /// The length of the path without `/nacos` or the context path.
+    pub local_path_len: usize,
     /// Headers of the request.
     pub headers: HeaderMap,
     /// Body of the request.
@@ -34,6 +36,17 @@ pub(super) struct Request {
 }
 
 impl Request {
+    /// The path by which the route was selected.
+    pub(super) fn local_path(&self) -> &str {
+        let path = self.uri.path();
+        // The local path of a bare prefix is not part of the request.
+        if self.local_path_len == 1 {
+            "/"
+        } else {
+            &path[path.len() - self.local_path_len..]
+        }
+    }
+
     /// The parameters of query and form body in one list.
     ///
     /// # Errors
@@ -158,16 +171,6 @@ impl Request {
 pub(super) fn is_content_type(content_type: &[u8], wanted: &[u8]) -> bool {
     let kind = content_type.get(..wanted.len());
     kind.is_some_and(|kind| kind.eq_ignore_ascii_case(wanted))
-}
-
-/// The path without the prefix `/nacos`.
-pub(super) fn strip_context_path(path: &str) -> &str {
-    match path.strip_prefix("/nacos") {
-        // Treat a bare `/nacos`, as users enter it in a browser, as the root path.
-        Some("") => "/",
-        Some(rest) if rest.starts_with('/') => rest,
-        _ => path,
-    }
 }
 
 #[cfg(test)]

@@ -6,9 +6,8 @@ use std::sync::LazyLock;
 use http::Method;
 use storage::RandomSeedHashBuilder;
 
-use super::request::strip_context_path;
-use super::routes::{Route, Verb};
-use super::table::{ANY_METHOD_PATHS, ROUTES};
+use super::routes::{Policy, Route, Verb};
+use super::table::ROUTES;
 
 /// Result of looking up a request.
 #[derive(Clone, Copy, Debug)]
@@ -52,7 +51,7 @@ static PARAMETERIZED_ROUTES: LazyLock<matchit::Router<&'static RoutesByMethod>> 
 
 /// Finds the route of a request.
 ///
-/// Each route has exactly one spelling, apart from the optional prefix `/nacos` and an optional trailing `/`; `{key}`
+/// `path` is a result of [`local_path`]. Each route has one spelling, apart from an optional trailing `/`; `{key}`
 /// stands for any single segment. Paths with doubled slashes, dot segments, `;` or percent escapes do not match. A
 /// proxy that checks permissions by path can therefore never disagree with this server.
 pub(super) fn find(method: &Method, path: &str) -> RouteMatch {
@@ -62,8 +61,7 @@ pub(super) fn find(method: &Method, path: &str) -> RouteMatch {
     let (verb, head) = match *method {
         Method::GET => (Verb::Get, false),
         Method::HEAD => (Verb::Get, true),
-        // The default health check of HAProxy uses OPTIONS.
-        Method::OPTIONS if any.is_probe() => (Verb::Get, false),
+        Method::OPTIONS if any.is_probe() || any.has(Policy::AcceptsOptions) => (Verb::Get, false),
         Method::POST => (Verb::Post, false),
         Method::PUT => (Verb::Put, false),
         Method::DELETE => (Verb::Delete, false),
@@ -71,16 +69,16 @@ pub(super) fn find(method: &Method, path: &str) -> RouteMatch {
         _ => return RouteMatch::MethodNotAllowed(any),
     };
     let row = |verb: Verb| methods[verb as usize].and_then(|at| Some((at, ROUTES.get(at)?)));
-    match row(verb).or_else(|| row(Verb::Get).filter(|_| ANY_METHOD_PATHS.contains(&any.path))) {
+    match row(verb).or_else(|| row(Verb::Get).filter(|_| any.has(Policy::AnyMethod))) {
         Some((at, route)) => RouteMatch::Route(at, route, head),
         None => RouteMatch::MethodNotAllowed(any),
     }
 }
 
 fn look_up_path(path: &str) -> Option<(&'static RoutesByMethod, &'static Route)> {
-    let exact = ROUTES_BY_PATH.get(strip_context_path(path));
+    let exact = ROUTES_BY_PATH.get(path);
     let methods = exact.or_else(|| {
-        let path = strip_context_path(path.strip_suffix('/').unwrap_or(path));
+        let path = path.strip_suffix('/').unwrap_or(path);
         ROUTES_BY_PATH
             .get(path)
             .or_else(|| Some(*PARAMETERIZED_ROUTES.at(path).ok()?.value))
@@ -89,16 +87,21 @@ fn look_up_path(path: &str) -> Option<(&'static RoutesByMethod, &'static Route)>
     Some((methods, any))
 }
 
-/// The path without the configured context path. If that also begins a route, such as `/registry`, both work.
+/// The path without its prefix, which is `/nacos` or the configured context path. At most one prefix is removed. If the
+/// context path also begins a route, such as `/registry`, both work.
 pub(super) fn local_path<'a>(context_path: Option<&str>, path: &'a str) -> &'a str {
-    match context_path.and_then(|prefix| path.strip_prefix(prefix)) {
-        Some("") => "/",
-        Some(rest)
-            if rest.starts_with('/') && (look_up_path(rest).is_some() || look_up_path(path).is_none()) =>
-        {
-            rest
-        }
-        _ => path,
+    let standard = strip_prefix("/nacos", path).unwrap_or(path);
+    match context_path.and_then(|prefix| strip_prefix(prefix, path)) {
+        Some(rest) if look_up_path(rest).is_some() || look_up_path(standard).is_none() => rest,
+        _ => standard,
+    }
+}
+
+/// A bare prefix, as users enter it in a browser, is the root path.
+fn strip_prefix<'a>(prefix: &str, path: &'a str) -> Option<&'a str> {
+    match path.strip_prefix(prefix)? {
+        "" => Some("/"),
+        rest => rest.starts_with('/').then_some(rest),
     }
 }
 
@@ -107,7 +110,7 @@ pub(super) fn allowed_methods(path: &str) -> String {
     let Some((methods, any)) = look_up_path(path) else {
         return String::new();
     };
-    if ANY_METHOD_PATHS.contains(&any.path) {
+    if any.has(Policy::AnyMethod) {
         return "GET, POST, PUT, DELETE, PATCH".to_owned();
     }
     let verbs = methods.iter().flatten().filter_map(|at| ROUTES.get(*at));
@@ -122,7 +125,7 @@ mod tests {
     use super::*;
 
     fn matched_path(method: Method, path: &str) -> Option<&'static str> {
-        match find(&method, path) {
+        match find(&method, local_path(None, path)) {
             RouteMatch::Route(_, route, _) => Some(route.path),
             _ => None,
         }
@@ -138,7 +141,7 @@ mod tests {
                 format!("/nacos{}/", route.path),
             ] {
                 assert!(
-                    matches!(find(&method, &path), RouteMatch::Route(at, ..) if at == position),
+                    matches!(find(&method, local_path(None, &path)), RouteMatch::Route(at, ..) if at == position),
                     "{method} {path}"
                 );
             }
@@ -160,7 +163,11 @@ mod tests {
 
     #[test]
     fn some_reads_accept_any_method() {
-        for path in ANY_METHOD_PATHS {
+        for path in ROUTES
+            .iter()
+            .filter(|route| route.has(Policy::AnyMethod))
+            .map(|route| route.path)
+        {
             for method in [
                 Method::GET,
                 Method::POST,
@@ -178,6 +185,37 @@ mod tests {
     fn bare_context_path_serves_console() {
         for path in ["/nacos", "/nacos/", "/"] {
             assert_eq!(matched_path(Method::GET, path), Some("/"), "{path}");
+        }
+    }
+
+    #[test]
+    fn only_one_prefix_is_removed() {
+        for (path, expected) in [
+            ("/config/metrics", "/metrics"),
+            ("/nacos/metrics", "/metrics"),
+            ("/config/nacos/metrics", "/nacos/metrics"),
+            ("/nacos/config/metrics", "/config/metrics"),
+        ] {
+            assert_eq!(local_path(Some("/config"), path), expected);
+        }
+        assert!(matches!(
+            find(&Method::GET, "/nacos/metrics"),
+            RouteMatch::NotFound
+        ));
+    }
+
+    /// A row that names the wrong API would get the wrong authentication area.
+    #[test]
+    fn declared_api_matches_the_path() {
+        use crate::routes::Api;
+        for route in ROUTES.iter() {
+            for (api, prefix) in [
+                (Api::Admin, "/v3/admin/"),
+                (Api::Console, "/v3/console/"),
+                (Api::Auth, "/v3/auth/"),
+            ] {
+                assert_eq!(route.api == api, route.path.starts_with(prefix), "{}", route.path);
+            }
         }
     }
 

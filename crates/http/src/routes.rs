@@ -1,5 +1,9 @@
 //! Types for HTTP routes and for the request context passed to their handlers.
 
+mod policy;
+
+pub(super) use self::policy::{Api, Policy};
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,22 +34,25 @@ pub struct Route {
     /// Format of responses and errors, and names of parameters.
     pub(super) dialect: Dialect,
     pub(super) handler: Handler,
+    pub(super) api: Api,
+    /// The bits of its [`Policy`] values.
+    pub(super) policies: u32,
 }
 
 impl Route {
+    pub(super) fn has(&self, policy: Policy) -> bool {
+        self.policies & policy.bit() != 0
+    }
+
     /// True for the routes that load balancers and orchestrators check.
     pub(super) fn is_probe(&self) -> bool {
-        let ends = ["/health", "/liveness", "/readiness", "/health/server"];
-        self.method == Verb::Get
-            && self.access == RouteAccess::Open
-            && ends.iter().any(|end| self.path.ends_with(end))
+        self.has(Policy::Liveness) || self.has(Policy::Readiness) || self.has(Policy::Health)
     }
 
     /// True for API v3 routes that delete or copy the resources that the parameters name. These reject a parameter with
     /// two values, as Nacos 3.3 does, because the first value might name a resource that the client wants to keep.
     pub(super) fn rejects_ambiguous_params(&self) -> bool {
-        let copies = ["/clone", "/import", "/export", "/export2"];
-        let is_chosen = self.method == Verb::Delete || copies.iter().any(|end| self.path.ends_with(end));
+        let is_chosen = self.method == Verb::Delete || self.has(Policy::Copies);
         self.dialect == Dialect::V3 && is_chosen
     }
 }
@@ -213,16 +220,16 @@ impl Call<'_> {
     /// True for a web console route. Some console routes return an empty response where the admin API returns
     /// an error.
     pub(super) fn is_for_console(&self) -> bool {
-        self.route.path.starts_with("/v3/console/")
+        self.route.api == Api::Console
     }
 }
 
 /// A handler parses the parameters, calls the service layer and renders the response.
 pub(super) type Handler = fn(Call<'_>) -> Result<HandlerOutput>;
 
-/// Defines routes, one per line: method, path, required permission, `RequiredData` variant, API version, and handler.
+/// Defines routes, one per line: method, path, [`Api`], permission, [`RequiredData`], dialect, handler, and any [`Policy`].
 macro_rules! route_table {
-    ($($verb:ident $path:literal $access:ident $needs:ident $dialect:ident $handler:path;)*) => {
+    ($($verb:ident $path:literal $api:ident $access:ident $needs:ident $dialect:ident $handler:path $([$($policy:ident),+])?;)*) => {
         &[$($crate::routes::Route {
             method: $crate::routes::Verb::$verb,
             path: $path,
@@ -230,6 +237,8 @@ macro_rules! route_table {
             required_data: $crate::routes::RequiredData::$needs,
             dialect: $crate::dialect::Dialect::$dialect,
             handler: $handler,
+            api: $crate::routes::Api::$api,
+            policies: 0 $($(| $crate::routes::Policy::$policy.bit())+)?,
         },)*]
     };
 }

@@ -18,7 +18,7 @@ pub use acceptor::{HttpAcceptor, StartupState};
 pub use listener::connect_in_memory;
 pub use listener::serve;
 
-use super::routes::{Route, RouteAccess};
+use super::routes::{Api, Policy, Route, RouteAccess};
 
 /// The set of routes that a port serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,14 +31,9 @@ pub enum Port {
 
 impl Port {
     fn serves_route(self, route: &Route) -> bool {
-        let of_console = ["/v3/console/", "/v3/auth/", "/assets/", "/rnacos"];
-        let is_page = route.path == "/" || route.path == "/index.html";
-        let is_health = route.access == RouteAccess::Open && route.path.ends_with("/health");
         self == Port::Main
-            || is_page
-            || is_health
-            || of_console
-                .iter()
-                .any(|beginning| route.path.starts_with(beginning))
+            || matches!(route.api, Api::Console | Api::Auth)
+            || route.has(Policy::ConsolePort)
+            || route.has(Policy::Health)
     }
 }

@@ -32,18 +32,6 @@ pub fn operations() -> impl Iterator<Item = &'static super::openapi::Operation> 
     .flatten()
 }
 
-/// GET routes that also accept any other method, as in the Java server. Some probes and scripts call them with POST.
-pub static ANY_METHOD_PATHS: &[&str] = &[
-    "/v1/ns/catalog/instances",
-    "/v1/ns/health/server",
-    "/v1/ns/instance/statuses",
-    "/v1/ns/operator/push/state",
-    "/v1/ns/ops/push/state",
-    "/v1/ns/service/names",
-    "/v2/ns/catalog/instances",
-    "/v2/ns/instance/statuses/{key}",
-];
-
 /// The table of routes in Markdown, for docs/reference/routes.md.
 pub fn routes_markdown() -> String {
     let mut text = String::from("| Method | Path below `/nacos` | Access |\n|---|---|---|\n");

@@ -18,10 +18,10 @@ const PAGE_SIZE_MAX: u64 = 1_000;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/activity"        Checked Log V3 search_activity;
-    Get "/v3/console/rnacos/activity/export" Checked Log V3 export_activity;
-    Get "/v3/console/rnacos/audit"           Users   Log V3 search;
-    Get "/v3/console/rnacos/audit/export"    Users   Log V3 export;
+    Get "/v3/console/rnacos/activity"        Console Checked Log V3 search_activity;
+    Get "/v3/console/rnacos/activity/export" Console Checked Log V3 export_activity [Copies];
+    Get "/v3/console/rnacos/audit"           Console Users   Log V3 search;
+    Get "/v3/console/rnacos/audit/export"    Console Users   Log V3 export [Copies];
 };
 
 fn search(call: Call<'_>) -> Result<HandlerOutput> {

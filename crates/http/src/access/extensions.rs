@@ -16,14 +16,14 @@ use rnacos_service::access::unauthorized_requests::LISTED_REQUESTS_MAX;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/access/observed"  Users Nothing V3 list_unauthorized_requests;
-    Get    "/v3/console/rnacos/access/logins"    Users Nothing V3 list_logins;
-    Get    "/v3/console/rnacos/access/required"  Users Nothing V3 get_auth_required;
-    Put    "/v3/console/rnacos/access/required"  Users Leader  V3 set_auth_required;
-    Get    "/v3/console/rnacos/access/tokens"    Users Nothing V3 list_tokens;
-    Post   "/v3/console/rnacos/access/tokens"    Users Leader  V3 create_token;
-    Delete "/v3/console/rnacos/access/tokens"    Users Leader  V3 revoke_token;
-    Get    "/v3/console/rnacos/access/effective" Users Nothing V3 effective_permissions;
+    Get    "/v3/console/rnacos/access/observed"  Console Users Nothing V3 list_unauthorized_requests;
+    Get    "/v3/console/rnacos/access/logins"    Console Users Nothing V3 list_logins;
+    Get    "/v3/console/rnacos/access/required"  Console Users Nothing V3 get_auth_required;
+    Put    "/v3/console/rnacos/access/required"  Console Users Leader  V3 set_auth_required;
+    Get    "/v3/console/rnacos/access/tokens"    Console Users Nothing V3 list_tokens;
+    Post   "/v3/console/rnacos/access/tokens"    Console Users Leader  V3 create_token;
+    Delete "/v3/console/rnacos/access/tokens"    Console Users Leader  V3 revoke_token;
+    Get    "/v3/console/rnacos/access/effective" Console Users Nothing V3 effective_permissions;
 };
 
 /// Authentication cannot be made mandatory if an unauthenticated application request was seen within this window, in

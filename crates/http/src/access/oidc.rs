@@ -17,10 +17,10 @@ use rnacos_service::access::{CallbackParams, LOGIN_COOKIE_TTL_S};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/auth/oidc/login"    Open Nothing V3 oidc_login;
-    Get "/v3/auth/oidc/callback" Open Nothing V3 oidc_callback;
-    Get "/v3/auth/oidc/logout"   Open Nothing V3 oidc_logout;
-    Get "/rnacos/p/login"        Open Nothing Plain oidc_callback;
+    Get "/v3/auth/oidc/login"    Auth    Open Nothing V3 oidc_login [BeforeLogin];
+    Get "/v3/auth/oidc/callback" Auth    Open Nothing V3 oidc_callback [BeforeLogin];
+    Get "/v3/auth/oidc/logout"   Auth    Open Nothing V3 oidc_logout;
+    Get "/rnacos/p/login"        Classic Open Nothing Plain oidc_callback [BeforeLogin, ConsolePort];
 };
 
 /// Relative path from these routes to the console, which may be served under any prefix.

@@ -11,11 +11,11 @@ use rnacos_service::access::accounts::AccessFilter;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/access/users"           Users Nothing V3 list_users;
-    Post   "/v3/console/rnacos/access/administrators"  Users Leader  V3 grant_admin_role;
-    Put    "/v3/console/rnacos/access/users/lock"      Users Leader  V3 set_user_locked;
-    Get    "/v3/console/rnacos/access/users/strangers" Users Nothing V3 conflicting_accounts;
-    Put    "/v3/console/rnacos/access/users/link"      Users Leader  V3 link_external_account;
+    Get    "/v3/console/rnacos/access/users"           Console Users Nothing V3 list_users;
+    Post   "/v3/console/rnacos/access/administrators"  Console Users Leader  V3 grant_admin_role;
+    Put    "/v3/console/rnacos/access/users/lock"      Console Users Leader  V3 set_user_locked;
+    Get    "/v3/console/rnacos/access/users/strangers" Console Users Nothing V3 conflicting_accounts;
+    Put    "/v3/console/rnacos/access/users/link"      Console Users Leader  V3 link_external_account;
 };
 
 /// A page of users, each with login source, roles and last login. `username` filters by substring.

@@ -20,12 +20,12 @@ use rnacos_service::clients::expensive_reads::LIST_RESERVATION_BYTES;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/client/ai/capabilities"            Checked Nothing V3 capabilities;
-    Get    "/v3/client/ai/prompt"                  Checked Log     V3 get_prompt;
-    Get    "/v3/client/ai/skills"                  Shown   Log     V3 download_skill;
-    Post   "/v3/client/ai/mcp/endpoints"           Checked Log     V3 register_endpoint;
-    Delete "/v3/client/ai/mcp/endpoints"           Checked Log     V3 deregister_endpoint;
-    Put    "/v3/client/ai/mcp/endpoints/heartbeat" Checked Log     V3 heartbeat;
+    Get    "/v3/client/ai/capabilities"            Client  Checked Nothing V3 capabilities;
+    Get    "/v3/client/ai/prompt"                  Client  Checked Log     V3 get_prompt;
+    Get    "/v3/client/ai/skills"                  Client  Shown   Log     V3 download_skill;
+    Post   "/v3/client/ai/mcp/endpoints"           Client  Checked Log     V3 register_endpoint;
+    Delete "/v3/client/ai/mcp/endpoints"           Client  Checked Log     V3 deregister_endpoint [Lifecycle];
+    Put    "/v3/client/ai/mcp/endpoints/heartbeat" Client  Checked Log     V3 heartbeat [Lifecycle];
 };
 
 /// The AI registry features that this server supports. The client uses them to choose which requests to send.

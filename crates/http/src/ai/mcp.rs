@@ -29,8 +29,8 @@ pub(super) static ROUTE_TABLE: &[Route] = admin_and_console_routes! {
 
 #[rustfmt::skip]
 pub(super) static CLIENT_ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v3/client/ai/mcp" Checked Log V3 get;
-    Post "/v3/client/ai/mcp" Checked Leader V3 release;
+    Get  "/v3/client/ai/mcp" Client  Checked Log V3 get;
+    Post "/v3/client/ai/mcp" Client  Checked Leader V3 release;
 };
 
 /// Namespace and name of the MCP server in the request. A server can also be identified by its ID.

@@ -29,16 +29,16 @@ use rnacos_service::clients::expensive_reads::{LIST_RESERVATION_BYTES, SKILL_RES
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v0/servers"                                                   Shown Log Plain list_servers;
-    Get "/v0/servers/{key}/versions"                                    Shown Log Plain list_versions;
-    Get "/v0/servers/{key}/versions/{key}"                              Shown Log Plain get_version;
-    Get "/v0.1/servers"                                                 Shown Log Plain list_servers;
-    Get "/v0.1/servers/{key}/versions"                                  Shown Log Plain list_versions;
-    Get "/v0.1/servers/{key}/versions/{key}"                            Shown Log Plain get_version;
-    Get "/registry/{key}/.well-known/agent-skills/index.json"           Shown Log Plain get_skill_index;
-    Get "/registry/{key}/.well-known/agent-skills/{key}"                Shown Log Plain skill_archive;
-    Get "/registry/{key}/.well-known/agent-skills/{key}/SKILL.md"       Shown Log Plain skill_markdown;
-    Get "/registry/{key}/api/search"                                    Shown Log Plain search_skills;
+    Get "/v0/servers"                                                   Classic Shown Log Plain list_servers;
+    Get "/v0/servers/{key}/versions"                                    Classic Shown Log Plain list_versions;
+    Get "/v0/servers/{key}/versions/{key}"                              Classic Shown Log Plain get_version;
+    Get "/v0.1/servers"                                                 Classic Shown Log Plain list_servers;
+    Get "/v0.1/servers/{key}/versions"                                  Classic Shown Log Plain list_versions;
+    Get "/v0.1/servers/{key}/versions/{key}"                            Classic Shown Log Plain get_version;
+    Get "/registry/{key}/.well-known/agent-skills/index.json"           Classic Shown Log Plain get_skill_index;
+    Get "/registry/{key}/.well-known/agent-skills/{key}"                Classic Shown Log Plain skill_archive;
+    Get "/registry/{key}/.well-known/agent-skills/{key}/SKILL.md"       Classic Shown Log Plain skill_markdown;
+    Get "/registry/{key}/api/search"                                    Classic Shown Log Plain search_skills;
 };
 
 /// Maximum and default number of MCP servers on a page.
@@ -414,10 +414,7 @@ fn search_skills(call: Call<'_>) -> Result<HandlerOutput> {
     let scheme = header("x-forwarded-proto").filter(|scheme| scheme == "https");
     // Keep the request's path prefix in the URL, because a proxy may forward only paths that start with `/nacos`.
     let path = call.request.uri.path();
-    let local = crate::router::local_path(call.services.node.trusted.context_path.as_deref(), path);
-    let prefix = path
-        .strip_suffix(crate::request::strip_context_path(local))
-        .unwrap_or_default();
+    let prefix = path.strip_suffix(call.request.local_path()).unwrap_or_default();
     let source = format!(
         "{}://{}{prefix}/registry/{}",
         scheme.as_deref().unwrap_or("http"),

@@ -18,7 +18,7 @@ use rnacos_service::{Services, ai};
 
 /// Defines operator routes under `/v3/admin/ai`, and the same routes for web consoles under `/v3/console/ai`.
 macro_rules! admin_and_console_routes {
-    (@$verb:ident $path:expr, $handler:path) => {
+    (@$verb:ident $api:ident $path:expr, $handler:path) => {
         $crate::routes::Route {
             method: $crate::routes::Verb::$verb,
             path: $path,
@@ -29,12 +29,14 @@ macro_rules! admin_and_console_routes {
             },
             dialect: $crate::dialect::Dialect::V3,
             handler: $handler,
+            api: $crate::routes::Api::$api,
+            policies: 0,
         }
     };
     ($($verb:ident $path:literal $handler:path;)*) => {
         &[$(
-            admin_and_console_routes!(@$verb concat!("/v3/admin/ai", $path), $handler),
-            admin_and_console_routes!(@$verb concat!("/v3/console/ai", $path), $handler),
+            admin_and_console_routes!(@$verb Admin concat!("/v3/admin/ai", $path), $handler),
+            admin_and_console_routes!(@$verb Console concat!("/v3/console/ai", $path), $handler),
         )*]
     };
 }

@@ -11,8 +11,8 @@ use rnacos_service::status::Probe;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v2/console/health/liveness"  Open Nothing V2 liveness;
-    Get "/v2/console/health/readiness" Open Nothing V2 readiness;
+    Get "/v2/console/health/liveness"  Classic Open Nothing V2 liveness [Liveness];
+    Get "/v2/console/health/readiness" Classic Open Nothing V2 readiness [Readiness];
 };
 
 /// Succeeds if the process responds.

@@ -17,16 +17,16 @@ use rnacos_service::cluster::nodes::{Node, NodeLoad};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v2/core/loader/current"                  Operator      Nothing V1 list_local_clients;
-    Get  "/v3/admin/core/loader/current"            Operator      Nothing V3 list_local_clients;
-    Get  "/v2/core/loader/cluster"                  Operator      Nothing V1 get_cluster_load;
-    Get  "/v3/admin/core/loader/cluster"            Operator      Nothing V3 get_cluster_load;
-    Get  "/v2/core/loader/reloadCurrent"            OperatorWrite Nothing V1 shed_excess_clients;
-    Post "/v3/admin/core/loader/reloadCurrent"      OperatorWrite Nothing V3 shed_excess_clients;
-    Get  "/v2/core/loader/reloadClient"             OperatorWrite Nothing V1 redirect_one_client;
-    Post "/v3/admin/core/loader/reloadClient"       OperatorWrite Nothing V3 redirect_one_client;
-    Get  "/v2/core/loader/smartReloadCluster"       OperatorWrite Nothing V1 rebalance_clients;
-    Post "/v3/admin/core/loader/smartReloadCluster" OperatorWrite Nothing V3 rebalance_clients;
+    Get  "/v2/core/loader/current"                  Classic Operator      Nothing V1 list_local_clients;
+    Get  "/v3/admin/core/loader/current"            Admin   Operator      Nothing V3 list_local_clients;
+    Get  "/v2/core/loader/cluster"                  Classic Operator      Nothing V1 get_cluster_load;
+    Get  "/v3/admin/core/loader/cluster"            Admin   Operator      Nothing V3 get_cluster_load;
+    Get  "/v2/core/loader/reloadCurrent"            Classic OperatorWrite Nothing V1 shed_excess_clients;
+    Post "/v3/admin/core/loader/reloadCurrent"      Admin   OperatorWrite Nothing V3 shed_excess_clients;
+    Get  "/v2/core/loader/reloadClient"             Classic OperatorWrite Nothing V1 redirect_one_client;
+    Post "/v3/admin/core/loader/reloadClient"       Admin   OperatorWrite Nothing V3 redirect_one_client;
+    Get  "/v2/core/loader/smartReloadCluster"       Classic OperatorWrite Nothing V1 rebalance_clients;
+    Post "/v3/admin/core/loader/smartReloadCluster" Admin   OperatorWrite Nothing V3 rebalance_clients;
 };
 
 /// Default load factor: clients are moved if a node's client count deviates from the average by more than this

@@ -14,25 +14,25 @@ use engine::telemetry;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Put    "/v1/core/ops/log"                 OperatorWrite Nothing V1       set_log_level_v1;
-    Put    "/v1/cs/ops/log"                   OperatorWrite Nothing V1Config set_log_level_v1;
-    Put    "/v2/core/ops/log"                 OperatorWrite Nothing V2Core   set_core_log_level;
-    Put    "/v3/admin/core/ops/log"           OperatorWrite Nothing V3       set_core_log_level;
-    Put    "/v3/admin/cs/ops/log"             OperatorWrite Nothing V3       set_config_log_level;
-    Put    "/v3/admin/ns/ops/log"             OperatorWrite Nothing V3       set_naming_log_level;
-    Post   "/v1/cs/ops/localCache"            OperatorWrite Nothing V1Config reload_cache_v1;
-    Post   "/v3/admin/cs/ops/localCache"      OperatorWrite Nothing V3       reload_cache;
-    Post   "/v1/core/ops/raft"                OperatorWrite Nothing V1Core   run_raft_command;
-    Post   "/v2/core/ops/raft"                OperatorWrite Nothing V2Core   run_raft_command;
-    Post   "/v3/admin/core/ops/raft"          OperatorWrite Nothing V3       run_raft_command;
-    Post   "/v1/core/cluster/switch/lookup"   OperatorWrite Nothing V1       switch_member_lookup;
-    Put    "/v2/core/cluster/lookup"          OperatorWrite Nothing V2       switch_member_lookup;
-    Put    "/v3/admin/core/cluster/lookup"    OperatorWrite Nothing V3       switch_member_lookup;
-    Put    "/v2/core/cluster/node/list"       OperatorWrite Nothing V2       update_nodes;
-    Put    "/v3/admin/core/cluster/node/list" OperatorWrite Nothing V3       update_nodes;
-    Post   "/v1/core/cluster/server/leave"    OperatorWrite Nothing V1       reject_leave_request;
-    Delete "/v2/core/cluster/nodes"           OperatorWrite Nothing V2       reject_leave_request;
-    Post   "/v1/core/cluster/report"          OperatorWrite Nothing V1       receive_node_report;
+    Put    "/v1/core/ops/log"                 Classic OperatorWrite Nothing V1       set_log_level_v1;
+    Put    "/v1/cs/ops/log"                   Classic OperatorWrite Nothing V1Config set_log_level_v1;
+    Put    "/v2/core/ops/log"                 Classic OperatorWrite Nothing V2Core   set_core_log_level;
+    Put    "/v3/admin/core/ops/log"           Admin   OperatorWrite Nothing V3       set_core_log_level;
+    Put    "/v3/admin/cs/ops/log"             Admin   OperatorWrite Nothing V3       set_config_log_level;
+    Put    "/v3/admin/ns/ops/log"             Admin   OperatorWrite Nothing V3       set_naming_log_level;
+    Post   "/v1/cs/ops/localCache"            Classic OperatorWrite Nothing V1Config reload_cache_v1;
+    Post   "/v3/admin/cs/ops/localCache"      Admin   OperatorWrite Nothing V3       reload_cache;
+    Post   "/v1/core/ops/raft"                Classic OperatorWrite Nothing V1Core   run_raft_command;
+    Post   "/v2/core/ops/raft"                Classic OperatorWrite Nothing V2Core   run_raft_command;
+    Post   "/v3/admin/core/ops/raft"          Admin   OperatorWrite Nothing V3       run_raft_command;
+    Post   "/v1/core/cluster/switch/lookup"   Classic OperatorWrite Nothing V1       switch_member_lookup;
+    Put    "/v2/core/cluster/lookup"          Classic OperatorWrite Nothing V2       switch_member_lookup;
+    Put    "/v3/admin/core/cluster/lookup"    Admin   OperatorWrite Nothing V3       switch_member_lookup;
+    Put    "/v2/core/cluster/node/list"       Classic OperatorWrite Nothing V2       update_nodes;
+    Put    "/v3/admin/core/cluster/node/list" Admin   OperatorWrite Nothing V3       update_nodes;
+    Post   "/v1/core/cluster/server/leave"    Classic OperatorWrite Nothing V1       reject_leave_request;
+    Delete "/v2/core/cluster/nodes"           Classic OperatorWrite Nothing V2       reject_leave_request;
+    Post   "/v1/core/cluster/report"          Classic OperatorWrite Nothing V1       receive_node_report;
 };
 
 /// Sets a log level from `logName` and `logLevel`, given as parameters or in a JSON body.

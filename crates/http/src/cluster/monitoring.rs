@@ -7,7 +7,7 @@ use crate::console::files::Assets;
 use crate::dialect::Dialect;
 use crate::handler_output::HandlerOutput;
 use crate::reply::{self, JSON, Reply, TEXT_PLAIN_UTF8, with_result_code};
-use crate::routes::{Call, Route, RouteAccess, route_table};
+use crate::routes::{Call, Policy, Route, RouteAccess, route_table};
 use engine::error::{Error, Result};
 use rnacos_service::api_code::truncate_input;
 
@@ -15,24 +15,24 @@ use super::health::check_readiness;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v1/cs/health"                   Open     Nothing V1Config config_health;
-    Get "/v1/console/health/liveness"     Open     Nothing V1       liveness;
-    Get "/v1/console/health/readiness"    Open     Nothing V1       readiness;
-    Get "/v1/console/server/state"        Open     Nothing V1       server_state;
-    Get "/v1/console/server/announcement" Open     Nothing V1Core   announcement;
-    Get "/v3/console/server/announcement" Open     Nothing V3       announcement_v3;
-    Get "/v1/console/server/guide"        Open     Nothing V1Core   console_guide;
-    Get "/v3/console/server/guide"        Open     Nothing V3       console_guide;
-    Get "/v1/raft/metrics"                Operator Nothing Plain    raft_metrics;
-    Get "/openapi.json"                   Open     Nothing Plain    openapi;
-    Get "/actuator/health"                Open     Nothing Plain    actuator_health;
-    Get "/actuator/health/liveness"       Open     Nothing Plain    actuator_liveness;
-    Get "/actuator/health/readiness"      Open     Nothing Plain    actuator_readiness;
-    Get "/actuator/prometheus"            Open     Nothing Plain    metrics;
-    Get "/health"                         Open     Nothing Plain    health;
-    Get "/metrics"                        Open     Nothing Plain    metrics;
-    Get "/rnacos/health"                  Open     Nothing Plain    health;
-    Get "/rnacos/metrics"                 Open     Nothing Plain    metrics;
+    Get "/v1/cs/health"                   Classic Open     Nothing V1Config config_health [Health];
+    Get "/v1/console/health/liveness"     Classic Open     Nothing V1       liveness [Liveness];
+    Get "/v1/console/health/readiness"    Classic Open     Nothing V1       readiness [Readiness];
+    Get "/v1/console/server/state"        Classic Open     Nothing V1       server_state [BeforeLogin];
+    Get "/v1/console/server/announcement" Classic Open     Nothing V1Core   announcement;
+    Get "/v3/console/server/announcement" Console Open     Nothing V3       announcement_v3;
+    Get "/v1/console/server/guide"        Classic Open     Nothing V1Core   console_guide;
+    Get "/v3/console/server/guide"        Console Open     Nothing V3       console_guide;
+    Get "/v1/raft/metrics"                Classic Operator Nothing Plain    raft_metrics;
+    Get "/openapi.json"                   Classic Open     Nothing Plain    openapi;
+    Get "/actuator/health"                Classic Open     Nothing Plain    actuator_health [Health, Actuator];
+    Get "/actuator/health/liveness"       Classic Open     Nothing Plain    actuator_liveness [Liveness];
+    Get "/actuator/health/readiness"      Classic Open     Nothing Plain    actuator_readiness [Readiness, Actuator];
+    Get "/actuator/prometheus"            Classic Open     Nothing Plain    metrics [Unthrottled];
+    Get "/health"                         Classic Open     Nothing Plain    health [Health];
+    Get "/metrics"                        Classic Open     Nothing Plain    metrics [Unthrottled];
+    Get "/rnacos/health"                  Classic Open     Nothing Plain    health [Health, ConsolePort];
+    Get "/rnacos/metrics"                 Classic Open     Nothing Plain    metrics [Unthrottled, ConsolePort];
 };
 
 /// `/health`: `success`, or 503 with the reason, as in r-nacos.
@@ -100,20 +100,18 @@ fn actuator_reply(is_up: bool) -> Reply {
 /// The response to a probe while the node is still starting for the given reason; `None` if the route is not a probe.
 pub(crate) fn startup_probe_reply(route: &Route, reason: &str) -> Option<Reply> {
     let failed = StatusCode::INTERNAL_SERVER_ERROR;
-    let last = route
-        .path
-        .rsplit('/')
-        .next()
-        .filter(|_| route.access == RouteAccess::Open)?;
-    Some(match (last, route.dialect) {
-        ("liveness", Dialect::Plain) => actuator_reply(true),
-        ("liveness", Dialect::V1) => reply::text("OK"),
-        ("liveness", dialect) => dialect.reply("ok"),
-        ("readiness" | "health", _) if route.path.starts_with("/actuator/") => actuator_reply(false),
-        ("readiness", Dialect::V1) => reply::reply(failed, Some(TEXT_PLAIN_UTF8), reason.to_owned()),
-        ("readiness", _) => with_result_code(failed, 30_000, "server error", reason),
-        ("health", Dialect::Plain) => unhealthy_reply(reason),
-        ("health", _) => reply::text(format!("DOWN:{reason}")),
+    let probe = [Policy::Liveness, Policy::Readiness, Policy::Health]
+        .into_iter()
+        .find(|probe| route.has(*probe))?;
+    Some(match (probe, route.dialect) {
+        (Policy::Liveness, Dialect::Plain) => actuator_reply(true),
+        (Policy::Liveness, Dialect::V1) => reply::text("OK"),
+        (Policy::Liveness, dialect) => dialect.reply("ok"),
+        _ if route.has(Policy::Actuator) => actuator_reply(false),
+        (Policy::Readiness, Dialect::V1) => reply::reply(failed, Some(TEXT_PLAIN_UTF8), reason.to_owned()),
+        (Policy::Readiness, _) => with_result_code(failed, 30_000, "server error", reason),
+        (Policy::Health, Dialect::Plain) => unhealthy_reply(reason),
+        (Policy::Health, _) => reply::text(format!("DOWN:{reason}")),
         _ => return None,
     })
 }

@@ -17,27 +17,27 @@ use rnacos_service::cluster::nodes::Node;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v1/core/cluster/self"              Operator Nothing V1Core local_node;
-    Get "/v2/core/cluster/node/self"         Operator Nothing V2     local_node;
-    Get "/v3/admin/core/cluster/node/self"   Operator Nothing V3     local_node;
-    Get "/v1/core/cluster/nodes"             Operator Nothing V1Core list_nodes;
-    Get "/v2/core/cluster/node/list"         Operator Nothing V2     list_nodes;
-    Get "/v3/admin/core/cluster/node/list"   Operator Nothing V3     list_nodes;
-    Get "/v3/console/core/cluster/nodes"     Operator Nothing V3     list_nodes;
-    Get "/v1/core/cluster/simple/nodes"      Operator Nothing V1Core list_addresses;
-    Get "/v1/core/cluster/health"            Operator Nothing V1Core health;
-    Get "/v2/core/cluster/node/self/health"  Operator Nothing V2     health;
-    Get "/v1/core/ops/idInfo"                Operator Nothing V1Core id_generators_by_name;
-    Get "/v2/core/ops/ids"                   Operator Nothing V2Core list_id_generators;
-    Get "/v3/admin/core/ops/ids"             Operator Nothing V3     list_id_generators;
-    Get "/v3/admin/core/state"               Open     Nothing V3     get_server_state;
-    Get "/v3/admin/core/state/liveness"      Open     Nothing V3     liveness;
-    Get "/v3/admin/core/state/readiness"     Open     Nothing V3     readiness;
-    Get "/v3/admin/core/ops/readiness"       Open     Nothing V3     readiness;
-    Get "/v3/admin/core/plugin/list"         Operator Nothing V3     list_plugins;
-    Get "/v3/console/server/state"           Open     Nothing V3     console_server_state;
-    Get "/v3/console/health/liveness"        Open     Nothing V3     liveness;
-    Get "/v3/console/health/readiness"       Open     Nothing V3     readiness;
+    Get "/v1/core/cluster/self"              Classic Operator Nothing V1Core local_node;
+    Get "/v2/core/cluster/node/self"         Classic Operator Nothing V2     local_node;
+    Get "/v3/admin/core/cluster/node/self"   Admin   Operator Nothing V3     local_node;
+    Get "/v1/core/cluster/nodes"             Classic Operator Nothing V1Core list_nodes;
+    Get "/v2/core/cluster/node/list"         Classic Operator Nothing V2     list_nodes;
+    Get "/v3/admin/core/cluster/node/list"   Admin   Operator Nothing V3     list_nodes;
+    Get "/v3/console/core/cluster/nodes"     Console Operator Nothing V3     list_nodes;
+    Get "/v1/core/cluster/simple/nodes"      Classic Operator Nothing V1Core list_addresses;
+    Get "/v1/core/cluster/health"            Classic Operator Nothing V1Core health [InitScripts];
+    Get "/v2/core/cluster/node/self/health"  Classic Operator Nothing V2     health [InitScripts];
+    Get "/v1/core/ops/idInfo"                Classic Operator Nothing V1Core id_generators_by_name;
+    Get "/v2/core/ops/ids"                   Classic Operator Nothing V2Core list_id_generators;
+    Get "/v3/admin/core/ops/ids"             Admin   Operator Nothing V3     list_id_generators;
+    Get "/v3/admin/core/state"               Admin   Open     Nothing V3     get_server_state;
+    Get "/v3/admin/core/state/liveness"      Admin   Open     Nothing V3     liveness [Liveness];
+    Get "/v3/admin/core/state/readiness"     Admin   Open     Nothing V3     readiness [Readiness];
+    Get "/v3/admin/core/ops/readiness"       Admin   Open     Nothing V3     readiness [Readiness];
+    Get "/v3/admin/core/plugin/list"         Admin   Operator Nothing V3     list_plugins;
+    Get "/v3/console/server/state"           Console Open     Nothing V3     console_server_state [BeforeLogin];
+    Get "/v3/console/health/liveness"        Console Open     Nothing V3     liveness [Liveness];
+    Get "/v3/console/health/readiness"       Console Open     Nothing V3     readiness [Readiness];
 };
 
 /// A node in the Nacos format (`Member`). Tools read its address, state and version. Raft groups are omitted, because

@@ -20,8 +20,8 @@ use rnacos_service::release::Release;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Post "/v3/admin/cs/config/batch"   Checked Leader  V3 change_atomically;
-    Post "/v3/console/cs/config/batch" Checked Leader  V3 change_atomically;
+    Post "/v3/admin/cs/config/batch"   Admin   Checked Leader  V3 change_atomically;
+    Post "/v3/console/cs/config/batch" Console Checked Leader  V3 change_atomically;
 };
 
 /// One config change in an atomic batch, with the same field names as a publish request.

@@ -14,10 +14,10 @@ use rnacos_service::namespace::quota::{Quota, QuotaChange, QuotaScope};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v1/cs/capacity"       Open          Log     V1Config get_v1;
-    Post "/v1/cs/capacity"       OperatorWrite Leader  V1Config set_v1;
-    Get  "/v3/admin/cs/capacity" Operator      Log     V3       get_v3;
-    Post "/v3/admin/cs/capacity" OperatorWrite Leader  V3       set_v3;
+    Get  "/v1/cs/capacity"       Classic Open          Log     V1Config get_v1;
+    Post "/v1/cs/capacity"       Classic OperatorWrite Leader  V1Config set_v1;
+    Get  "/v3/admin/cs/capacity" Admin   Operator      Log     V3       get_v3;
+    Post "/v3/admin/cs/capacity" Admin   OperatorWrite Leader  V3       set_v3;
 };
 
 /// Builds an API v1 response with a result code, which is also the HTTP status.

@@ -17,10 +17,10 @@ use rnacos_service::clients::ClientMetricsRequest;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v1/cs/metrics/current"       Checked Log V1Config node_client_metrics;
-    Get "/v3/admin/cs/metrics/ip"      Checked Log V3       node_client_metrics;
-    Get "/v1/cs/metrics/cluster"       Checked Log V1Config cluster_client_metrics;
-    Get "/v3/admin/cs/metrics/cluster" Checked Log V3       cluster_client_metrics;
+    Get "/v1/cs/metrics/current"       Classic Checked Log V1Config node_client_metrics;
+    Get "/v3/admin/cs/metrics/ip"      Admin   Checked Log V3       node_client_metrics;
+    Get "/v1/cs/metrics/cluster"       Classic Checked Log V1Config cluster_client_metrics;
+    Get "/v3/admin/cs/metrics/cluster" Admin   Checked Log V3       cluster_client_metrics;
 };
 
 /// Returns the cached config state that the clients of this node report.

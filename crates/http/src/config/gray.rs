@@ -14,12 +14,12 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/admin/cs/config/gray"   ConfigRead  Log     V3 get;
-    Post   "/v3/admin/cs/config/gray"   ConfigWrite Nothing V3 publish;
-    Delete "/v3/admin/cs/config/gray"   ConfigWrite Leader  V3 remove;
-    Get    "/v3/console/cs/config/gray" ConfigRead  Log     V3 get;
-    Post   "/v3/console/cs/config/gray" ConfigWrite Nothing V3 publish;
-    Delete "/v3/console/cs/config/gray" ConfigWrite Leader  V3 remove;
+    Get    "/v3/admin/cs/config/gray"   Admin   ConfigRead  Log     V3 get;
+    Post   "/v3/admin/cs/config/gray"   Admin   ConfigWrite Nothing V3 publish;
+    Delete "/v3/admin/cs/config/gray"   Admin   ConfigWrite Leader  V3 remove;
+    Get    "/v3/console/cs/config/gray" Console ConfigRead  Log     V3 get;
+    Post   "/v3/console/cs/config/gray" Console ConfigWrite Nothing V3 publish;
+    Delete "/v3/console/cs/config/gray" Console ConfigWrite Leader  V3 remove;
 };
 
 /// Returns the gray version named by `grayName`, or all gray versions in the order in which their rules are

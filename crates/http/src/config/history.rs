@@ -22,13 +22,13 @@ use rnacos_service::config::RawConfigName;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v1/cs/history"          ConfigRead Log V1Config list_or_get_history_row;
-    Get "/v2/cs/history/list"     ConfigRead Log V2       list;
-    Get "/v2/cs/history"          ConfigRead Log V2       get_history_row;
-    Get "/v1/cs/history/previous" ConfigRead Log V1Config get_previous_row;
-    Get "/v2/cs/history/previous" ConfigRead Log V2       get_previous_row;
-    Get "/v1/cs/history/configs"  ConfigList Log V1Config list_configs;
-    Get "/v2/cs/history/configs"  ConfigList Log V2       list_configs;
+    Get "/v1/cs/history"          Classic ConfigRead Log V1Config list_or_get_history_row;
+    Get "/v2/cs/history/list"     Classic ConfigRead Log V2       list;
+    Get "/v2/cs/history"          Classic ConfigRead Log V2       get_history_row;
+    Get "/v1/cs/history/previous" Classic ConfigRead Log V1Config get_previous_row;
+    Get "/v2/cs/history/previous" Classic ConfigRead Log V2       get_previous_row;
+    Get "/v1/cs/history/configs"  Classic ConfigList Log V1Config list_configs;
+    Get "/v2/cs/history/configs"  Classic ConfigList Log V2       list_configs;
 };
 
 /// Default page number and page size.

@@ -16,14 +16,14 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/admin/cs/history"            ConfigRead Log V3 get_history_row;
-    Get "/v3/admin/cs/history/list"       ConfigRead Log V3 list;
-    Get "/v3/admin/cs/history/previous"   ConfigRead Log V3 get_previous_row;
-    Get "/v3/admin/cs/history/configs"    ConfigList Log V3 list_configs;
-    Get "/v3/console/cs/history"          ConfigRead Log V3 get_history_row;
-    Get "/v3/console/cs/history/list"     ConfigRead Log V3 list;
-    Get "/v3/console/cs/history/previous" ConfigRead Log V3 get_previous_row;
-    Get "/v3/console/cs/history/configs"  ConfigList Log V3 list_configs;
+    Get "/v3/admin/cs/history"            Admin   ConfigRead Log V3 get_history_row;
+    Get "/v3/admin/cs/history/list"       Admin   ConfigRead Log V3 list;
+    Get "/v3/admin/cs/history/previous"   Admin   ConfigRead Log V3 get_previous_row;
+    Get "/v3/admin/cs/history/configs"    Admin   ConfigList Log V3 list_configs;
+    Get "/v3/console/cs/history"          Console ConfigRead Log V3 get_history_row;
+    Get "/v3/console/cs/history/list"     Console ConfigRead Log V3 list;
+    Get "/v3/console/cs/history/previous" Console ConfigRead Log V3 get_previous_row;
+    Get "/v3/console/cs/history/configs"  Console ConfigList Log V3 list_configs;
 };
 
 /// Config history row IDs are multiples of this value, except for configs that were deleted in one batch. If a

@@ -17,7 +17,7 @@ use crate::handler_output::HandlerOutput;
 use crate::names;
 use crate::reply::{self, Reply, ResultEnvelope};
 use crate::response_body::{ChunkWriter, ResponseBody};
-use crate::routes::{Call, Route, route_table};
+use crate::routes::{Api, Call, Route, route_table};
 use domain::access::{Action, Kind, Resource, VisibilityFilter};
 use domain::archive::{Archive, ArchiveError, ManifestFormat, Source};
 use domain::config::{ConfigId, Pattern, Query};
@@ -28,13 +28,13 @@ use rnacos_service::config::transfer::{ImportConflictPolicy, ImportTarget, Trans
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v3/admin/cs/config/export"    Checked Log     V3 export;
-    Post "/v3/admin/cs/config/import"    Checked Leader  V3 import;
-    Post "/v3/admin/cs/config/clone"     Checked Leader  V3 clone_configs;
-    Get  "/v3/console/cs/config/export2" Checked Log     V3 export;
-    Post "/v3/console/cs/config/export2" Checked Log     V3 export_selected;
-    Post "/v3/console/cs/config/import"  Checked Leader  V3 import;
-    Post "/v3/console/cs/config/clone"   Checked Leader  V3 clone_configs;
+    Get  "/v3/admin/cs/config/export"    Admin   Checked Log     V3 export [Copies];
+    Post "/v3/admin/cs/config/import"    Admin   Checked Leader  V3 import [Upload, Copies];
+    Post "/v3/admin/cs/config/clone"     Admin   Checked Leader  V3 clone_configs [Copies];
+    Get  "/v3/console/cs/config/export2" Console Checked Log     V3 export [Copies];
+    Post "/v3/console/cs/config/export2" Console Checked Log     V3 export_selected [Copies];
+    Post "/v3/console/cs/config/import"  Console Checked Leader  V3 import [Upload, Copies];
+    Post "/v3/console/cs/config/clone"   Console Checked Leader  V3 clone_configs [Copies];
 };
 
 fn export(call: Call<'_>) -> Result<HandlerOutput> {
@@ -322,9 +322,9 @@ fn clone_target_and_source<'a>(
 
 /// Copies configs to a namespace.
 pub(super) fn clone_configs(call: Call<'_>) -> Result<HandlerOutput> {
-    let name = match call.route.path {
-        path if path.starts_with("/v3/console/") => "targetNamespaceId",
-        path if path.starts_with("/v3/") => "namespaceId",
+    let name = match call.route.api {
+        Api::Console => "targetNamespaceId",
+        Api::Admin => "namespaceId",
         _ => "tenant",
     };
     let (source, into) = clone_target_and_source(&call.params, call.route.dialect);

@@ -26,15 +26,15 @@ use rnacos_service::config::listen::{LISTENED_CONFIGS_MAX, ListenRequest, Listen
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Post "/v1/cs/configs/listener"             Checked    Log V1Config long_poll;
-    Get  "/v1/cs/configs/listener"             ConfigRead Log V1Config listeners_of_config;
-    Get  "/v3/admin/cs/config/listener"        ConfigRead Log V3       listeners_of_config;
-    Get  "/v3/console/cs/config/listener"      ConfigRead Log V3       listeners_of_config;
-    Get  "/v1/cs/listener"                     Checked    Log V1Config configs_of_listener;
-    Get  "/v3/admin/cs/listener"               Checked    Log V3       configs_of_listener;
-    Get  "/v3/console/cs/config/listener/ip"   Checked    Log V3       configs_of_listener;
-    Get  "/v1/cs/communication/configWatchers" ConfigRead Log V1Config list_local_listeners;
-    Get  "/v1/cs/communication/watcherConfigs" Checked    Log V1Config watched_configs;
+    Post "/v1/cs/configs/listener"             Classic Checked    Log V1Config long_poll [LongPoll];
+    Get  "/v1/cs/configs/listener"             Classic ConfigRead Log V1Config listeners_of_config;
+    Get  "/v3/admin/cs/config/listener"        Admin   ConfigRead Log V3       listeners_of_config;
+    Get  "/v3/console/cs/config/listener"      Console ConfigRead Log V3       listeners_of_config;
+    Get  "/v1/cs/listener"                     Classic Checked    Log V1Config configs_of_listener;
+    Get  "/v3/admin/cs/listener"               Admin   Checked    Log V3       configs_of_listener;
+    Get  "/v3/console/cs/config/listener/ip"   Console Checked    Log V3       configs_of_listener;
+    Get  "/v1/cs/communication/configWatchers" Classic ConfigRead Log V1Config list_local_listeners;
+    Get  "/v1/cs/communication/watcherConfigs" Classic Checked    Log V1Config watched_configs;
 };
 
 /// Separates the fields of an entry in `Listening-Configs`.

@@ -9,7 +9,7 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Put "/v3/admin/cs/config/metadata" ConfigWrite Leader V3 update_config_metadata;
+    Put "/v3/admin/cs/config/metadata" Admin   ConfigWrite Leader V3 update_config_metadata;
 };
 
 /// Changes `desc` and `configTags`. A missing parameter keeps the stored value.

@@ -16,12 +16,12 @@ use rnacos_service::base::release_options::{ProposalOptions, ProposalRevision};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v3/console/rnacos/proposals"       Checked        Log V3 list;
-    Post "/v3/console/rnacos/proposals"       Checked        Leader V3 save_proposal;
-    Put  "/v3/console/rnacos/proposals"       Checked        Leader V3 apply_proposal_action;
-    Get  "/v3/console/rnacos/proposals/texts" Checked        Log V3 proposal_contents;
-    Get  "/v3/console/rnacos/approvals"       NamespaceRead  Log V3 get_approval_rules;
-    Put  "/v3/console/rnacos/approvals"       NamespaceWrite Leader V3 set_approval_rules;
+    Get  "/v3/console/rnacos/proposals"       Console Checked        Log V3 list;
+    Post "/v3/console/rnacos/proposals"       Console Checked        Leader V3 save_proposal;
+    Put  "/v3/console/rnacos/proposals"       Console Checked        Leader V3 apply_proposal_action;
+    Get  "/v3/console/rnacos/proposals/texts" Console Checked        Log V3 proposal_contents;
+    Get  "/v3/console/rnacos/approvals"       Console NamespaceRead  Log V3 get_approval_rules;
+    Put  "/v3/console/rnacos/approvals"       Console NamespaceWrite Leader V3 set_approval_rules;
 };
 
 #[derive(Debug, Deserialize, schemars::JsonSchema)]

@@ -19,8 +19,8 @@ use rnacos_service::undo::{UndoResult, UndoTarget};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Post "/v3/admin/rnacos/releases"   Checked Leader V3 release;
-    Post "/v3/console/rnacos/releases" Checked Leader V3 release;
+    Post "/v3/admin/rnacos/releases"   Admin   Checked Leader V3 release;
+    Post "/v3/console/rnacos/releases" Console Checked Leader V3 release;
 };
 
 /// A release request, with one of `changes`, `gray` and `undo`. Unknown fields are rejected, because a request with a misspelled

@@ -15,14 +15,14 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Delete "/v1/cs/configs"                    Checked     Nothing V1Config remove_v1;
-    Delete "/v2/cs/config"                     ConfigWrite Nothing V2       remove;
-    Delete "/v3/admin/cs/config"               ConfigWrite Nothing V3       remove;
-    Delete "/v3/console/cs/config"             ConfigWrite Nothing V3       remove;
-    Delete "/v3/admin/cs/config/beta"          ConfigWrite Leader  V3       stop_beta;
-    Delete "/v3/console/cs/config/beta"        ConfigWrite Leader  V3       stop_beta;
-    Delete "/v3/admin/cs/config/batch"         Checked     Leader  V3       remove_batch;
-    Delete "/v3/console/cs/config/batchDelete" Checked     Leader  V3       remove_batch;
+    Delete "/v1/cs/configs"                    Classic Checked     Nothing V1Config remove_v1 [BulkByFlag];
+    Delete "/v2/cs/config"                     Classic ConfigWrite Nothing V2       remove;
+    Delete "/v3/admin/cs/config"               Admin   ConfigWrite Nothing V3       remove;
+    Delete "/v3/console/cs/config"             Console ConfigWrite Nothing V3       remove;
+    Delete "/v3/admin/cs/config/beta"          Admin   ConfigWrite Leader  V3       stop_beta;
+    Delete "/v3/console/cs/config/beta"        Console ConfigWrite Leader  V3       stop_beta;
+    Delete "/v3/admin/cs/config/batch"         Admin   Checked     Leader  V3       remove_batch;
+    Delete "/v3/console/cs/config/batchDelete" Console Checked     Leader  V3       remove_batch;
 };
 
 /// DELETE: removes a config, one of its gray versions, or several configs by ID.

@@ -16,14 +16,14 @@ use rnacos_service::config::RawConfigName;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/admin/rnacos/secrets"            Checked    Log    V3 list;
-    Get    "/v3/console/rnacos/secrets"          Checked    Log    V3 list;
-    Post   "/v3/admin/rnacos/secrets"            Checked    Leader V3 set;
-    Post   "/v3/console/rnacos/secrets"          Checked    Leader V3 set;
-    Delete "/v3/admin/rnacos/secrets"            Checked    Leader V3 remove;
-    Delete "/v3/console/rnacos/secrets"          Checked    Leader V3 remove;
-    Get    "/v3/admin/rnacos/secrets/ciphertext" Operator   Log    V3 ciphertext;
-    Post   "/v3/admin/rnacos/secrets/export"     ConfigRead Leader V3 export;
+    Get    "/v3/admin/rnacos/secrets"            Admin   Checked    Log    V3 list;
+    Get    "/v3/console/rnacos/secrets"          Console Checked    Log    V3 list;
+    Post   "/v3/admin/rnacos/secrets"            Admin   Checked    Leader V3 set;
+    Post   "/v3/console/rnacos/secrets"          Console Checked    Leader V3 set;
+    Delete "/v3/admin/rnacos/secrets"            Admin   Checked    Leader V3 remove;
+    Delete "/v3/console/rnacos/secrets"          Console Checked    Leader V3 remove;
+    Get    "/v3/admin/rnacos/secrets/ciphertext" Admin   Operator   Log    V3 ciphertext;
+    Post   "/v3/admin/rnacos/secrets/export"     Admin   ConfigRead Leader V3 export [Copies];
 };
 
 /// A new value of a secret.

@@ -11,8 +11,8 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/syntax" NamespaceRead  Log     V3 get;
-    Put "/v3/console/rnacos/syntax" NamespaceWrite Leader  V3 set;
+    Get "/v3/console/rnacos/syntax" Console NamespaceRead  Log     V3 get;
+    Put "/v3/console/rnacos/syntax" Console NamespaceWrite Leader  V3 set;
 };
 
 fn requested_namespace(call: &Call<'_>) -> Result<NamespaceId> {

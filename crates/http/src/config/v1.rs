@@ -25,10 +25,10 @@ use rnacos_service::config::{RawConfigName, ServedVersion};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v1/cs/configs"             ConfigReadOrList Log     V1Config get;
-    Post "/v1/cs/configs"             ConfigWrite      Nothing V1Config publish;
-    Get  "/v1/cs/configs/catalog"     ConfigRead       Log     V1Config get_config_catalog;
-    Get  "/v2/cs/config/searchDetail" ConfigList       Log     V2       search_by_content;
+    Get  "/v1/cs/configs"             Classic ConfigReadOrList Log     V1Config get;
+    Post "/v1/cs/configs"             Classic ConfigWrite      Nothing V1Config publish [BulkByFlag, Upload];
+    Get  "/v1/cs/configs/catalog"     Classic ConfigRead       Log     V1Config get_config_catalog;
+    Get  "/v2/cs/config/searchDetail" Classic ConfigList       Log     V2       search_by_content;
 };
 
 /// GET: reads a config, unless a query parameter requests a list, the details, or the beta version.

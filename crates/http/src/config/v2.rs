@@ -13,8 +13,8 @@ use rnacos_service::config::ServedVersion;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v2/cs/config" ConfigRead  Log     V2 get;
-    Post "/v2/cs/config" ConfigWrite Nothing V2 publish;
+    Get  "/v2/cs/config" Classic ConfigRead  Log     V2 get;
+    Post "/v2/cs/config" Classic ConfigWrite Nothing V2 publish;
 };
 
 /// GET: the content of the version that the client sees.

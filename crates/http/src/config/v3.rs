@@ -28,17 +28,17 @@ use rnacos_service::search::SearchPattern;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v3/client/cs/config"               ConfigRead  Log     V3 get_for_client;
-    Get  "/v3/admin/cs/config"                ConfigRead  Log     V3 get;
-    Post "/v3/admin/cs/config"                ConfigWrite Nothing V3 publish;
-    Get  "/v3/admin/cs/config/beta"           ConfigRead  Log     V3 get_beta;
-    Get  "/v3/admin/cs/config/list"           ConfigList  Log     V3 list;
-    Get  "/v3/admin/cs/config/names"          ConfigList  Log     V3 list_names;
-    Get  "/v3/console/cs/config"              ConfigRead  Log     V3 get;
-    Post "/v3/console/cs/config"              ConfigWrite Nothing V3 publish;
-    Get  "/v3/console/cs/config/beta"         ConfigRead  Log     V3 get_beta;
-    Get  "/v3/console/cs/config/list"         ConfigList  Log     V3 list;
-    Get  "/v3/console/cs/config/searchDetail" ConfigList  Log     V3 list;
+    Get  "/v3/client/cs/config"               Client  ConfigRead  Log     V3 get_for_client;
+    Get  "/v3/admin/cs/config"                Admin   ConfigRead  Log     V3 get;
+    Post "/v3/admin/cs/config"                Admin   ConfigWrite Nothing V3 publish;
+    Get  "/v3/admin/cs/config/beta"           Admin   ConfigRead  Log     V3 get_beta;
+    Get  "/v3/admin/cs/config/list"           Admin   ConfigList  Log     V3 list;
+    Get  "/v3/admin/cs/config/names"          Admin   ConfigList  Log     V3 list_names;
+    Get  "/v3/console/cs/config"              Console ConfigRead  Log     V3 get;
+    Post "/v3/console/cs/config"              Console ConfigWrite Nothing V3 publish;
+    Get  "/v3/console/cs/config/beta"         Console ConfigRead  Log     V3 get_beta;
+    Get  "/v3/console/cs/config/list"         Console ConfigList  Log     V3 list;
+    Get  "/v3/console/cs/config/searchDetail" Console ConfigList  Log     V3 list;
 };
 
 /// Maximum length of the change message of a publish request, in characters.

@@ -22,9 +22,9 @@ const MAX_BACKUP_SIZE_HEADER: HeaderName = HeaderName::from_static("x-rnacos-byt
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/backup"  Users Nothing V3    backup;
-    Get "/v3/console/rnacos/backups" Users Nothing V3    scheduled_backups;
-    Get "/rnacos/backup"             Open  Nothing Plain download_with_token;
+    Get "/v3/console/rnacos/backup"  Console Users Nothing V3    backup;
+    Get "/v3/console/rnacos/backups" Console Users Nothing V3    scheduled_backups;
+    Get "/rnacos/backup"             Classic Open  Nothing Plain download_with_token [ConsolePort];
 };
 
 /// Downloads the entire replicated state in one file. `secrets=false` omits all secrets. `users=false` also

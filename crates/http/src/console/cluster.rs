@@ -12,12 +12,12 @@ use rnacos_service::clients::ConnectedClient;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/members" Operator      Nothing V3 list_members;
-    Delete "/v3/console/rnacos/members" OperatorWrite Nothing V3 remove_member;
-    Post   "/v3/console/rnacos/leader"  OperatorWrite Nothing V3 transfer_leadership;
-    Get    "/v3/console/rnacos/trends"  Operator      Nothing V3 get_load_trends;
-    Get    "/v3/console/rnacos/clients" Operator      Nothing V3 list_clients;
-    Get    "/v3/console/rnacos/clients/busiest" Operator Nothing V3 busiest_clients;
+    Get    "/v3/console/rnacos/members" Console Operator      Nothing V3 list_members;
+    Delete "/v3/console/rnacos/members" Console OperatorWrite Nothing V3 remove_member;
+    Post   "/v3/console/rnacos/leader"  Console OperatorWrite Nothing V3 transfer_leadership;
+    Get    "/v3/console/rnacos/trends"  Console Operator      Nothing V3 get_load_trends;
+    Get    "/v3/console/rnacos/clients" Console Operator      Nothing V3 list_clients;
+    Get    "/v3/console/rnacos/clients/busiest" Console Operator Nothing V3 busiest_clients;
 };
 
 fn list_members(call: Call<'_>) -> Result<HandlerOutput> {

@@ -22,8 +22,8 @@ const CONNECTIONS_MAX: usize = 100;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/services/neighbours" NamingRead Registry V3 service_dependencies;
-    Get "/v3/console/rnacos/clients/processes"   Operator   Nothing  V3 list_processes;
+    Get "/v3/console/rnacos/services/neighbours" Console NamingRead Registry V3 service_dependencies;
+    Get "/v3/console/rnacos/clients/processes"   Console Operator   Nothing  V3 list_processes;
 };
 
 fn service_dependencies(call: Call<'_>) -> Result<HandlerOutput> {

@@ -14,7 +14,7 @@ use engine::error::Result;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/services/dns" NamingRead Registry V3 get_dns_name;
+    Get "/v3/console/rnacos/services/dns" Console NamingRead Registry V3 get_dns_name;
 };
 
 /// The DNS name of a service. If DNS is disabled, only the fields `reason` and `others` are present.

@@ -18,7 +18,7 @@ use rnacos_service::search::SearchPattern;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/configs/stages" ConfigList Log V3 compare_environments;
+    Get "/v3/console/rnacos/configs/stages" Console ConfigList Log V3 compare_environments;
 };
 
 /// Maximum total size of the config contents in a response, in bytes. Configs beyond it are returned without

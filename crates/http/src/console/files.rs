@@ -18,11 +18,11 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/"                    Open Nothing Plain serve_index;
-    Get "/index.html"          Open Nothing Plain serve_index;
-    Get "/assets/{key}"        Open Nothing Plain serve_asset;
-    Get "/rnacos"              Open Nothing Plain serve_index;
-    Get "/rnacos/assets/{key}" Open Nothing Plain serve_asset;
+    Get "/"                    Classic Open Nothing Plain serve_index [BeforeLogin, ConsolePort];
+    Get "/index.html"          Classic Open Nothing Plain serve_index [BeforeLogin, ConsolePort];
+    Get "/assets/{key}"        Classic Open Nothing Plain serve_asset [BeforeLogin, ConsolePort];
+    Get "/rnacos"              Classic Open Nothing Plain serve_index [BeforeLogin, ConsolePort];
+    Get "/rnacos/assets/{key}" Classic Open Nothing Plain serve_asset [BeforeLogin, ConsolePort];
 };
 
 /// Content security policy: the page may only run its own scripts and contact its own server, and other sites cannot

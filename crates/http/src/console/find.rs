@@ -28,10 +28,10 @@ use rnacos_service::search::SearchPattern;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/ai"       Checked    Log      V3 search_ai_resources;
-    Get "/v3/console/rnacos/configs"  ConfigList Log      V3 search_configs;
-    Get "/v3/console/rnacos/services" NamingList Registry V3 search_services;
-    Get "/v3/console/rnacos/machines" NamingList Registry V3 search_instances;
+    Get "/v3/console/rnacos/ai"       Console Checked    Log      V3 search_ai_resources;
+    Get "/v3/console/rnacos/configs"  Console ConfigList Log      V3 search_configs;
+    Get "/v3/console/rnacos/services" Console NamingList Registry V3 search_services;
+    Get "/v3/console/rnacos/machines" Console NamingList Registry V3 search_instances;
 };
 
 /// Maximum size of one config's content in search results, in bytes. The console scans the content for

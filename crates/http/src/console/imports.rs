@@ -18,10 +18,10 @@ use rnacos_service::imports::{ImportOptions, ImportSource, ItemImportResult};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Post   "/v3/console/rnacos/import"     Users Leader V3 import;
-    Get    "/v3/console/rnacos/import/job" Users Log V3 get_import_job;
-    Post   "/v3/console/rnacos/import/job" Users Leader V3 start_import;
-    Delete "/v3/console/rnacos/import/job" Users Log V3 cancel;
+    Post   "/v3/console/rnacos/import"     Console Users Leader V3 import [Copies];
+    Get    "/v3/console/rnacos/import/job" Console Users Log V3 get_import_job;
+    Post   "/v3/console/rnacos/import/job" Console Users Leader V3 start_import [Upload];
+    Delete "/v3/console/rnacos/import/job" Console Users Log V3 cancel;
 };
 
 /// Maximum number of items in an import request.

@@ -14,9 +14,9 @@ use rnacos_service::clients::limits::Limit;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/limits" Operator      Log V3 list;
-    Post   "/v3/console/rnacos/limits" OperatorWrite Leader V3 add;
-    Delete "/v3/console/rnacos/limits" OperatorWrite Leader V3 remove;
+    Get    "/v3/console/rnacos/limits" Console Operator      Log V3 list [Unthrottled];
+    Post   "/v3/console/rnacos/limits" Console OperatorWrite Leader V3 add [Unthrottled];
+    Delete "/v3/console/rnacos/limits" Console OperatorWrite Leader V3 remove [Unthrottled];
 };
 
 #[derive(Serialize, schemars::JsonSchema)]

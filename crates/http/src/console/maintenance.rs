@@ -13,7 +13,7 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Put "/v3/console/rnacos/instances" Checked Leader   V3 set_instances_enabled;
+    Put "/v3/console/rnacos/instances" Console Checked Leader   V3 set_instances_enabled;
 };
 
 /// Maximum number of instances in a request. A search by host address has the same limit.

@@ -14,8 +14,8 @@ use rnacos_service::namespace::settings::SettingsChange;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/namespaces" Checked Log V3 list;
-    Put "/v3/console/rnacos/namespaces" Checked Leader V3 update_namespace_settings;
+    Get "/v3/console/rnacos/namespaces" Console Checked Log V3 list;
+    Put "/v3/console/rnacos/namespaces" Console Checked Leader V3 update_namespace_settings;
 };
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {

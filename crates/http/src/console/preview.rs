@@ -21,18 +21,18 @@ use rnacos_service::config::preview::ConfigDifference;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v3/admin/cs/config/listener/clients" ConfigRead Log     V3 list_listeners;
-    Post "/v3/admin/cs/config/rights"           Checked    Log     V3 list_unwritable_configs;
-    Get  "/v3/console/rnacos/configs/compared"  ConfigList Log     V3 compare_namespaces;
-    Get  "/v3/console/rnacos/configs/deleted"   ConfigList Log     V3 list_deleted_configs;
-    Get  "/v3/console/rnacos/configs/listeners" ConfigRead Log     V3 list_listeners;
-    Put  "/v3/console/rnacos/configs/listeners" ConfigWrite Log    V3 notify_outdated_listeners;
-    Get  "/v3/console/rnacos/configs/reach"     ConfigRead Nothing V3 matching_gray_clients;
-    Get  "/v3/console/rnacos/configs/rights"    ConfigRead Log     V3 config_permissions;
-    Get  "/v3/admin/rnacos/gray"                ConfigList Log     V3 list_gray_releases;
-    Get  "/v3/console/rnacos/gray"              ConfigList Log     V3 list_gray_releases;
-    Get  "/v3/admin/rnacos/gray/plan"           ConfigRead Leader  V3 plan_gray_release;
-    Get  "/v3/console/rnacos/gray/plan"         ConfigRead Leader  V3 plan_gray_release;
+    Get  "/v3/admin/cs/config/listener/clients" Admin   ConfigRead Log     V3 list_listeners;
+    Post "/v3/admin/cs/config/rights"           Admin   Checked    Log     V3 list_unwritable_configs;
+    Get  "/v3/console/rnacos/configs/compared"  Console ConfigList Log     V3 compare_namespaces;
+    Get  "/v3/console/rnacos/configs/deleted"   Console ConfigList Log     V3 list_deleted_configs;
+    Get  "/v3/console/rnacos/configs/listeners" Console ConfigRead Log     V3 list_listeners;
+    Put  "/v3/console/rnacos/configs/listeners" Console ConfigWrite Log    V3 notify_outdated_listeners;
+    Get  "/v3/console/rnacos/configs/reach"     Console ConfigRead Nothing V3 matching_gray_clients;
+    Get  "/v3/console/rnacos/configs/rights"    Console ConfigRead Log     V3 config_permissions;
+    Get  "/v3/admin/rnacos/gray"                Admin   ConfigList Log     V3 list_gray_releases;
+    Get  "/v3/console/rnacos/gray"              Console ConfigList Log     V3 list_gray_releases;
+    Get  "/v3/admin/rnacos/gray/plan"           Admin   ConfigRead Leader  V3 plan_gray_release;
+    Get  "/v3/console/rnacos/gray/plan"         Console ConfigRead Leader  V3 plan_gray_release;
 };
 
 fn required_param<'a>(params: &'a Params<'_>, name: &'static str) -> Result<&'a str> {

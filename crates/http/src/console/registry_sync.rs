@@ -16,22 +16,22 @@ use rnacos_service::follow::{RegistryAddress, SyncPhase, SyncSide, SyncTask};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/follow"           Operator      Log V3 get_sync_status;
-    Post   "/v3/console/rnacos/follow"           OperatorWrite Leader V3 start_sync;
-    Put    "/v3/console/rnacos/follow"           OperatorWrite Leader V3 apply_sync_action;
-    Delete "/v3/console/rnacos/follow"           OperatorWrite Leader V3 finish_sync;
-    Get    "/v3/console/rnacos/follow/base"      Operator      Log V3 get_last_synced_state;
-    Post   "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 store_last_synced_state;
-    Put    "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 merge_last_synced_states;
-    Get    "/v3/console/rnacos/follow/registry"  Operator      Log V3 select_base;
-    Put    "/v3/console/rnacos/follow/registry"  OperatorWrite Leader V3 select_base;
-    Post   "/v3/console/rnacos/follow/registry"  OperatorWrite Log V3 update_base;
-    Get    "/v3/console/rnacos/follow/undecided" Operator      Log V3 list_undecided;
-    Put    "/v3/console/rnacos/follow/undecided" OperatorWrite Leader V3 resolve_undecided;
-    Get    "/v3/console/rnacos/follow/versions"  Users         Log V3 get_undecided_versions;
-    Post   "/v3/console/rnacos/follow/plan"      OperatorWrite Leader V3 preview_sync;
-    Get    "/v3/console/rnacos/follow/remaining" Operator      Log V3 list_unmigrated_clients;
-    Get    "/v3/console/rnacos/follow/site"      Operator      Log V3 get_replication_info;
+    Get    "/v3/console/rnacos/follow"           Console Operator      Log V3 get_sync_status;
+    Post   "/v3/console/rnacos/follow"           Console OperatorWrite Leader V3 start_sync;
+    Put    "/v3/console/rnacos/follow"           Console OperatorWrite Leader V3 apply_sync_action;
+    Delete "/v3/console/rnacos/follow"           Console OperatorWrite Leader V3 finish_sync;
+    Get    "/v3/console/rnacos/follow/base"      Console Operator      Log V3 get_last_synced_state;
+    Post   "/v3/console/rnacos/follow/base"      Console OperatorWrite Leader V3 store_last_synced_state;
+    Put    "/v3/console/rnacos/follow/base"      Console OperatorWrite Leader V3 merge_last_synced_states;
+    Get    "/v3/console/rnacos/follow/registry"  Console Operator      Log V3 select_base;
+    Put    "/v3/console/rnacos/follow/registry"  Console OperatorWrite Leader V3 select_base;
+    Post   "/v3/console/rnacos/follow/registry"  Console OperatorWrite Log V3 update_base;
+    Get    "/v3/console/rnacos/follow/undecided" Console Operator      Log V3 list_undecided;
+    Put    "/v3/console/rnacos/follow/undecided" Console OperatorWrite Leader V3 resolve_undecided;
+    Get    "/v3/console/rnacos/follow/versions"  Console Users         Log V3 get_undecided_versions;
+    Post   "/v3/console/rnacos/follow/plan"      Console OperatorWrite Leader V3 preview_sync;
+    Get    "/v3/console/rnacos/follow/remaining" Console Operator      Log V3 list_unmigrated_clients;
+    Get    "/v3/console/rnacos/follow/site"      Console Operator      Log V3 get_replication_info;
 };
 
 /// Maximum size of a request that writes the last-synced state of configs and instances.

@@ -16,9 +16,9 @@ use rnacos_service::naming::lost_services::{
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/services/lost" NamingList  Nothing V3 list_service_outages;
-    Delete "/v3/console/rnacos/services/lost" NamingWrite Nothing V3 dismiss_outage_alert;
-    Delete "/v3/console/rnacos/services/kept" OperatorWrite Nothing V3 drop_retained_instances;
+    Get    "/v3/console/rnacos/services/lost" Console NamingList  Nothing V3 list_service_outages;
+    Delete "/v3/console/rnacos/services/lost" Console NamingWrite Nothing V3 dismiss_outage_alert;
+    Delete "/v3/console/rnacos/services/kept" Console OperatorWrite Nothing V3 drop_retained_instances;
 };
 
 /// A page of services, plus the services that most recently lost all their instances.

@@ -11,7 +11,7 @@ use rnacos_service::naming::service_stats::SERVICES_MAX;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/services/notes" Checked Registry V3 service_stats;
+    Get "/v3/console/rnacos/services/notes" Console Checked Registry V3 service_stats;
 };
 
 /// Returns the subscriber count and failure start time of each given service. `services` is a JSON list of

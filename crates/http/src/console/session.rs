@@ -15,8 +15,8 @@ use rnacos_service::access::{AccessRequirement, ApiArea, Credentials, Identity};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/session" Open Nothing V3 get_session;
-    Delete "/v3/console/rnacos/session" Open Nothing V3 logout;
+    Get    "/v3/console/rnacos/session" Console Open Nothing V3 get_session [BeforeLogin];
+    Delete "/v3/console/rnacos/session" Console Open Nothing V3 logout [BeforeLogin];
 };
 
 /// The current user, and the server information that the console needs before login.

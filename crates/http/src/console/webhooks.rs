@@ -12,13 +12,13 @@ use rnacos_service::webhooks::{Format, Language, WebhookFilter, WebhookUpdate};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/console/rnacos/webhooks"        Operator      Log V3 list;
-    Post   "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 add;
-    Put    "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 update_webhook;
-    Delete "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 remove;
-    Get    "/v3/console/rnacos/webhooks/deliveries" Operator  Log V3 list_deliveries;
-    Post   "/v3/console/rnacos/webhooks/resume" OperatorWrite Leader V3 resume;
-    Post   "/v3/console/rnacos/webhooks/test"   OperatorWrite Log V3 send_test_message;
+    Get    "/v3/console/rnacos/webhooks"        Console Operator      Log V3 list;
+    Post   "/v3/console/rnacos/webhooks"        Console OperatorWrite Leader V3 add;
+    Put    "/v3/console/rnacos/webhooks"        Console OperatorWrite Leader V3 update_webhook;
+    Delete "/v3/console/rnacos/webhooks"        Console OperatorWrite Leader V3 remove;
+    Get    "/v3/console/rnacos/webhooks/deliveries" Console Operator  Log V3 list_deliveries;
+    Post   "/v3/console/rnacos/webhooks/resume" Console OperatorWrite Leader V3 resume;
+    Post   "/v3/console/rnacos/webhooks/test"   Console OperatorWrite Log V3 send_test_message;
 };
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {

@@ -9,7 +9,7 @@ use engine::error::Result;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/console/rnacos/namespaces/holdings" NamespaceRead Log V3 get;
+    Get "/v3/console/rnacos/namespaces/holdings" Console NamespaceRead Log V3 get;
 };
 
 fn get(call: Call<'_>) -> Result<HandlerOutput> {

@@ -14,10 +14,10 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v1/console/namespaces" NamespaceRead  Log     V1Core get;
-    Post   "/v1/console/namespaces" NamespaceWrite Leader  V1Core create;
-    Put    "/v1/console/namespaces" NamespaceWrite Leader  V1Core update;
-    Delete "/v1/console/namespaces" NamespaceWrite Leader  V1Core delete;
+    Get    "/v1/console/namespaces" Classic NamespaceRead  Log     V1Core get [InitScripts];
+    Post   "/v1/console/namespaces" Classic NamespaceWrite Leader  V1Core create [InitScripts];
+    Put    "/v1/console/namespaces" Classic NamespaceWrite Leader  V1Core update [InitScripts];
+    Delete "/v1/console/namespaces" Classic NamespaceWrite Leader  V1Core delete [InitScripts];
 };
 
 /// A namespace in the format of v1 and v2.

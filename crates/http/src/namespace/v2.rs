@@ -10,11 +10,11 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v2/console/namespace"      NamespaceRead  Log     V2 get;
-    Post   "/v2/console/namespace"      NamespaceWrite Leader  V2 create;
-    Put    "/v2/console/namespace"      NamespaceWrite Leader  V2 update;
-    Delete "/v2/console/namespace"      NamespaceWrite Leader  V2 delete;
-    Get    "/v2/console/namespace/list" NamespaceRead  Log     V2 list;
+    Get    "/v2/console/namespace"      Classic NamespaceRead  Log     V2 get [InitScripts];
+    Post   "/v2/console/namespace"      Classic NamespaceWrite Leader  V2 create [InitScripts];
+    Put    "/v2/console/namespace"      Classic NamespaceWrite Leader  V2 update [InitScripts];
+    Delete "/v2/console/namespace"      Classic NamespaceWrite Leader  V2 delete [InitScripts];
+    Get    "/v2/console/namespace/list" Classic NamespaceRead  Log     V2 list [InitScripts];
 };
 
 /// GET: returns one namespace.

@@ -10,18 +10,18 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v3/admin/core/namespace"         NamespaceRead  Log     V3 get;
-    Post   "/v3/admin/core/namespace"         NamespaceWrite Leader  V3 create;
-    Put    "/v3/admin/core/namespace"         NamespaceWrite Leader  V3 update;
-    Delete "/v3/admin/core/namespace"         NamespaceWrite Leader  V3 delete;
-    Get    "/v3/admin/core/namespace/list"    NamespaceRead  Log     V3 list;
-    Get    "/v3/admin/core/namespace/check"   NamespaceRead  Log     V3 exists;
-    Get    "/v3/console/core/namespace"       NamespaceRead  Log     V3 get;
-    Post   "/v3/console/core/namespace"       NamespaceWrite Leader  V3 create;
-    Put    "/v3/console/core/namespace"       NamespaceWrite Leader  V3 update;
-    Delete "/v3/console/core/namespace"       NamespaceWrite Leader  V3 delete;
-    Get    "/v3/console/core/namespace/list"  NamespaceRead  Log     V3 list;
-    Get    "/v3/console/core/namespace/exist" NamespaceRead  Log     V3 exists;
+    Get    "/v3/admin/core/namespace"         Admin   NamespaceRead  Log     V3 get;
+    Post   "/v3/admin/core/namespace"         Admin   NamespaceWrite Leader  V3 create;
+    Put    "/v3/admin/core/namespace"         Admin   NamespaceWrite Leader  V3 update;
+    Delete "/v3/admin/core/namespace"         Admin   NamespaceWrite Leader  V3 delete;
+    Get    "/v3/admin/core/namespace/list"    Admin   NamespaceRead  Log     V3 list;
+    Get    "/v3/admin/core/namespace/check"   Admin   NamespaceRead  Log     V3 exists;
+    Get    "/v3/console/core/namespace"       Console NamespaceRead  Log     V3 get;
+    Post   "/v3/console/core/namespace"       Console NamespaceWrite Leader  V3 create;
+    Put    "/v3/console/core/namespace"       Console NamespaceWrite Leader  V3 update;
+    Delete "/v3/console/core/namespace"       Console NamespaceWrite Leader  V3 delete;
+    Get    "/v3/console/core/namespace/list"  Console NamespaceRead  Log     V3 list;
+    Get    "/v3/console/core/namespace/exist" Console NamespaceRead  Log     V3 exists;
 };
 
 /// Parameter for the ID of a new namespace in console requests.

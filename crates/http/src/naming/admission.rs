@@ -3,7 +3,8 @@
 
 use http::{Method, StatusCode};
 
-use crate::request::{Request, strip_context_path};
+use crate::request::Request;
+use crate::routes::{Policy, Route, Verb};
 use domain::model::ServiceKey;
 use engine::error::{Error, Result};
 use rnacos_service::Services;
@@ -14,29 +15,33 @@ const NACOS_SERVER_USER_AGENT: &str = "Nacos-Server";
 
 /// The status and message with which a naming request must be rejected, if an operator has restricted it or this node
 /// is still loading and cannot serve reads. Writes are accepted while loading, because the node learns of instances
-/// through registrations. `reads` comes from the route, because some reads use methods other than GET.
+/// through registrations.
 pub(crate) fn naming_rejection(
     services: &Services,
     request: &Request,
-    reads: bool,
+    route: &Route,
 ) -> Option<(StatusCode, String)> {
     let switches = services.naming.registry.switches();
-    let path = request.uri.path();
-    let turns_switches = request.method == Method::PUT && path.ends_with("/switches");
-    if turns_switches {
-        // Never reject a switch update, because an operator must be able to revert a switch that blocks all requests.
+    // Some reads are requested with methods other than GET.
+    let reads = route.method == Verb::Get;
+    if route.has(Policy::Unblockable) {
         return None;
     }
     if !switches.limited_url_map.is_empty() {
-        let target = request
+        let query = request
             .uri
-            .path_and_query()
-            .map_or(path, |target| target.as_str());
+            .query()
+            .map(|query| format!("?{query}"))
+            .unwrap_or_default();
+        // A rule applies under every prefix, whichever it names.
+        let prefixes = [
+            "",
+            "/nacos",
+            services.node.trusted.context_path.as_deref().unwrap_or_default(),
+        ];
+        let targets = prefixes.map(|prefix| format!("{prefix}{}{query}", request.local_path()));
+        let is_meant = |beginning: &str| targets.iter().any(|target| target.starts_with(beginning));
         let mut limited = switches.limited_url_map.iter();
-        // Routes are also served without the `/nacos` prefix.
-        let is_meant = |beginning: &str| {
-            target.starts_with(beginning) || target.starts_with(strip_context_path(beginning))
-        };
         if let Some((_, status)) = limited.find(|(beginning, _)| is_meant(beginning)) {
             let status = StatusCode::from_u16(*status).unwrap_or(StatusCode::SERVICE_UNAVAILABLE);
             return Some((status, String::new()));
@@ -49,8 +54,7 @@ pub(crate) fn naming_rejection(
             Some((StatusCode::SERVICE_UNAVAILABLE, text))
         }
         None if !reads => None,
-        // The handler of this route checks the readiness of the requested service itself.
-        None if path.ends_with("/ns/instance/list") => None,
+        None if route.has(Policy::OwnReadiness) => None,
         None => {
             let error = services.naming.registry.check_readable().err()?;
             Some((StatusCode::SERVICE_UNAVAILABLE, error.to_string()))

@@ -19,12 +19,12 @@ use rnacos_service::naming::{NewInstance, check_metadata};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Put    "/v1/ns/instance/metadata/batch"       NamingWrite Registry V1Naming update;
-    Put    "/v2/ns/instance/metadata/batch"       NamingWrite Registry V2       update;
-    Put    "/v3/admin/ns/instance/metadata/batch" NamingWrite Registry V3       update;
-    Delete "/v1/ns/instance/metadata/batch"       NamingWrite Registry V1Naming delete;
-    Delete "/v2/ns/instance/metadata/batch"       NamingWrite Registry V2       delete;
-    Delete "/v3/admin/ns/instance/metadata/batch" NamingWrite Registry V3       delete;
+    Put    "/v1/ns/instance/metadata/batch"       Classic NamingWrite Registry V1Naming update;
+    Put    "/v2/ns/instance/metadata/batch"       Classic NamingWrite Registry V2       update;
+    Put    "/v3/admin/ns/instance/metadata/batch" Admin   NamingWrite Registry V3       update;
+    Delete "/v1/ns/instance/metadata/batch"       Classic NamingWrite Registry V1Naming delete;
+    Delete "/v2/ns/instance/metadata/batch"       Classic NamingWrite Registry V2       delete;
+    Delete "/v3/admin/ns/instance/metadata/batch" Admin   NamingWrite Registry V3       delete;
 };
 
 /// PUT: adds metadata to the selected instances.

@@ -16,9 +16,9 @@ use rnacos_service::naming::lists::{ListRange, ListedService, ServiceFilter};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v1/ns/catalog/service"   NamingRead Registry V1Naming get_service;
-    Get "/v1/ns/catalog/services"  NamingList Registry V1Naming list_services;
-    Get "/v1/ns/catalog/instances" NamingRead Registry V1Naming list_instances;
+    Get "/v1/ns/catalog/service"   Classic NamingRead Registry V1Naming get_service;
+    Get "/v1/ns/catalog/services"  Classic NamingList Registry V1Naming list_services;
+    Get "/v1/ns/catalog/instances" Classic NamingRead Registry V1Naming list_instances [AnyMethod];
 };
 
 /// GET `/service`: a service with its settings and those of its clusters.

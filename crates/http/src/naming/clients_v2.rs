@@ -16,13 +16,13 @@ use rnacos_service::naming::clients::NamingClientView;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v2/ns/client"                         Operator Nothing V2 get_client;
-    Get "/v2/ns/client/list"                    Operator Nothing V2 list;
-    Get "/v3/admin/ns/client/list"              Operator Nothing V3 list;
-    Get "/v2/ns/client/publish/list"            Operator Nothing V2 list_published_instances;
-    Get "/v2/ns/client/subscribe/list"          Operator Nothing V2 list_subscribed_services;
-    Get "/v2/ns/client/service/publisher/list"  Operator Nothing V2 list_publishers;
-    Get "/v2/ns/client/service/subscriber/list" Operator Nothing V2 list_subscribers;
+    Get "/v2/ns/client"                         Classic Operator Nothing V2 get_client;
+    Get "/v2/ns/client/list"                    Classic Operator Nothing V2 list;
+    Get "/v3/admin/ns/client/list"              Admin   Operator Nothing V3 list;
+    Get "/v2/ns/client/publish/list"            Classic Operator Nothing V2 list_published_instances;
+    Get "/v2/ns/client/subscribe/list"          Classic Operator Nothing V2 list_subscribed_services;
+    Get "/v2/ns/client/service/publisher/list"  Classic Operator Nothing V2 list_publishers;
+    Get "/v2/ns/client/service/subscriber/list" Classic Operator Nothing V2 list_subscribers;
 };
 
 /// GET `/list`: IDs of all clients.

@@ -12,11 +12,11 @@ use rnacos_service::naming::clients::NamingClientView;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v3/admin/ns/client"                         Operator Nothing V3 get_client;
-    Get "/v3/admin/ns/client/publish/list"            Operator Nothing V3 list_published_instances;
-    Get "/v3/admin/ns/client/subscribe/list"          Operator Nothing V3 list_subscribed_services;
-    Get "/v3/admin/ns/client/service/publisher/list"  Operator Nothing V3 list_publishers;
-    Get "/v3/admin/ns/client/service/subscriber/list" Operator Nothing V3 list_subscribers;
+    Get "/v3/admin/ns/client"                         Admin   Operator Nothing V3 get_client;
+    Get "/v3/admin/ns/client/publish/list"            Admin   Operator Nothing V3 list_published_instances;
+    Get "/v3/admin/ns/client/subscribe/list"          Admin   Operator Nothing V3 list_subscribed_services;
+    Get "/v3/admin/ns/client/service/publisher/list"  Admin   Operator Nothing V3 list_publishers;
+    Get "/v3/admin/ns/client/service/subscriber/list" Admin   Operator Nothing V3 list_subscribers;
 };
 
 /// GET: returns the details of one client.

@@ -14,9 +14,9 @@ use rnacos_service::naming::{check_cluster, check_metadata};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Put "/v1/ns/cluster"                 NamingWrite Registry V1Naming update;
-    Put "/v3/admin/ns/cluster"           NamingWrite Registry V3       update;
-    Put "/v3/console/ns/service/cluster" NamingWrite Registry V3       update;
+    Put "/v1/ns/cluster"                 Classic NamingWrite Registry V1Naming update;
+    Put "/v3/admin/ns/cluster"           Admin   NamingWrite Registry V3       update;
+    Put "/v3/console/ns/service/cluster" Console NamingWrite Registry V3       update;
 };
 
 /// Changes the settings of a service's cluster, which need not have instances.

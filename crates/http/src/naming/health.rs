@@ -11,14 +11,14 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Put "/v1/ns/health"                NamingWrite Registry V1Naming update;
-    Put "/v1/ns/health/instance"       NamingWrite Registry V1Naming update;
-    Put "/v2/ns/health"                NamingWrite Registry V2       update;
-    Put "/v2/ns/health/instance"       NamingWrite Registry V2       update;
-    Put "/v3/admin/ns/health/instance" NamingWrite Registry V3       update;
-    Get "/v1/ns/health/checkers"       Open        Registry V1Naming list_checkers;
-    Get "/v3/admin/ns/health/checkers" Operator    Nothing  V3       list_checkers;
-    Get "/v1/ns/health/server"         Open        Registry V1Naming server_status;
+    Put "/v1/ns/health"                Classic NamingWrite Registry V1Naming update;
+    Put "/v1/ns/health/instance"       Classic NamingWrite Registry V1Naming update;
+    Put "/v2/ns/health"                Classic NamingWrite Registry V2       update;
+    Put "/v2/ns/health/instance"       Classic NamingWrite Registry V2       update;
+    Put "/v3/admin/ns/health/instance" Admin   NamingWrite Registry V3       update;
+    Get "/v1/ns/health/checkers"       Classic Open        Registry V1Naming list_checkers [Unthrottled];
+    Get "/v3/admin/ns/health/checkers" Admin   Operator    Nothing  V3       list_checkers;
+    Get "/v1/ns/health/server"         Classic Open        Registry V1Naming server_status [AcceptsOptions, Unthrottled, AnyMethod];
 };
 
 /// PUT, with and without `/instance`: sets the health of a persistent instance that has no health checks.

@@ -24,8 +24,8 @@ use rnacos_service::naming::NewInstance;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Put "/v1/ns/instance/beat" NamingWrite Registry V1Naming handle_heartbeat;
-    Put "/v2/ns/instance/beat" NamingWrite Registry V2       handle_heartbeat;
+    Put "/v1/ns/instance/beat" Classic NamingWrite Registry V1Naming handle_heartbeat [Heartbeat];
+    Put "/v2/ns/instance/beat" Classic NamingWrite Registry V2       handle_heartbeat [Heartbeat];
 };
 
 /// Result code: the heartbeat was accepted.

@@ -25,25 +25,25 @@ use rnacos_service::naming::{ResponseFormat, instance_id};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get    "/v1/ns/instance/list"           NamingRead  Registry V1Naming list;
-    Get    "/v2/ns/instance/list"           NamingRead  Registry V2       list;
-    Post   "/v1/ns/instance"                NamingWrite Registry V1Naming register;
-    Post   "/v2/ns/instance"                NamingWrite Registry V2       register;
-    Post   "/v3/admin/ns/instance"          NamingWrite Registry V3       register;
-    Delete "/v1/ns/instance"                NamingWrite Registry V1Naming deregister;
-    Delete "/v2/ns/instance"                NamingWrite Registry V2       deregister;
-    Delete "/v3/admin/ns/instance"          NamingWrite Registry V3       deregister;
-    Delete "/v3/client/ns/instance"         NamingWrite Registry V3       deregister;
-    Put    "/v1/ns/instance"                NamingWrite Registry V1Naming update;
-    Put    "/v2/ns/instance"                NamingWrite Registry V2       update;
-    Put    "/v3/admin/ns/instance"          NamingWrite Registry V3       update;
-    Put    "/v3/console/ns/instance"        NamingWrite Registry V3       update;
-    Patch  "/v1/ns/instance"                NamingWrite Registry V1Naming patch;
-    Patch  "/v2/ns/instance"                NamingWrite Registry V2       patch;
-    Put    "/v3/admin/ns/instance/partial"  NamingWrite Registry V3       patch;
-    Get    "/v1/ns/instance"                NamingRead  Registry V1Naming get_instance;
-    Get    "/v1/ns/instance/statuses"       Checked     Registry V1Naming list_health_statuses;
-    Get    "/v2/ns/instance/statuses/{key}" Checked     Registry V2       list_health_statuses;
+    Get    "/v1/ns/instance/list"           Classic NamingRead  Registry V1Naming list [OwnReadiness];
+    Get    "/v2/ns/instance/list"           Classic NamingRead  Registry V2       list [OwnReadiness];
+    Post   "/v1/ns/instance"                Classic NamingWrite Registry V1Naming register;
+    Post   "/v2/ns/instance"                Classic NamingWrite Registry V2       register;
+    Post   "/v3/admin/ns/instance"          Admin   NamingWrite Registry V3       register;
+    Delete "/v1/ns/instance"                Classic NamingWrite Registry V1Naming deregister [Lifecycle];
+    Delete "/v2/ns/instance"                Classic NamingWrite Registry V2       deregister [Lifecycle];
+    Delete "/v3/admin/ns/instance"          Admin   NamingWrite Registry V3       deregister [Lifecycle];
+    Delete "/v3/client/ns/instance"         Client  NamingWrite Registry V3       deregister [Lifecycle];
+    Put    "/v1/ns/instance"                Classic NamingWrite Registry V1Naming update;
+    Put    "/v2/ns/instance"                Classic NamingWrite Registry V2       update;
+    Put    "/v3/admin/ns/instance"          Admin   NamingWrite Registry V3       update;
+    Put    "/v3/console/ns/instance"        Console NamingWrite Registry V3       update;
+    Patch  "/v1/ns/instance"                Classic NamingWrite Registry V1Naming patch;
+    Patch  "/v2/ns/instance"                Classic NamingWrite Registry V2       patch;
+    Put    "/v3/admin/ns/instance/partial"  Admin   NamingWrite Registry V3       patch;
+    Get    "/v1/ns/instance"                Classic NamingRead  Registry V1Naming get_instance;
+    Get    "/v1/ns/instance/statuses"       Classic Checked     Registry V1Naming list_health_statuses [AnyMethod];
+    Get    "/v2/ns/instance/statuses/{key}" Classic Checked     Registry V2       list_health_statuses [AnyMethod];
 };
 
 /// GET `/list`: lists the instances of a service, the most frequent naming request. Cached bytes are returned

@@ -15,30 +15,30 @@ use rnacos_service::cluster::nodes::Node;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/v1/ns/operator/metrics"       Open          Registry V1Naming metrics;
-    Get "/v1/ns/ops/metrics"            Open          Registry V1Naming metrics;
-    Get "/v2/ns/operator/metrics"       Open          Nothing  V2       metrics;
-    Get "/v2/ns/ops/metrics"            Open          Nothing  V2       metrics;
-    Get "/v3/admin/ns/ops/metrics"      Operator      Nothing  V3       metrics;
-    Get "/v1/ns/operator/switches"      Open          Registry V1Naming get_switches;
-    Get "/v1/ns/ops/switches"           Open          Registry V1Naming get_switches;
-    Get "/v2/ns/operator/switches"      Open          Nothing  V2       get_switches;
-    Get "/v2/ns/ops/switches"           Open          Nothing  V2       get_switches;
-    Put "/v1/ns/operator/switches"      OperatorWrite Registry V1Naming set_switch;
-    Put "/v1/ns/ops/switches"           OperatorWrite Registry V1Naming set_switch;
-    Put "/v2/ns/operator/switches"      OperatorWrite Nothing  V2       set_switch;
-    Put "/v2/ns/ops/switches"           OperatorWrite Nothing  V2       set_switch;
-    Put "/v3/admin/ns/ops/switches"     OperatorWrite Nothing  V3       set_switch;
-    Get "/v1/ns/operator/push/state"    Operator      Registry V1Naming push_state;
-    Get "/v1/ns/ops/push/state"         Operator      Registry V1Naming push_state;
-    Get "/v1/ns/operator/distro/client" Operator      Registry V1Naming responsible_node;
-    Get "/v1/ns/ops/distro/client"      Operator      Registry V1Naming responsible_node;
-    Get "/v2/ns/client/distro"          Operator      Nothing  V2       responsible_node;
-    Get "/v3/admin/ns/client/distro"    Operator      Nothing  V3       responsible_node;
-    Put "/v1/ns/operator/log"           OperatorWrite Registry V1Naming set_log_level;
-    Put "/v1/ns/ops/log"                OperatorWrite Registry V1Naming set_log_level;
-    Get "/v1/ns/operator/servers"       Operator      Registry V1Naming list_servers;
-    Get "/v1/ns/ops/servers"            Operator      Registry V1Naming list_servers;
+    Get "/v1/ns/operator/metrics"       Classic Open          Registry V1Naming metrics [Unthrottled];
+    Get "/v1/ns/ops/metrics"            Classic Open          Registry V1Naming metrics [Unthrottled];
+    Get "/v2/ns/operator/metrics"       Classic Open          Nothing  V2       metrics [Unthrottled];
+    Get "/v2/ns/ops/metrics"            Classic Open          Nothing  V2       metrics [Unthrottled];
+    Get "/v3/admin/ns/ops/metrics"      Admin   Operator      Nothing  V3       metrics;
+    Get "/v1/ns/operator/switches"      Classic Open          Registry V1Naming get_switches;
+    Get "/v1/ns/ops/switches"           Classic Open          Registry V1Naming get_switches;
+    Get "/v2/ns/operator/switches"      Classic Open          Nothing  V2       get_switches;
+    Get "/v2/ns/ops/switches"           Classic Open          Nothing  V2       get_switches;
+    Put "/v1/ns/operator/switches"      Classic OperatorWrite Registry V1Naming set_switch [Unblockable];
+    Put "/v1/ns/ops/switches"           Classic OperatorWrite Registry V1Naming set_switch [Unblockable];
+    Put "/v2/ns/operator/switches"      Classic OperatorWrite Nothing  V2       set_switch [Unblockable];
+    Put "/v2/ns/ops/switches"           Classic OperatorWrite Nothing  V2       set_switch [Unblockable];
+    Put "/v3/admin/ns/ops/switches"     Admin   OperatorWrite Nothing  V3       set_switch [Unblockable];
+    Get "/v1/ns/operator/push/state"    Classic Operator      Registry V1Naming push_state [AnyMethod];
+    Get "/v1/ns/ops/push/state"         Classic Operator      Registry V1Naming push_state [AnyMethod];
+    Get "/v1/ns/operator/distro/client" Classic Operator      Registry V1Naming responsible_node;
+    Get "/v1/ns/ops/distro/client"      Classic Operator      Registry V1Naming responsible_node;
+    Get "/v2/ns/client/distro"          Classic Operator      Nothing  V2       responsible_node;
+    Get "/v3/admin/ns/client/distro"    Admin   Operator      Nothing  V3       responsible_node;
+    Put "/v1/ns/operator/log"           Classic OperatorWrite Registry V1Naming set_log_level;
+    Put "/v1/ns/ops/log"                Classic OperatorWrite Registry V1Naming set_log_level;
+    Get "/v1/ns/operator/servers"       Classic Operator      Registry V1Naming list_servers;
+    Get "/v1/ns/ops/servers"            Classic Operator      Registry V1Naming list_servers;
 };
 
 /// GET `/metrics`: SDKs of 1.x use it to check the health of the server.

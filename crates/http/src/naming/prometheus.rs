@@ -19,9 +19,9 @@ use rnacos_service::naming::lists::ListRange;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get "/prometheus"                                 Checked Registry Plain all_targets;
-    Get "/prometheus/namespaceId/{key}"               Checked Registry Plain namespace_targets;
-    Get "/prometheus/namespaceId/{key}/service/{key}" Checked Registry Plain service_targets;
+    Get "/prometheus"                                 Classic Checked Registry Plain all_targets;
+    Get "/prometheus/namespaceId/{key}"               Classic Checked Registry Plain namespace_targets;
+    Get "/prometheus/namespaceId/{key}/service/{key}" Classic Checked Registry Plain service_targets;
 };
 
 /// Maximum number of instances in a response, about 20 MiB. Larger requests are rejected with a hint to query

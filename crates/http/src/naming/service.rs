@@ -25,17 +25,17 @@ use rnacos_service::naming::subscribers::Subscriber;
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Post   "/v1/ns/service"                NamingWrite Registry V1Naming create;
-    Put    "/v1/ns/service"                NamingWrite Registry V1Naming update;
-    Delete "/v1/ns/service"                NamingWrite Registry V1Naming delete;
-    Delete "/v2/ns/service"                NamingWrite Registry V2       delete;
-    Delete "/v3/admin/ns/service"          NamingWrite Registry V3       delete;
-    Delete "/v3/console/ns/service"        NamingWrite Registry V3       delete;
-    Get    "/v1/ns/service/list"           NamingList  Registry V1Naming list;
-    Get    "/v1/ns/service"                NamingRead  Registry V1Naming get_service;
-    Get    "/v1/ns/service/names"          Checked     Registry V1Naming list_names;
-    Get    "/v1/ns/service/subscribers"    NamingRead  Registry V1Naming list_subscribers;
-    Get    "/v1/ns/service/selector/types" NamingRead  Registry V1Naming selector_types;
+    Post   "/v1/ns/service"                Classic NamingWrite Registry V1Naming create;
+    Put    "/v1/ns/service"                Classic NamingWrite Registry V1Naming update;
+    Delete "/v1/ns/service"                Classic NamingWrite Registry V1Naming delete;
+    Delete "/v2/ns/service"                Classic NamingWrite Registry V2       delete;
+    Delete "/v3/admin/ns/service"          Admin   NamingWrite Registry V3       delete;
+    Delete "/v3/console/ns/service"        Console NamingWrite Registry V3       delete;
+    Get    "/v1/ns/service/list"           Classic NamingList  Registry V1Naming list;
+    Get    "/v1/ns/service"                Classic NamingRead  Registry V1Naming get_service;
+    Get    "/v1/ns/service/names"          Classic Checked     Registry V1Naming list_names [AnyMethod];
+    Get    "/v1/ns/service/subscribers"    Classic NamingRead  Registry V1Naming list_subscribers;
+    Get    "/v1/ns/service/selector/types" Classic NamingRead  Registry V1Naming selector_types;
 };
 
 /// GET `/list`: service names of a group. SDKs of 1.x request it frequently.

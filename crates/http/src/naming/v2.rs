@@ -20,16 +20,16 @@ use rnacos_service::naming::lists::{ListRange, ListedInstance};
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Get  "/v2/ns/instance"          NamingRead  Registry V2 get_instance;
-    Post "/v2/ns/service"           NamingWrite Registry V2 create_service;
-    Post "/v3/admin/ns/service"     NamingWrite Registry V3 create_service;
-    Post "/v3/console/ns/service"   NamingWrite Registry V3 create_service;
-    Put  "/v2/ns/service"           NamingWrite Registry V2 update_service;
-    Put  "/v3/admin/ns/service"     NamingWrite Registry V3 update_service;
-    Put  "/v3/console/ns/service"   NamingWrite Registry V3 update_service;
-    Get  "/v2/ns/service"           NamingRead  Registry V2 get_service;
-    Get  "/v2/ns/service/list"      NamingList  Registry V2 list_services;
-    Get  "/v2/ns/catalog/instances" NamingRead  Registry V2 list_instances;
+    Get  "/v2/ns/instance"          Classic NamingRead  Registry V2 get_instance;
+    Post "/v2/ns/service"           Classic NamingWrite Registry V2 create_service;
+    Post "/v3/admin/ns/service"     Admin   NamingWrite Registry V3 create_service;
+    Post "/v3/console/ns/service"   Console NamingWrite Registry V3 create_service;
+    Put  "/v2/ns/service"           Classic NamingWrite Registry V2 update_service;
+    Put  "/v3/admin/ns/service"     Admin   NamingWrite Registry V3 update_service;
+    Put  "/v3/console/ns/service"   Console NamingWrite Registry V3 update_service;
+    Get  "/v2/ns/service"           Classic NamingRead  Registry V2 get_service;
+    Get  "/v2/ns/service/list"      Classic NamingList  Registry V2 list_services;
+    Get  "/v2/ns/catalog/instances" Classic NamingRead  Registry V2 list_instances [AnyMethod];
 };
 
 /// Default number of services in a page.

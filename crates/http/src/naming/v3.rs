@@ -29,21 +29,21 @@ use rnacos_service::naming::lists::{
 
 #[rustfmt::skip]
 pub(super) static ROUTE_TABLE: &[Route] = route_table! {
-    Post   "/v3/client/ns/instance"                NamingWrite Registry V3 register_or_heartbeat;
-    Get    "/v3/client/ns/instance/list"           NamingRead  Registry V3 list_serving_instances;
-    Get    "/v3/admin/ns/instance"                 NamingRead  Registry V3 get_instance;
-    Get    "/v3/admin/ns/instance/list"            NamingRead  Registry V3 list_instances;
-    Get    "/v3/admin/ns/service"                  NamingRead  Registry V3 get_service;
-    Get    "/v3/admin/ns/service/list"             NamingList  Registry V3 list_services;
-    Get    "/v3/admin/ns/service/subscribers"      NamingRead  Registry V3 list_subscribers;
-    Get    "/v3/admin/ns/service/selector/types"   NamingRead  Nothing  V3 selector_types;
-    Get    "/v3/admin/ns/ops/switches"             Operator    Nothing  V3 get_switches;
-    Delete "/v3/console/ns/instance"               NamingWrite Registry V3 deregister_persistent;
-    Get    "/v3/console/ns/instance/list"          NamingRead  Registry V3 list_instances_page;
-    Get    "/v3/console/ns/service"                NamingRead  Registry V3 get_service;
-    Get    "/v3/console/ns/service/list"           NamingList  Registry V3 list_services;
-    Get    "/v3/console/ns/service/subscribers"    NamingRead  Registry V3 list_subscribers;
-    Get    "/v3/console/ns/service/selector/types" Checked     Nothing  V3 selector_types;
+    Post   "/v3/client/ns/instance"                Client  NamingWrite Registry V3 register_or_heartbeat [HeartbeatByFlag];
+    Get    "/v3/client/ns/instance/list"           Client  NamingRead  Registry V3 list_serving_instances [OwnReadiness];
+    Get    "/v3/admin/ns/instance"                 Admin   NamingRead  Registry V3 get_instance;
+    Get    "/v3/admin/ns/instance/list"            Admin   NamingRead  Registry V3 list_instances [OwnReadiness];
+    Get    "/v3/admin/ns/service"                  Admin   NamingRead  Registry V3 get_service;
+    Get    "/v3/admin/ns/service/list"             Admin   NamingList  Registry V3 list_services;
+    Get    "/v3/admin/ns/service/subscribers"      Admin   NamingRead  Registry V3 list_subscribers;
+    Get    "/v3/admin/ns/service/selector/types"   Admin   NamingRead  Nothing  V3 selector_types;
+    Get    "/v3/admin/ns/ops/switches"             Admin   Operator    Nothing  V3 get_switches;
+    Delete "/v3/console/ns/instance"               Console NamingWrite Registry V3 deregister_persistent [Lifecycle];
+    Get    "/v3/console/ns/instance/list"          Console NamingRead  Registry V3 list_instances_page [OwnReadiness];
+    Get    "/v3/console/ns/service"                Console NamingRead  Registry V3 get_service;
+    Get    "/v3/console/ns/service/list"           Console NamingList  Registry V3 list_services;
+    Get    "/v3/console/ns/service/subscribers"    Console NamingRead  Registry V3 list_subscribers;
+    Get    "/v3/console/ns/service/selector/types" Console Checked     Nothing  V3 selector_types;
 };
 
 const UNBOUNDED_RANGE: ListRange = ListRange {

@@ -9,7 +9,7 @@ use crate::dialect::error_reply;
 use crate::guard;
 use crate::naming::heartbeat;
 use crate::reply::Reply;
-use crate::routes::{Call, Route, RouteAccess, Verb};
+use crate::routes::{Call, Policy, Route, RouteAccess, Verb};
 use rnacos_service::access::Identity;
 use rnacos_service::clients::admission::{Client, ConnectionSlot, ExemptRequest, PendingRequest, Request};
 use rnacos_service::clients::request_stats::ClientCounterKey;
@@ -39,7 +39,7 @@ pub(super) async fn wait_for_admission(
     };
     // Login routes are treated like administrator requests, so that administrators cannot lock themselves out. Failed
     // logins have a separate limit.
-    let is_administrator = access.is_administrator(&who) || is_login(call.route);
+    let is_administrator = access.is_administrator(&who) || call.route.has(Policy::BeforeLogin);
     if !is_administrator && let Err(error) = admission.check_connection_limit(slot, || counter_key) {
         let mut reply = error_reply(call.route.dialect, &error);
         reply
@@ -74,36 +74,14 @@ pub(super) fn admission_client_key(request: &crate::request::Request) -> Client 
 
 /// True for routes that write.
 pub(super) fn is_write(route: &Route) -> bool {
-    route.method != Verb::Get && route.access != RouteAccess::Open && route.path != "/v1/cs/configs/listener"
-}
-
-/// True for the routes that a user needs in order to log in: the console's files, its session, and the login routes.
-fn is_login(route: &Route) -> bool {
-    if route.access != RouteAccess::Open {
-        return false;
-    }
-    let is_page = matches!(route.path, "/" | "/index.html" | "/rnacos") || route.path.contains("/assets/");
-    let ends = ["/login", "/oidc/callback", "/session", "/server/state"];
-    is_page || ends.iter().any(|end| route.path.ends_with(end))
+    route.method != Verb::Get && route.access != RouteAccess::Open && !route.has(Policy::LongPoll)
 }
 
 fn classify_exempt_request(call: &Call<'_>) -> Option<ExemptRequest> {
-    let Route {
-        method, path, access, ..
-    } = *call.route;
-    let is_probe = ["health", "liveness", "readiness", "metrics", "prometheus"];
-    // The limits route is exempt too: without authentication there is no administrator, and a client rate limit must
-    // still be removable.
-    if (access == RouteAccess::Open && is_probe.iter().any(|part| path.contains(part)))
-        || path.ends_with("/rnacos/limits")
-    {
+    if call.route.is_probe() || call.route.has(Policy::Unthrottled) {
         return Some(ExemptRequest::Probe);
     }
-    let is_upkeep = match method {
-        _ if is_heartbeat(call) => heartbeat::is_for_registered_instance(call),
-        Verb::Delete => path.ends_with("/ns/instance") || path.ends_with("/mcp/endpoints"),
-        Verb::Put => path.ends_with("/endpoints/heartbeat"),
-        Verb::Post | Verb::Get | Verb::Patch => false,
-    };
+    let is_upkeep = call.route.has(Policy::Lifecycle)
+        || (is_heartbeat(call) && heartbeat::is_for_registered_instance(call));
     is_upkeep.then_some(ExemptRequest::Lifecycle)
 }

@@ -34,7 +34,7 @@ use crate::guard::{self, CallerPermissions};
 use crate::handler_output::HandlerOutput;
 use crate::naming::admission::naming_rejection;
 use crate::reply::{self, JSON, Reply, TEXT_PLAIN_UTF8, with_result_code};
-use crate::request::{Request, strip_context_path};
+use crate::request::Request;
 use crate::router::{self, RouteMatch};
 use crate::routes::{Call, RequiredData, Route, Verb};
 use engine::clock;
@@ -102,7 +102,9 @@ async fn handle_one_request(
     let counts = &services.operation.metrics.http;
     let in_flight = InFlightGuard::new(services);
     let (head, body) = request.into_parts();
-    let found = match router::find(&head.method, local_path(services, &head.uri)) {
+    let local_path = router::local_path(services.node.trusted.context_path.as_deref(), head.uri.path());
+    let local_path_len = local_path.len();
+    let found = match router::find(&head.method, local_path) {
         RouteMatch::Route(_, route, _) | RouteMatch::MethodNotAllowed(route) if !port.serves_route(route) => {
             RouteMatch::NotFound
         }
@@ -121,6 +123,7 @@ async fn handle_one_request(
             Err(rejection) => rejection.into_reply(found),
             Ok((body, upload)) => {
                 let request = Request {
+                    local_path_len,
                     proxying: ProxyInfo::from_headers(
                         &head.headers,
                         peer.ip(),
@@ -260,7 +263,7 @@ fn handler_error_reply(
 fn call_handler(call: Call<'_>) -> Result<HandlerOutput> {
     let route = call.route;
     if route.required_data == RequiredData::Registry
-        && let Some((status, text)) = naming_rejection(call.services, call.request, route.method == Verb::Get)
+        && let Some((status, text)) = naming_rejection(call.services, call.request, route)
     {
         return Ok(HandlerOutput::Ready(route.dialect.rejection_reply(status, &text)));
     }
@@ -277,8 +280,8 @@ async fn admit_and_handle(
 ) -> Reply {
     let (route, head_only) = match found {
         RouteMatch::Route(_, route, head_only) => (route, head_only),
-        RouteMatch::MethodNotAllowed(route) => return wrong_method_reply(services, route, &request),
-        RouteMatch::NotFound => return not_found_reply(services, &request),
+        RouteMatch::MethodNotAllowed(route) => return wrong_method_reply(route, &request),
+        RouteMatch::NotFound => return not_found_reply(&request),
     };
     let (tally, client) = (
         count_client_request(services, route, &request),
@@ -430,24 +433,20 @@ async fn catch_panic(future: impl Future<Output = Result<Reply>>) -> std::result
     .await
 }
 
-fn local_path<'a>(services: &Services, uri: &'a http::Uri) -> &'a str {
-    router::local_path(services.node.trusted.context_path.as_deref(), uri.path())
-}
-
-fn wrong_method_reply(services: &Services, route: &Route, request: &Request) -> Reply {
+fn wrong_method_reply(route: &Route, request: &Request) -> Reply {
     let mut reply = match route.dialect {
-        Dialect::V1Naming => not_found_reply(services, request),
-        dialect => dialect.render_wrong_method(request.method.as_str(), request.uri.path()),
+        Dialect::V1Naming => not_found_reply(request),
+        dialect => dialect.render_wrong_method(route.api, request.method.as_str(), request.uri.path()),
     };
-    let allowed = router::allowed_methods(local_path(services, &request.uri));
+    let allowed = router::allowed_methods(request.local_path());
     if let Ok(allowed) = HeaderValue::try_from(allowed) {
         reply.headers_mut().insert(ALLOW, allowed);
     }
     reply
 }
 
-fn not_found_reply(services: &Services, request: &Request) -> Reply {
-    let route_path = strip_context_path(local_path(services, &request.uri));
+fn not_found_reply(request: &Request) -> Reply {
+    let route_path = request.local_path();
     let path = request.uri.path();
     if route_path.starts_with("/v1/ns/") {
         let (method, path) = (request.method.as_str(), truncate_input(path));

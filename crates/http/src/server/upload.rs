@@ -15,7 +15,7 @@ use super::limits::{BODY_BYTES_MAX, DISK_UPLOAD_THRESHOLD_BYTES, UPLOAD_BYTES_MA
 use crate::file::Upload;
 use crate::multipart::FileExtractor;
 use crate::request::is_content_type;
-use crate::routes::Route;
+use crate::routes::{Policy, Route};
 use rnacos_service::Services;
 
 /// Limits the number of files that are received at the same time in this process.
@@ -24,19 +24,11 @@ static UPLOAD_PERMITS: Semaphore = Semaphore::const_new(UPLOADS_MAX);
 /// Number of bytes that are written at a time.
 const WRITE_CHUNK_BYTES: usize = 1 << 20;
 
-/// Routes that accept files.
-const UPLOAD_ROUTES: [&str; 4] = [
-    "/v1/cs/configs",
-    "/v3/admin/cs/config/import",
-    "/v3/console/cs/config/import",
-    "/v3/console/rnacos/import/job",
-];
-
 /// True if the body must be received as a file.
 pub(super) fn is_file_upload(route: Option<&Route>, headers: &HeaderMap) -> bool {
     let is_form = |kind: &HeaderValue| is_content_type(kind.as_bytes(), b"multipart/form-data");
     headers.get(CONTENT_TYPE).is_some_and(is_form)
-        && route.is_some_and(|route| UPLOAD_ROUTES.contains(&route.path))
+        && route.is_some_and(|route| route.has(Policy::Upload))
         && declared_length(headers).is_none_or(|bytes| bytes > DISK_UPLOAD_THRESHOLD_BYTES)
 }
 
