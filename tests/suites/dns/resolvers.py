@@ -16,7 +16,7 @@ SERVICES = 226
 
 def for_nodes(heading: str, count: int) -> str:
     """The example of the manual, without the nodes that do not exist."""
-    text = blocks(page("guides/dns-resolvers", "guides/dns-load-balancers"), below=heading)[0]
+    text = blocks(page("guides/dns"), below=heading)[0]
     for number in range(count + 1, 4):
         lines = text.replace(f" 10.0.0.{number}:5353", "").splitlines(keepends=True)
         text = "".join(line for line in lines if f"10.0.0.{number}" not in line)

@@ -46,9 +46,10 @@ def nodes(stack: ExitStack, binary: Path, folder: Path, count: int) -> Node:
     return first
 
 
-def blocks(page: str, secret: str = testkit.PASSWORD) -> list[str]:
+def blocks(page: str, secret: str = testkit.PASSWORD, *, is_way_back: bool = False) -> list[str]:
     """The commands of a guide, with the secret of the test where the page has three dots."""
-    text = testkit.page(f"guides/{page}")
+    forward, _, back = testkit.page(f"guides/{page}").partition("\n## Migrate back\n")
+    text = back if is_way_back else forward
     found = testkit.blocks(text, "shell")
     # Commands within a sentence can go over the end of a line.
     found += [" ".join(command.split()) for command in re.findall(r"`(rnacos export [^`]+)`", text)]
@@ -97,7 +98,7 @@ def from_r_nacos(programs: Programs, folder: Path, count: int) -> int:
 
 
 def way_back(programs: Programs, folder: Path, count: int) -> int:
-    commands = blocks("migrate-back")
+    commands = blocks("migrate-from-nacos", is_way_back=True) + blocks("publish-configs")
     with ExitStack() as stack:
         here = nodes(stack, programs.server, folder, count)
         here.shell("echo 'size: 1' | rnacos config put here.yaml -", folder)
@@ -119,11 +120,11 @@ def following(programs: Programs, folder: Path, count: int) -> int:
         there.shell("for id in prod shared; do rnacos namespace add $id; done", folder)
         there.shell("echo 'size: 1' | rnacos config put there.yaml - -n prod", folder)
         here = nodes(stack, programs.server, folder, count)
-        begin, finish = blocks("live-migration")
+        begin = LOGIN + blocks("migrate-from-nacos")[-1]
         (copy,) = blocks("read-only-replica")
         arrived = "until rnacos config get there.yaml -n prod; do sleep 0.5; done\n"
         here.shell(f"{begin}\n{arrived}rnacos follow status", folder)
-        here.shell(finish, folder)
+        here.shell("rnacos follow finish", folder)
         ended = "while rnacos follow status; do sleep 0.5; done\n"
         here.shell(f"{ended}rnacos config rm there.yaml -n prod\n{LOGIN}{copy}\n{arrived}", folder)
     return 3
