@@ -17,7 +17,7 @@ mod v3;
 
 use std::collections::BTreeSet;
 
-use rnacos::http::table::{ANY_METHOD_PATHS, ROUTES};
+use rnacos::http::table::ROUTES;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 

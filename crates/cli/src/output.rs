@@ -1,8 +1,8 @@
 //! Output of commands: messages, tables and JSON.
 
 use std::fmt::Display;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::Value;
 use unicode_width::UnicodeWidthStr as _;
@@ -34,7 +34,7 @@ static PRINTED_WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 pub(crate) fn warn(warning: impl Display) {
     let warning = warning.to_string();
     let warning = sanitize_line(warning.strip_prefix("warning: ").unwrap_or(&warning));
-    let mut printed = PRINTED_WARNINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut printed = PRINTED_WARNINGS.lock();
     if !printed.contains(&warning) {
         print_error(format_args!("warning: {warning}"));
         printed.push(warning);
@@ -44,7 +44,7 @@ pub(crate) fn warn(warning: impl Display) {
 /// The JSON result of a command that prints no data.
 pub(crate) fn result_json(message: &str) -> Value {
     let mut result = serde_json::json!({"done": null, "message": message});
-    let warnings = PRINTED_WARNINGS.lock().unwrap_or_else(PoisonError::into_inner);
+    let warnings = PRINTED_WARNINGS.lock();
     if !warnings.is_empty() {
         result["warnings"] = warnings.clone().into();
     }

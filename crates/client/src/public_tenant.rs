@@ -4,9 +4,10 @@
 //! default namespace, whose tenant is empty. rnacos and Nacos 3 have one namespace for both, so the client presents
 //! them as one.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{Client, ClientError, ResourceKey, Result};
@@ -41,7 +42,7 @@ impl Client {
         if !self.is_v1_only || !tenant(key.0).is_empty() {
             return Ok(None);
         }
-        let last = *self.public_tenant.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = *self.public_tenant.lock();
         let is_used = match last {
             Some((at, is_used)) if at.elapsed() < RECHECK_INTERVAL => is_used,
             _ => {
@@ -51,8 +52,7 @@ impl Client {
                     Err(ClientError::NotAllowed(_)) => last.is_some_and(|(_, was_used)| was_used),
                     found => found?.0.iter().any(|row| row["tenant"] == "public"),
                 };
-                *self.public_tenant.lock().unwrap_or_else(PoisonError::into_inner) =
-                    Some((Instant::now(), is_used));
+                *self.public_tenant.lock() = Some((Instant::now(), is_used));
                 is_used
             }
         };

@@ -6,8 +6,9 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use storage::RandomSeedHashBuilder;
 
 /// A client address with fewer connections than this may exceed the port's connection limit by 10%.
@@ -30,7 +31,7 @@ impl ConnectionsByAddress {
     /// Counts a new connection from this client address until the returned guard is dropped.
     pub fn track(self: &Arc<Self>, address: IpAddr) -> CountedConnection {
         let address = address.to_canonical();
-        let mut counts = self.lock_counts();
+        let mut counts = self.0.lock();
         let count = counts.entry(address).or_default();
         *count += 1;
         CountedConnection {
@@ -38,10 +39,6 @@ impl ConnectionsByAddress {
             address,
             number: *count,
         }
-    }
-
-    fn lock_counts(&self) -> MutexGuard<'_, HashMap<IpAddr, usize, RandomSeedHashBuilder>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -54,7 +51,7 @@ impl CountedConnection {
     /// Position of this connection among the open connections from its client address, starting at 1. It is assigned on
     /// accept, and capped at the current number of those connections.
     pub fn rank(&self) -> usize {
-        let count = self.addresses.lock_counts().get(&self.address).copied();
+        let count = self.addresses.0.lock().get(&self.address).copied();
         self.number.min(count.unwrap_or_default())
     }
 
@@ -70,7 +67,7 @@ impl CountedConnection {
 
 impl Drop for CountedConnection {
     fn drop(&mut self) {
-        let mut counts = self.addresses.lock_counts();
+        let mut counts = self.addresses.0.lock();
         match counts.get_mut(&self.address) {
             Some(count) if *count > 1 => *count -= 1,
             _ => drop(counts.remove(&self.address)),
@@ -103,6 +100,6 @@ mod tests {
         leaked.clear();
         assert_eq!(last.rank(), 1);
         drop(last);
-        assert!(addresses.lock_counts().is_empty());
+        assert!(addresses.0.lock().is_empty());
     }
 }

@@ -1,7 +1,8 @@
 //! A mutex for state that all workers share. It counts its acquisitions, so that tests can show which requests avoid it.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 #[derive(Debug, Default)]
 pub(crate) struct CountedMutex<T> {
@@ -17,9 +18,8 @@ impl<T> CountedMutex<T> {
         }
     }
 
-    /// A poisoned lock is ignored: only failed assertions can panic while it is held.
     pub(crate) fn lock(&self) -> MutexGuard<'_, T> {
-        let guard = self.value.lock().unwrap_or_else(PoisonError::into_inner);
+        let guard = self.value.lock();
         // Only the holder writes, so this needs no atomic increment.
         self.acquisitions.store(self.acquisitions() + 1, Relaxed);
         guard

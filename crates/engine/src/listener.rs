@@ -36,14 +36,15 @@ use std::collections::HashMap;
 use std::fmt;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
 use h2::server::SendResponse;
 use http::{HeaderValue, Response};
+use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
@@ -484,14 +485,10 @@ impl ListenerState {
     }
 
     fn broadcast_command(&self, order: ConnectionCommand) {
-        let lines: Vec<_> = self.lock_connections().values().cloned().collect();
+        let lines: Vec<_> = self.connections.lock().values().cloned().collect();
         for line in lines {
             line.send_command(order);
         }
-    }
-
-    fn lock_connections(&self) -> std::sync::MutexGuard<'_, HashMap<u64, Arc<ConnectionHandle>>> {
-        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Serves a connection in a task of its own, if the connection limit allows it.
@@ -695,7 +692,8 @@ impl OpenConnectionGuard {
     fn new(server: Arc<ListenerState>, connection: Arc<ConnectionHandle>) -> OpenConnectionGuard {
         server.metrics.open.fetch_add(1, Ordering::Relaxed);
         server
-            .lock_connections()
+            .connections
+            .lock()
             .insert(connection.id, connection.clone());
         // IMPORTANT: check the stop signals after adding the connection to the list, because a shutdown that began
         // earlier has not notified this connection.
@@ -711,7 +709,7 @@ impl OpenConnectionGuard {
 
 impl Drop for OpenConnectionGuard {
     fn drop(&mut self) {
-        self.server.lock_connections().remove(&self.connection.id);
+        self.server.connections.lock().remove(&self.connection.id);
         self.server.metrics.open.fetch_sub(1, Ordering::Relaxed);
     }
 }

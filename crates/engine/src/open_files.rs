@@ -5,7 +5,9 @@
 //! therefore reserved for the node itself. The rest are for clients, with a reserved quota for each protocol, so
 //! that clients of one protocol never lock out those of the other, or health checks.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// File descriptors reserved for the node itself: logs, tables, other nodes, health checks, uploads. If the limit is
 /// below twice this number, half of the limit is reserved.
@@ -72,7 +74,7 @@ impl FileDescriptorBudget {
     pub fn try_acquire(self: &Arc<Self>, protocol: Protocol) -> Option<FileDescriptorPermit> {
         let all = self.connections_max();
         let own = (all / PROTOCOL_RESERVE_DIVISOR).min(PROTOCOL_RESERVE_MAX);
-        let open = &mut *self.lock_counts();
+        let open = &mut *self.open.lock();
         let (mine, others) = match protocol {
             Protocol::Http => (&mut open.http, open.grpc),
             Protocol::Grpc => (&mut open.grpc, open.http),
@@ -92,15 +94,11 @@ impl FileDescriptorBudget {
         let limit = self
             .limit
             .map_or_else(|| "none".to_owned(), |limit| limit.to_string());
-        let OpenConnectionCounts { http, grpc } = *self.lock_counts();
+        let OpenConnectionCounts { http, grpc } = *self.open.lock();
         format!(
             "{http} HTTP and {grpc} gRPC connections are open, the maximum for the open file limit ({limit}). Raise \
              the limit: LimitNOFILE= for systemd, `ulimit -n` in a shell"
         )
-    }
-
-    fn lock_counts(&self) -> MutexGuard<'_, OpenConnectionCounts> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -113,7 +111,7 @@ pub struct FileDescriptorPermit {
 
 impl Drop for FileDescriptorPermit {
     fn drop(&mut self) {
-        let mut open = self.files.lock_counts();
+        let mut open = self.files.open.lock();
         match self.protocol {
             Protocol::Http => open.http -= 1,
             Protocol::Grpc => open.grpc -= 1,

@@ -6,12 +6,13 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
 
@@ -59,7 +60,7 @@ pub fn start(filter: &str, format: LogFormat) -> Result<Guard, String> {
         set: BTreeMap::new(),
         reload,
     };
-    *CURRENT_LOG_LEVELS.lock().unwrap_or_else(PoisonError::into_inner) = Some(levels);
+    *CURRENT_LOG_LEVELS.lock() = Some(levels);
     Ok(guard)
 }
 
@@ -126,7 +127,7 @@ pub fn set_level(name: &str, level: &str) -> Result<(), String> {
             ));
         }
     };
-    let mut levels = CURRENT_LOG_LEVELS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut levels = CURRENT_LOG_LEVELS.lock();
     let Some(levels) = &mut *levels else {
         // Logging was not started by this server: it is embedded in another program, which controls the log levels.
         return Ok(());

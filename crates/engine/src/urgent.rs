@@ -10,10 +10,11 @@ use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError, Weak};
+use std::sync::{Arc, Once, Weak};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// Interval at which the standby thread checks the tasks. It takes over if a task is ready at two consecutive
@@ -56,7 +57,7 @@ pub async fn run_with_priority(work: impl Future<Output = ()> + Send + 'static) 
         is_ready: AtomicBool::new(false),
         was_seen: AtomicBool::new(false),
     }));
-    lock(&PRIORITY_TASKS).push(Arc::downgrade(&owner.0));
+    PRIORITY_TASKS.lock().push(Arc::downgrade(&owner.0));
     START_STANDBY_THREAD.call_once(|| {
         if let Err(error) = std::thread::Builder::new()
             .name("urgent".to_owned())
@@ -66,7 +67,7 @@ pub async fn run_with_priority(work: impl Future<Output = ()> + Send + 'static) 
         }
     });
     poll_fn(|cx| {
-        lock(&owner.0.worker).clone_from(cx.waker());
+        owner.0.worker.lock().clone_from(cx.waker());
         owner.0.poll()
     })
     .await;
@@ -77,13 +78,13 @@ struct PriorityTaskGuard(Arc<PriorityTask>);
 
 impl Drop for PriorityTaskGuard {
     fn drop(&mut self) {
-        *lock(&self.0.work) = None;
+        *self.0.work.lock() = None;
     }
 }
 
 impl PriorityTask {
     fn poll(self: &Arc<Self>) -> Poll<()> {
-        let mut work = lock(&self.work);
+        let mut work = self.work.lock();
         self.was_seen.store(false, SeqCst);
         self.is_ready.store(false, SeqCst);
         // The future is taken out while it is polled, so that it is not polled again after a panic.
@@ -104,7 +105,7 @@ impl Wake for PriorityTask {
 
     fn wake_by_ref(self: &Arc<Self>) {
         self.is_ready.store(true, SeqCst);
-        lock(&self.worker).wake_by_ref();
+        self.worker.lock().wake_by_ref();
     }
 }
 
@@ -123,7 +124,7 @@ fn run_standby_thread() {
                 let _within = task.runtime.enter();
                 // A panic can be ignored here, because the panic hook has already logged it.
                 if !matches!(catch_unwind(AssertUnwindSafe(|| task.poll())), Ok(Poll::Pending)) {
-                    lock(&task.worker).wake_by_ref();
+                    task.worker.lock().wake_by_ref();
                 }
             }
             std::thread::sleep(STANDBY_POLL_INTERVAL);
@@ -132,12 +133,8 @@ fn run_standby_thread() {
 }
 
 fn ready_tasks() -> Vec<Arc<PriorityTask>> {
-    let mut tasks = lock(&PRIORITY_TASKS);
+    let mut tasks = PRIORITY_TASKS.lock();
     tasks.retain(|task| task.strong_count() > 0);
     let living = tasks.iter().filter_map(Weak::upgrade);
     living.filter(|task| task.is_ready.load(SeqCst)).collect()
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -3,9 +3,10 @@
 use std::any::{Any, TypeId};
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::message_queue::MessageQueue;
@@ -130,7 +131,7 @@ impl Client {
     /// Returns `None` if the client is already unregistered. No state may be stored for it then, and the request should
     /// fail with [`super::dispatch::Failure::unregistered`].
     pub fn get_or_init_extension<T: Any + Send + Sync>(&self, init: impl FnOnce() -> T) -> Option<Arc<T>> {
-        let mut extensions = self.extensions();
+        let mut extensions = self.extensions.lock();
         let extensions = extensions.as_mut()?;
         let kind = TypeId::of::<T>();
         let kept = extensions.iter().find(|(of, _)| *of == kind);
@@ -144,7 +145,7 @@ impl Client {
 
     /// Like [`Client::get_or_init_extension`], but does not create missing state.
     pub fn find_extension<T: Any + Send + Sync>(&self) -> Option<Arc<T>> {
-        let extensions = self.extensions();
+        let extensions = self.extensions.lock();
         let kind = TypeId::of::<T>();
         let (_, kept) = extensions.as_ref()?.iter().find(|(of, _)| *of == kind)?;
         Arc::clone(kept).downcast().ok()
@@ -152,7 +153,7 @@ impl Client {
 
     /// Returns whether the client is unregistered.
     pub fn is_unregistered(&self) -> bool {
-        self.extensions().is_none()
+        self.extensions.lock().is_none()
     }
 
     /// Closes the connection. The state kept for the client is dropped soon after.
@@ -178,14 +179,10 @@ impl Client {
 
     /// Drops all state kept for the client. Returns false if it was already dropped.
     fn drop_extensions(&self) -> bool {
-        let kept = self.extensions().take();
+        let kept = self.extensions.lock().take();
         self.pushes.fail_all_pending();
         // The state is dropped after the lock is released, because destructors may access the client.
         kept.is_some()
-    }
-
-    fn extensions(&self) -> MutexGuard<'_, Option<Extensions>> {
-        self.extensions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -226,7 +223,7 @@ impl Connections {
     pub(super) fn on_new_credentials(&self, client: &Arc<Client>) {
         let lacks = client.has_withheld_pushes.load(Ordering::Acquire);
         if lacks && !client.needs_review.swap(true, Ordering::AcqRel) {
-            self.pending_permission_checks().push(Arc::clone(client));
+            self.to_review.lock().push(Arc::clone(client));
         }
     }
 
@@ -239,15 +236,11 @@ impl Connections {
 
     /// Takes the clients that were queued for a permission recheck since the last call.
     pub(super) fn take_pending_permission_checks(&self) -> Vec<Arc<Client>> {
-        let clients = std::mem::take(&mut *self.pending_permission_checks());
+        let clients = std::mem::take(&mut *self.to_review.lock());
         for client in &clients {
             client.needs_review.store(false, Ordering::Release);
         }
         clients
-    }
-
-    fn pending_permission_checks(&self) -> MutexGuard<'_, Vec<Arc<Client>>> {
-        self.to_review.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Closes all client connections, because this node has lost their registrations and subscriptions. The clients
@@ -293,6 +286,6 @@ impl Connections {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<u64, Arc<Client>>> {
-        self.clients.lock().unwrap_or_else(PoisonError::into_inner)
+        self.clients.lock()
     }
 }

@@ -6,12 +6,13 @@
 //! newer messages, and its memory use is bounded.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 use h2::{Reason, SendStream};
 use http::{HeaderMap, HeaderValue};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::frame::Frame;
@@ -91,7 +92,7 @@ impl MessageQueue {
     /// # Errors
     /// The message was not accepted and will not be sent.
     pub(super) fn send(&self, frame: Frame) -> Result<StreamOffset, EnqueueError> {
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         let state = &mut *state;
         let stream = state.stream.as_mut().ok_or(EnqueueError::Disconnected)?;
         if self.connection.is_write_blocked() {
@@ -128,7 +129,7 @@ impl MessageQueue {
         loop {
             let sent = self.sent.notified();
             {
-                let state = self.lock_state();
+                let state = self.state.lock();
                 if state.stream.is_none() || state.sent_bytes >= up_to.0 {
                     return;
                 }
@@ -139,7 +140,7 @@ impl MessageQueue {
 
     /// Sends waiting messages as the flow-control window permits. Ready when the stream has ended.
     pub(super) fn poll_send(&self, cx: &mut Context<'_>) -> Poll<()> {
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         let state = &mut *state;
         loop {
             let Some(stream) = &mut state.stream else {
@@ -187,7 +188,7 @@ impl MessageQueue {
 
     /// Milliseconds for which the oldest message has been queued, or for which the socket buffer has been full.
     pub(super) fn stall_duration_ms(&self) -> u64 {
-        let state = self.lock_state();
+        let state = self.state.lock();
         let waiting = match state.waiting.is_empty() {
             true => 0,
             false => self.connection.age_ms().saturating_sub(state.waiting_since_ms),
@@ -199,7 +200,7 @@ impl MessageQueue {
     /// status must be an error: after OK, the Python SDK would never reconnect, because it treats the health check code
     /// 301 as healthy.
     pub(super) fn end_stream(&self) {
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         let Some(mut stream) = state.stream.take() else {
             return;
         };
@@ -220,10 +221,5 @@ impl MessageQueue {
         if let Some(sender) = state.sender.take() {
             sender.wake();
         }
-    }
-
-    /// Locks the queue state. Mutex poisoning is ignored: no code panics while it holds the lock.
-    fn lock_state(&self) -> MutexGuard<'_, QueueState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

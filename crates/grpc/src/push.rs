@@ -1,11 +1,12 @@
 //! Pushes to a client, and their acknowledgements.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use proto::nacos::remote::Ack;
 use proto::nacos::{self, Message, Text};
 use storage::RandomSeedHashBuilder;
@@ -185,7 +186,7 @@ impl Client {
         message: impl FnOnce(Text<'static>) -> M,
     ) -> Result<(), PushError> {
         let id = {
-            let mut acks = self.pushes.lock_acks();
+            let mut acks = self.pushes.acks.lock();
             acks.last += 1;
             acks.last
         };
@@ -202,7 +203,7 @@ struct PendingPushGuard<'a> {
 
 impl Drop for PendingPushGuard<'_> {
     fn drop(&mut self) {
-        self.pushes.lock_acks().waiting.remove(&self.id);
+        self.pushes.acks.lock().waiting.remove(&self.id);
     }
 }
 
@@ -250,7 +251,7 @@ impl PushTracker {
     ) -> Result<EnqueuedPush<'_, T>, PushError> {
         let (sender, receiver) = oneshot::channel();
         let id = {
-            let mut acks = self.lock_acks();
+            let mut acks = self.acks.lock();
             if acks.ended {
                 return Err(PushError::Disconnected);
             }
@@ -300,7 +301,7 @@ impl PushTracker {
     /// waiter are ignored.
     pub(super) fn on_response(&self, ack: &Ack<'_>, json: &[u8]) {
         let id = ack.request_id.as_ref().and_then(|id| id.parse::<u64>().ok());
-        let Some(waiter) = id.and_then(|id| self.lock_acks().waiting.remove(&id)) else {
+        let Some(waiter) = id.and_then(|id| self.acks.lock().waiting.remove(&id)) else {
             return;
         };
         let outcome = match ack.is_success() {
@@ -316,7 +317,7 @@ impl PushTracker {
     /// Fails all pending pushes, because the client has disconnected.
     pub(super) fn fail_all_pending(&self) {
         let waiting = {
-            let mut acks = self.lock_acks();
+            let mut acks = self.acks.lock();
             acks.ended = true;
             std::mem::take(&mut acks.waiting)
         };
@@ -335,9 +336,5 @@ impl PushTracker {
             Err(PushError::Busy | PushError::Disconnected) => return,
         }
         .fetch_add(1, Relaxed);
-    }
-
-    fn lock_acks(&self) -> MutexGuard<'_, PendingAcks> {
-        self.acks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -8,10 +8,11 @@
 use std::collections::HashMap;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use proto::nacos::naming::{BatchInstanceRequest, InstanceRequest, SubscribeServiceRequest};
 use proto::nacos::{Message as _, Payload, Text};
 use rand::seq::SliceRandom as _;
@@ -130,7 +131,7 @@ pub(super) fn track_request(
         state: Mutex::default(),
         bytes: Arc::new(Semaphore::new(CONNECTION_BYTES_MAX)),
     })?;
-    let mut state = redo.lock_state();
+    let mut state = redo.state.lock();
     state.last_id += 1;
     let id = state.last_id;
     state.insert_unparsed();
@@ -160,7 +161,7 @@ impl TrackedRequest {
 
     /// Stores the rejected request. Returns the retry task, unless one is already running.
     pub(super) fn store_for_retry(self) -> Option<RetryTask> {
-        let mut state = self.redo.lock_state();
+        let mut state = self.redo.state.lock();
         state.insert_unparsed();
         let (_, slot) = state
             .requests
@@ -183,7 +184,7 @@ impl TrackedRequest {
 
 impl Drop for TrackedRequest {
     fn drop(&mut self) {
-        let mut state = self.redo.lock_state();
+        let mut state = self.redo.state.lock();
         if state.unparsed.take_if(|(id, ..)| *id == self.id).is_none()
             && let Some(key) = self.key()
             && matches!(state.requests.get(&key), Some((id, None)) if *id == self.id)
@@ -224,7 +225,7 @@ impl RetryTask {
                     blocked.push(key.0);
                 }
             }
-            let mut state = self.0.lock_state();
+            let mut state = self.0.state.lock();
             if state.requests.values().all(|(_, rejected)| rejected.is_none()) {
                 state.is_retrying = false;
                 state.requests.shrink_to_fit();
@@ -249,14 +250,15 @@ impl RetryTask {
     ) -> Option<EncodedResponse> {
         let (row, payload) = self
             .0
-            .lock_state()
+            .state
+            .lock()
             .rejected_request(key, id)
             .map(|rejected| (rejected.handler, rejected.payload.clone()))?;
         let mut attempt = pin!(handle(row, payload));
         poll_fn(|context| {
             // The lock is held while the handler runs, so that the retry cannot take effect after a deregistration has
             // cancelled it.
-            let mut state = self.0.lock_state();
+            let mut state = self.0.state.lock();
             if state.rejected_request(key, id).is_none() {
                 return Poll::Ready(None);
             }
@@ -276,7 +278,7 @@ impl RetryTask {
 
 impl RedoTracker {
     fn shuffled_rejected_requests(&self) -> Vec<(RedoKey, u64)> {
-        let state = self.lock_state();
+        let state = self.state.lock();
         let rejected = state
             .requests
             .iter()
@@ -284,10 +286,6 @@ impl RedoTracker {
         let mut rejected: Vec<_> = rejected.map(|(key, (id, _))| (key.clone(), *id)).collect();
         rejected.shuffle(&mut rand::rng());
         rejected
-    }
-
-    fn lock_state(&self) -> MutexGuard<'_, RedoState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

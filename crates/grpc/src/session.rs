@@ -1,14 +1,15 @@
 //! Handles the setup and the unary requests of one gRPC connection.
 
 use std::future::poll_fn;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use h2::server::SendResponse;
 use h2::{Reason, RecvStream, SendStream};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, header};
+use parking_lot::Mutex;
 use proto::nacos::config::{ConfigBatchListenRequest, ConfigChangeBatchListenResponse};
 use proto::nacos::remote::{HealthCheckRequest, ServerCheckRequest, ServerCheckResponse};
 use proto::nacos::{self, Message as _, Payload, Response as _, code};
@@ -98,25 +99,25 @@ impl GrpcSession {
     }
 
     pub(super) fn client(&self) -> Option<Arc<Client>> {
-        self.lock_client().clone()
+        self.client.lock().clone()
     }
 
     /// Assigns the connection to `client`.
     pub(super) fn register(&self, client: Arc<Client>) {
         self.gateway.connections.add(client.clone());
-        *self.lock_client() = Some(client);
+        *self.client.lock() = Some(client);
         self.was_registered.store(true, Ordering::Release);
         self.settled.notify_waiters();
     }
 
     /// Called when the stream has ended, which also ends the registration.
     pub(super) fn unregister(&self) {
-        let client = self.lock_client().take();
+        let client = self.client.lock().take();
         if let Some(client) = client {
             self.gateway.connections.remove(&client);
         }
         // IMPORTANT: remove the queue before allowing a new stream. Otherwise this could remove the new stream's queue.
-        let queue = self.lock_queue().take();
+        let queue = self.queue.lock().take();
         drop(queue);
         self.has_stream.store(false, Ordering::Release);
         self.settled.notify_waiters();
@@ -129,7 +130,7 @@ impl GrpcSession {
 
     /// Sets the outgoing message queue of the bidirectional stream.
     pub(super) fn set_queue(&self, queue: Arc<MessageQueue>) {
-        *self.lock_queue() = Some(queue);
+        *self.queue.lock() = Some(queue);
     }
 
     /// Returns the registered client. Waits for a registration that may still arrive.
@@ -429,14 +430,6 @@ impl GrpcSession {
         }
         let _ = stream.send_trailers(ok_trailers());
     }
-
-    fn lock_queue(&self) -> MutexGuard<'_, Option<Arc<MessageQueue>>> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn lock_client(&self) -> MutexGuard<'_, Option<Arc<Client>>> {
-        self.client.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl ConnectionHandler for GrpcSession {
@@ -457,7 +450,7 @@ impl ConnectionHandler for GrpcSession {
             client.pushes.fail_all_pending();
         }
         // The stream is also ended for a client that is still registering or never registers.
-        let queue = self.lock_queue().clone();
+        let queue = self.queue.lock().clone();
         if let Some(queue) = queue {
             queue.end_stream();
         }

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 /// Only tests enable the recording.
 pub static IS_RECORDING: AtomicBool = AtomicBool::new(false);
@@ -31,9 +32,7 @@ impl ParameterRecorder {
 
     /// All names that were recorded for the route in this process.
     pub(super) fn names(&self) -> BTreeSet<String> {
-        let all = RECORDED_PARAMETER_NAMES
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let all = RECORDED_PARAMETER_NAMES.lock();
         self.0
             .and_then(|route| all.get(&route).cloned())
             .unwrap_or_default()
@@ -42,8 +41,6 @@ impl ParameterRecorder {
 
 #[cold]
 fn record_name(route: RouteKey, name: &str) {
-    let mut all = RECORDED_PARAMETER_NAMES
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner);
+    let mut all = RECORDED_PARAMETER_NAMES.lock();
     all.entry(route).or_default().insert(name.to_owned());
 }

@@ -188,6 +188,7 @@ pub(super) mod tests {
             map.insert(*name, value.parse().expect("a header value"));
         }
         Request {
+            local_path_len: 1,
             method,
             uri: uri.parse().expect("a uri"),
             headers: map,

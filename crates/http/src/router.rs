@@ -175,7 +175,7 @@ mod tests {
                 Method::DELETE,
                 Method::PATCH,
             ] {
-                assert_eq!(matched_path(method, path), Some(*path));
+                assert_eq!(matched_path(method, path), Some(path));
             }
             assert_eq!(matched_path(Method::TRACE, path), None);
         }

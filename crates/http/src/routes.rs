@@ -40,6 +40,11 @@ pub struct Route {
 }
 
 impl Route {
+    /// Whether the route accepts every method.
+    pub fn accepts_any_method(&self) -> bool {
+        self.has(Policy::AnyMethod)
+    }
+
     pub(super) fn has(&self, policy: Policy) -> bool {
         self.policies & policy.bit() != 0
     }

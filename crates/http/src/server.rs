@@ -18,7 +18,7 @@ pub use acceptor::{HttpAcceptor, StartupState};
 pub use listener::connect_in_memory;
 pub use listener::serve;
 
-use super::routes::{Api, Policy, Route, RouteAccess};
+use super::routes::{Api, Policy, Route};
 
 /// The set of routes that a port serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

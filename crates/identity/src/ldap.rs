@@ -17,9 +17,10 @@ mod query;
 mod single_flight;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
 use self::cache::{Cache, CachedResult};
@@ -107,7 +108,7 @@ impl LdapAuthenticator {
         let deadline = clock::now() + LOGIN_TIMEOUT;
         let waiter = self
             .single_flight
-            .join(self.lock_cache().cache_key(user, password));
+            .join(self.cache.lock().cache_key(user, password));
         let Ok(_turn) = timeout_at(deadline, waiter.acquire()).await else {
             return Ok(self.fallback_outcome(user, password));
         };
@@ -123,12 +124,12 @@ impl LdapAuthenticator {
                 self.record_success();
                 let id: Box<str> = login.external.account.id.as_ref().into();
                 enter(login).await?;
-                self.lock_cache().insert_valid(user, password, &id, clock::now());
+                self.cache.lock().insert_valid(user, password, &id, clock::now());
                 Ok(LdapOutcome::Authenticated(id))
             }
             Ok(rejection @ (LdapQueryResult::Refused | LdapQueryResult::AccountRemoved)) => {
                 self.record_success();
-                self.lock_cache().insert_invalid(user, password, clock::now());
+                self.cache.lock().insert_invalid(user, password, clock::now());
                 let is_gone = id.is_some() && rejection == LdapQueryResult::AccountRemoved;
                 Ok(if is_gone {
                     LdapOutcome::AccountRemoved
@@ -155,18 +156,19 @@ impl LdapAuthenticator {
 
     /// Evicts credentials from the cache. Used when this server no longer has their account.
     pub fn evict_credentials(&self, user: &str, password: &str) {
-        self.lock_cache().evict_credentials(user, password);
+        self.cache.lock().evict_credentials(user, password);
     }
 
     /// Why the LDAP server is unresponsive; `None` if it responds, or has not been queried yet.
     pub fn unavailability_reason(&self) -> Option<String> {
-        self.lock_last_failure()
+        self.last_failure
+            .lock()
             .as_ref()
             .map(|(_, reason)| reason.clone())
     }
 
     fn cached_outcome(&self, user: &str, password: &str) -> Option<LdapOutcome> {
-        match self.lock_cache().get(user, password, clock::now())? {
+        match self.cache.lock().get(user, password, clock::now())? {
             CachedResult::Valid(id) => Some(LdapOutcome::Authenticated(id)),
             CachedResult::Invalid => Some(LdapOutcome::Refused),
             CachedResult::Stale(_) => None,
@@ -175,7 +177,7 @@ impl LdapAuthenticator {
 
     /// Returns the cached result, as a fallback while the LDAP server is unresponsive.
     fn fallback_outcome(&self, user: &str, password: &str) -> LdapOutcome {
-        match self.lock_cache().get(user, password, clock::now()) {
+        match self.cache.lock().get(user, password, clock::now()) {
             Some(CachedResult::Valid(id) | CachedResult::Stale(id)) => LdapOutcome::Authenticated(id),
             Some(CachedResult::Invalid) => LdapOutcome::Refused,
             None => LdapOutcome::Unavailable,
@@ -183,21 +185,21 @@ impl LdapAuthenticator {
     }
 
     fn is_backing_off(&self, user: &str) -> bool {
-        let of_all = self.lock_last_failure().as_ref().map(|(since, _)| *since);
-        let of_user = self.lock_failed_users().get(&user.to_lowercase()).copied();
+        let of_all = self.last_failure.lock().as_ref().map(|(since, _)| *since);
+        let of_user = self.failed_users.lock().get(&user.to_lowercase()).copied();
         of_all
             .max(of_user)
             .is_some_and(|since| clock::now() < since + LDAP_RETRY_BACKOFF)
     }
 
     fn record_success(&self) {
-        if self.lock_last_failure().take().is_some() {
+        if self.last_failure.lock().take().is_some() {
             tracing::info!("LDAP server is available again");
         }
     }
 
     fn record_failure(&self, reason: String) {
-        let mut silence = self.lock_last_failure();
+        let mut silence = self.last_failure.lock();
         if silence.as_ref().is_none_or(|(_, before)| *before != reason) {
             tracing::warn!(
                 "LDAP server is unavailable: {reason}. Local users, and users that LDAP authenticated within the last \
@@ -209,23 +211,11 @@ impl LdapAuthenticator {
 
     fn record_user_failure(&self, user: &str, reason: &str) {
         tracing::warn!("LDAP request for user {user} failed: {reason}");
-        let (now, mut failed) = (clock::now(), self.lock_failed_users());
+        let (now, mut failed) = (clock::now(), self.failed_users.lock());
         failed.retain(|_, since| now < *since + LDAP_RETRY_BACKOFF);
         if failed.len() < FAILED_USERS_MAX {
             failed.insert(user.to_lowercase(), now);
         }
-    }
-
-    fn lock_failed_users(&self) -> MutexGuard<'_, HashMap<String, Instant>> {
-        self.failed_users.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn lock_cache(&self) -> MutexGuard<'_, Cache> {
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn lock_last_failure(&self) -> MutexGuard<'_, Option<(Instant, String)>> {
-        self.last_failure.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -21,8 +21,9 @@ mod token;
 mod transport;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
@@ -363,7 +364,8 @@ impl OidcAuthenticator {
         let hash: [u8; 32] = Sha256::digest(token).into();
         let now_s = now_s();
         if let Some(known) = self
-            .lock_token_cache()
+            .token_cache
+            .lock()
             .get(&hash)
             .filter(|known| now_s < known.until_s)
         {
@@ -377,7 +379,7 @@ impl OidcAuthenticator {
         Some(
             match checked.and_then(|claims| self.application_from_claims(&claims, audience)) {
                 Ok(program) => {
-                    let mut programs = self.lock_token_cache();
+                    let mut programs = self.token_cache.lock();
                     if programs.len() >= CACHED_TOKENS_MAX {
                         programs.clear();
                     }
@@ -491,7 +493,7 @@ impl OidcAuthenticator {
     }
 
     fn record_failure(&self, failure: Option<String>) {
-        let mut known = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.failure.lock();
         match &failure {
             Some(reason) if *known != failure => {
                 tracing::warn!("identity provider is unavailable: {reason}. Local users can still log in");
@@ -500,10 +502,6 @@ impl OidcAuthenticator {
             _ => {}
         }
         *known = failure;
-    }
-
-    fn lock_token_cache(&self) -> MutexGuard<'_, HashMap<[u8; 32], CachedToken>> {
-        self.token_cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

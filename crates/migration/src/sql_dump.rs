@@ -15,11 +15,12 @@ mod tests;
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use parking_lot::Mutex;
 use tokio::sync::mpsc::Sender;
 
 use self::expression::Value;
@@ -139,7 +140,7 @@ impl Tables for Dump {
         let Some(table) = self.tables.get(query.table) else {
             return Ok(false);
         };
-        let mut file = self.file.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut file = self.file.lock();
         let names = table.columns.iter().map(|column| column.name.as_str());
         let names: Arc<[String]> = names
             .chain([CONTENT_BYTES_COLUMN, MODIFIED_MS_COLUMN])

@@ -1,9 +1,10 @@
 //! Online backups. A backup contains the complete replicated state at one log index; writes continue while it is taken.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 
 use super::base::dependencies::SharedDependencies;
@@ -83,12 +84,12 @@ impl Backups {
 
     /// Results of automatic backups.
     pub fn results(&self) -> BackupResults {
-        self.lock().clone()
+        self.results.lock().clone()
     }
 
     /// Records a successful backup, or the error of a failed one.
     pub fn record_result(&self, created: Result<(i64, u64), String>) {
-        let mut results = self.lock();
+        let mut results = self.results.lock();
         match created {
             Ok((good_ms, bytes)) => {
                 (results.good_ms, results.bytes) = (good_ms, bytes);
@@ -110,10 +111,6 @@ impl Backups {
         };
         page.add_float(&names::BACKUP_TIME, &[], good_s);
         page.add_integer(&names::BACKUP_FAILURES, &[], results.failures);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BackupResults> {
-        self.results.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Directory, interval and number of automatic backups.

@@ -60,9 +60,10 @@ pub mod undecided;
 mod watch;
 mod worker;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 
 pub(crate) use self::bases::{Bases, BasesByItem};
@@ -344,7 +345,7 @@ impl RegistrySync {
     fn task_and_report(&self) -> Result<Option<(SyncTask, SyncReport)>> {
         let found = self.state.sync_task_with_report().map_err(table_read_error)?;
         let found = found.map(|(task, report)| (task, SyncReport::from_stored(&report)));
-        (*self.cached_task()).clone_from(&found);
+        (*self.cached_task.lock()).clone_from(&found);
         Ok(found)
     }
 
@@ -369,12 +370,8 @@ impl RegistrySync {
         Ok(())
     }
 
-    fn cached_task(&self) -> MutexGuard<'_, Option<(SyncTask, SyncReport)>> {
-        self.cached_task.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn render_metrics(&self, page: &mut MetricsWriter) {
-        let seen = self.cached_task().clone();
+        let seen = self.cached_task.lock().clone();
         let now_ms = clock::wall_ms();
         // Omit the lag metric when no sync is running, so that no alert fires.
         let lag_s = match &seen {

@@ -17,9 +17,11 @@
 mod watchable;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::base::read_index::ReadPoint;
 use super::config::listen::ConfigStateSource as _;
@@ -314,7 +316,7 @@ impl<K: GroupedKey> FuzzyWatch<K> {
     /// Registers a fuzzy watch pattern, before its matches are compared with the names that the client knows. Returns
     /// whether the matches must be searched for; `None` if the pattern limit is reached.
     fn register(&self, text: &Arc<str>, pattern: &FuzzyPattern, visible: VisibilityFilter) -> Option<bool> {
-        let mut wanted = self.lock_requests();
+        let mut wanted = self.requests.lock();
         if !wanted.patterns.contains_key(text) && wanted.patterns.len() >= PATTERNS_MAX {
             return None;
         }
@@ -332,7 +334,7 @@ impl<K: GroupedKey> FuzzyWatch<K> {
 
     fn submit_request(&self, text: Arc<str>, output: PatternWatchRequest<K>) {
         // The watch may have been cancelled in the meantime.
-        if let Some(wanted) = self.lock_requests().patterns.get_mut(&text) {
+        if let Some(wanted) = self.requests.lock().patterns.get_mut(&text) {
             wanted.request = Some(output);
             self.watcher.wake();
         }
@@ -342,7 +344,7 @@ impl<K: GroupedKey> FuzzyWatch<K> {
     /// some matches may be unreadable for the client.
     pub fn recheck_permissions(&self, find: impl Fn(&str) -> VisibilityFilter) -> bool {
         let (mut is_changed, mut is_partial) = (false, false);
-        for (text, wanted) in &mut self.lock_requests().patterns {
+        for (text, wanted) in &mut self.requests.lock().patterns {
             let visible = find(text);
             is_partial |= !visible.is_unrestricted();
             is_changed |= wanted.update_visibility(visible);
@@ -355,12 +357,12 @@ impl<K: GroupedKey> FuzzyWatch<K> {
 
     /// All watched patterns.
     pub fn patterns(&self) -> Vec<Arc<str>> {
-        self.lock_requests().patterns.keys().cloned().collect()
+        self.requests.lock().patterns.keys().cloned().collect()
     }
 
     /// Stops watching a pattern.
     pub fn cancel(&self, text: &str) {
-        if self.lock_requests().patterns.remove(text).is_some() {
+        if self.requests.lock().patterns.remove(text).is_some() {
             self.push.unwatch(text, self.number);
             self.watcher.wake();
         }
@@ -368,7 +370,7 @@ impl<K: GroupedKey> FuzzyWatch<K> {
 
     /// Returns all watched patterns, and takes the watch requests and permission changes since the last call.
     fn take_updates(&self) -> PatternUpdates<K> {
-        let mut wanted = self.lock_requests();
+        let mut wanted = self.requests.lock();
         let mut news = PatternUpdates {
             patterns: wanted.patterns.keys().cloned().collect(),
             requests: Vec::new(),
@@ -385,10 +387,6 @@ impl<K: GroupedKey> FuzzyWatch<K> {
         }
         news
     }
-
-    fn lock_requests(&self) -> MutexGuard<'_, PatternRequests<K>> {
-        self.requests.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl<K> RequestedPattern<K> {
@@ -403,7 +401,7 @@ impl<K> RequestedPattern<K> {
 
 impl<K: GroupedKey> Drop for FuzzyWatch<K> {
     fn drop(&mut self) {
-        let texts: Vec<_> = self.lock_requests().patterns.keys().cloned().collect();
+        let texts: Vec<_> = self.requests.lock().patterns.keys().cloned().collect();
         for text in texts {
             self.push.unwatch(&text, self.number);
         }

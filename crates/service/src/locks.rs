@@ -8,9 +8,10 @@
 //! applied, so it may end late but never early.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -92,7 +93,7 @@ impl Locks {
     /// The owners of the held locks. Leases are timed by this node, because no expiry is applied without a leader.
     pub fn owners_with_running_leases(&self) -> HashSet<Box<str>> {
         let now = clock::now();
-        let table = self.applied.lock_table();
+        let table = self.applied.table.lock();
         let owners = table.locks.values().filter_map(|tracked| {
             let holder = tracked.lock.holder.as_ref()?;
             let has_expired = tracked
@@ -193,7 +194,7 @@ impl AppliedLocks {
         let mut all = Vec::new();
         let read = self.state.for_each_lock(|key, lock| all.push((key, lock)));
         read.map_err(|error| Error::Internal(error.to_string()))?;
-        *self.lock_table() = LockTable::default();
+        *self.table.lock() = LockTable::default();
         for (key, lock) in all {
             self.track(key, Arc::new(lock));
         }
@@ -201,7 +202,7 @@ impl AppliedLocks {
     }
 
     fn track(&self, key: LockKey, lock: Arc<Lock>) {
-        let mut known = self.lock_table();
+        let mut known = self.table.lock();
         let before = known.locks.remove(&key);
         if lock.is_unused() {
             known.unannounced.remove(&key);
@@ -240,7 +241,7 @@ impl AppliedLocks {
     }
 
     fn take_lock_handoffs(&self) -> Vec<(LockKey, Waiter)> {
-        let mut known = self.lock_table();
+        let mut known = self.table.lock();
         let unannounced = std::mem::take(&mut known.unannounced).into_iter();
         let first = |key: LockKey| {
             let lock = &known.locks.get(&key)?.lock;
@@ -253,7 +254,7 @@ impl AppliedLocks {
     /// At most `count` expired lock entries: unrenewed leases, timed-out waits, and reservations that the
     /// next waiter did not claim.
     pub fn expired_leases_and_waits(&self, count: usize) -> Vec<(LockKey, u64)> {
-        let (now, known) = (clock::now(), self.lock_table());
+        let (now, known) = (clock::now(), self.table.lock());
         let over = known.locks.iter();
         let over = over.flat_map(|(key, tracked)| {
             tracked
@@ -266,7 +267,7 @@ impl AppliedLocks {
     /// The waits and leases to cancel when a connection closes: its pending lock requests, and the locks
     /// whose owner is identified only by the connection.
     fn connection_leases_and_waits(&self, id: &str, keeps_leases: bool) -> Vec<(LockKey, u64)> {
-        let known = self.lock_table();
+        let known = self.table.lock();
         let mut ends = Vec::new();
         for (key, tracked) in &known.locks {
             let holder = tracked
@@ -286,15 +287,11 @@ impl AppliedLocks {
 
     /// Number of locks that are held or waited for.
     pub fn len(&self) -> usize {
-        self.lock_table().locks.len()
+        self.table.lock().locks.len()
     }
 
     /// True if no lock is held or waited for.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
-    }
-
-    fn lock_table(&self) -> MutexGuard<'_, LockTable> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -7,9 +7,10 @@ mod keys;
 mod listeners;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use zeroize::Zeroizing;
 
 pub use self::listeners::ServedMd5;
@@ -125,11 +126,11 @@ impl SecretResolver {
     ) -> Result<Md5> {
         let nonces = values.iter().flat_map(|(_, value)| value.nonce);
         let source = Md5::of(&version.md5().0.into_iter().chain(nonces).collect::<Vec<_>>());
-        if let Some(md5) = self.lock_cache().by_source.get(&source) {
+        if let Some(md5) = self.cache.lock().by_source.get(&source) {
             return Ok(*md5);
         }
         let md5 = compute()?;
-        let mut cache = self.lock_cache();
+        let mut cache = self.cache.lock();
         if cache.by_source.len() >= CACHED_MD5S_MAX {
             cache.by_source.clear();
         }
@@ -183,12 +184,7 @@ impl SecretResolver {
     /// has changed, so neither their content nor their MD5s may be shown.
     pub fn protects_namespace(&self, namespace: &NamespaceId) -> bool {
         self.state.secrets().in_namespace(namespace).next().is_some()
-            || self.lock_cache().namespaces.contains(namespace)
-    }
-
-    /// A poisoned lock is ignored: no code can panic while it is held.
-    fn lock_cache(&self) -> MutexGuard<'_, ResolvedMd5s> {
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+            || self.cache.lock().namespaces.contains(namespace)
     }
 }
 

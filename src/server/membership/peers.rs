@@ -6,9 +6,10 @@ mod membership;
 mod warnings;
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use raft::{Boot, Incarnation, Member, Message, NodeId};
 use storage::ClusterId;
 use storage::recover::QuarantinedLog;
@@ -121,7 +122,7 @@ impl PeerHandler {
     /// The feature level that this member announced when it last connected. `None` if this incarnation has never
     /// connected.
     pub(crate) fn feature_level(&self, member: &Member) -> Option<u32> {
-        let levels = self.levels.lock().unwrap_or_else(PoisonError::into_inner);
+        let levels = self.levels.lock();
         let (incarnation, level) = levels.get(&member.id)?;
         (*incarnation == member.incarnation).then_some(*level)
     }
@@ -320,7 +321,7 @@ impl PeerService for PeerHandler {
             let status = running.handle.status();
             status.raft.configuration.member_incarnation(node_id) == Some(incarnation)
         });
-        let mut levels = self.levels.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut levels = self.levels.lock();
         if is_member || levels.len() < TRACKED_FEATURE_LEVELS_MAX {
             levels.insert(node_id, (incarnation, feature_level));
         }

@@ -1,8 +1,9 @@
 //! The sync base of the target of an export. The server stores it; if it cannot, the export continues without.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::Failure;
@@ -143,14 +144,11 @@ impl ExportBase {
     }
 
     pub(super) fn store_later(&self, key: &SyncKey, base: Option<ItemBase>) {
-        self.unstored
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .extend(base.map(|base| (key.clone(), base)));
+        self.unstored.lock().extend(base.map(|base| (key.clone(), base)));
     }
 
     pub(super) async fn store_remaining(&self, own: &mut Client) {
-        let updates = std::mem::take(&mut *self.unstored.lock().unwrap_or_else(PoisonError::into_inner));
+        let updates = std::mem::take(&mut *self.unstored.lock());
         for batch in updates.chunks(NAMING_BATCH_MAX) {
             self.store(own, batch).await;
         }

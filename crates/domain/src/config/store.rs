@@ -5,9 +5,10 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::convert::Infallible;
 use std::hash::{BuildHasher, Hash, Hasher};
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
+use parking_lot::RwLock;
 use storage::RandomSeedHashBuilder;
 
 use super::index::{Index, IndexedConfigName, NameMatcher};
@@ -146,7 +147,7 @@ impl Default for Store {
 impl Store {
     /// The stable version of a config.
     pub fn get(&self, key: &ConfigKey) -> Option<Arc<Entry>> {
-        read_lock(self.shard(key)).get(key).map(|found| found.0.clone())
+        self.shard(key).read().get(key).map(|found| found.0.clone())
     }
 
     /// The gray versions of a config. Most configs have none.
@@ -154,18 +155,18 @@ impl Store {
         if self.grays_len.load(Ordering::Acquire) == 0 {
             return GrayVersions::default();
         }
-        read_lock(&self.grays).get(key).cloned().unwrap_or_default()
+        self.grays.read().get(key).cloned().unwrap_or_default()
     }
 
     /// All stable and gray versions that pin a secret, sorted by config.
     pub fn versions_with_secrets(&self) -> Vec<SelectedVersion> {
-        let keys = read_lock(&self.with_secrets).clone();
+        let keys = self.with_secrets.read().clone();
         let mut versions: Vec<_> = keys
             .iter()
             .filter_map(|key| self.get(key))
             .map(SelectedVersion::Formal)
             .collect();
-        let grays = read_lock(&self.grays);
+        let grays = self.grays.read();
         versions.extend(
             grays
                 .values()
@@ -181,7 +182,7 @@ impl Store {
 
     /// The configs with gray versions.
     pub fn keys_with_gray_versions(&self) -> Vec<ConfigKey> {
-        read_lock(&self.grays).keys().cloned().collect()
+        self.grays.read().keys().cloned().collect()
     }
 
     /// The version for this client: the first gray version whose rule matches, otherwise the stable version.
@@ -194,7 +195,9 @@ impl Store {
 
     /// The config with this ID, in any namespace.
     pub fn by_id(&self, id: ConfigId) -> Option<Arc<Entry>> {
-        let key = read_lock(&self.index)
+        let key = self
+            .index
+            .read()
             .values()
             .find_map(|configs| configs.get(id).cloned())?;
         self.get(&key).filter(|entry| entry.id == id)
@@ -202,17 +205,17 @@ impl Store {
 
     /// Number of configs in a namespace.
     pub fn count_in_namespace(&self, namespace: &NamespaceId) -> usize {
-        read_lock(&self.index).get(namespace).map_or(0, Index::len)
+        self.index.read().get(namespace).map_or(0, Index::len)
     }
 
     /// Namespaces that have configs.
     pub fn namespaces(&self) -> Vec<NamespaceId> {
-        read_lock(&self.index).keys().cloned().collect()
+        self.index.read().keys().cloned().collect()
     }
 
     /// Number of configs.
     pub fn len(&self) -> usize {
-        read_lock(&self.index).values().map(Index::len).sum()
+        self.index.read().values().map(Index::len).sum()
     }
 
     /// Approximate memory usage of all configs and gray versions, in bytes.
@@ -318,7 +321,7 @@ impl Store {
         let groups = match &query.group {
             Pattern::Exact(group) => vec![group.clone()],
             pattern => {
-                let index = read_lock(&self.index);
+                let index = self.index.read();
                 let groups = index.get(&query.namespace).map(Index::group_counts);
                 let groups = groups.into_iter().flat_map(HashMap::keys);
                 let groups = groups.filter(|group| pattern.matches(group)).cloned();
@@ -378,7 +381,7 @@ impl Store {
 
     /// Number of configs that match a query without a Data ID condition, if the index has that count.
     fn indexed_match_count(&self, query: &Query) -> Option<usize> {
-        let index = read_lock(&self.index);
+        let index = self.index.read();
         let Some(configs) = index.get(&query.namespace) else {
             return Some(0);
         };
@@ -392,7 +395,7 @@ impl Store {
     }
 
     fn id_at_position(&self, namespace: &NamespaceId, position: usize) -> Option<ConfigId> {
-        let index = read_lock(&self.index);
+        let index = self.index.read();
         index
             .get(namespace)?
             .get_by_position(position)
@@ -407,7 +410,7 @@ impl Store {
         from: ConfigId,
         seen: impl FnOnce(&[IndexedConfigName]),
     ) -> Option<ConfigId> {
-        let index = read_lock(&self.index);
+        let index = self.index.read();
         let piece = index.get(namespace)?.chunk_entries_from_id(from);
         seen(piece);
         Some(ConfigId(piece.last()?.id.0.checked_add(1)?))
@@ -427,15 +430,15 @@ impl Store {
                     "config {} is stored under the key {key}",
                     entry.key
                 );
-                write_lock(self.shard(key)).replace(KeyedEntry(entry))
+                self.shard(key).write().replace(KeyedEntry(entry))
             }
-            None => write_lock(self.shard(key)).take(key),
+            None => self.shard(key).write().take(key),
         };
         self.update_memory_usage(added, old.as_ref().map_or(0, |found| bytes_of(&found.0)));
         if is_pinning {
-            write_lock(&self.with_secrets).insert(key.clone());
+            self.with_secrets.write().insert(key.clone());
         } else if old.as_ref().is_some_and(|old| has_secrets(&old.0)) {
-            write_lock(&self.with_secrets).remove(key);
+            self.with_secrets.write().remove(key);
         }
         // The old entry is dropped after the lock is released, so that the drop does not block readers.
         let old = old.map(|found| found.0.id);
@@ -443,7 +446,7 @@ impl Store {
             return;
         }
         let namespace = key.namespace_id();
-        let mut index = write_lock(&self.index);
+        let mut index = self.index.write();
         let configs = index.entry(namespace.clone()).or_default();
         if let Some(id) = old {
             configs.remove(id);
@@ -458,7 +461,7 @@ impl Store {
 
     /// Makes the gray versions of a config visible to readers. Only called by the single writer.
     pub(crate) fn set_gray_versions(&self, key: &ConfigKey, versions: GrayVersions) {
-        let mut grays = write_lock(&self.grays);
+        let mut grays = self.grays.write();
         let bytes_of = |versions: &GrayVersions| -> usize {
             let all = versions.as_slice().iter();
             all.map(|gray| CONFIG_OVERHEAD_BYTES + gray.content.len()).sum()
@@ -481,16 +484,6 @@ impl Store {
         let hash = self.hasher.hash_one(key) as usize;
         &self.shards[hash % SHARDS]
     }
-}
-
-/// Acquires a read lock and ignores poisoning: no code panics while it holds one of these locks, and the maps are
-/// consistent between two calls.
-fn read_lock<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
-    lock.read().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn write_lock<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
-    lock.write().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -18,11 +18,12 @@ pub use trim::HistoryTrimEstimate;
 use std::collections::HashMap;
 use std::fmt;
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use raft::Index;
 use storage::{RandomSeedHashBuilder, StorageError, Tables, TablesView, Verifier};
 
@@ -133,14 +134,14 @@ impl Reader {
     /// The last applied log entry and the state digest after it. `None` if no entry was applied yet, or while a
     /// snapshot is being installed.
     pub fn newest_digest(&self) -> Option<DigestAtIndex> {
-        self.check_not_reloading(self.digest_history().newest())
+        self.check_not_reloading(self.digest_history.lock().newest())
             .ok()
             .flatten()
     }
 
     /// The state digest after the log entry at this index. `None` if the entry is too old or not applied yet.
     pub fn digest_at_index(&self, index: Index) -> Option<DigestAtIndex> {
-        self.check_not_reloading(self.digest_history().digest_at_index(index))
+        self.check_not_reloading(self.digest_history.lock().digest_at_index(index))
             .ok()
             .flatten()
     }
@@ -148,10 +149,6 @@ impl Reader {
     /// A point-in-time snapshot of all rows.
     pub(super) fn tables_snapshot(&self) -> Result<TablesView, ReadError> {
         self.check_not_reloading(self.tables.view())
-    }
-
-    fn digest_history(&self) -> MutexGuard<'_, DigestHistory> {
-        self.digest_history.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the stable version of a config.
@@ -446,7 +443,7 @@ impl Reader {
 
     /// Records the state digests of newly applied log entries.
     pub(super) fn record_digests(&self, points: Vec<DigestAtIndex>) {
-        let mut trail = self.digest_history();
+        let mut trail = self.digest_history.lock();
         points.into_iter().for_each(|point| trail.push(point));
     }
 
@@ -479,7 +476,7 @@ impl Reader {
     }
 
     pub(super) fn replace_in_memory_state(&self, view: InMemoryState, point: DigestAtIndex, level: u32) {
-        self.digest_history().reset(point);
+        self.digest_history.lock().reset(point);
         self.view.store(Arc::new(view));
         self.level.store(level, Ordering::Release);
         self.applied.store(point.index.0, Ordering::Release);

@@ -13,9 +13,10 @@
 //! | any other boot number | is gone | the node runs on an older copy of its directory: rejected until it marks itself as suspect |
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use raft::{Boot, Incarnation, NodeId};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -100,12 +101,12 @@ impl KnownBoots {
 
     /// The latest known boot record of each node, ordered by node ID.
     pub fn list(&self) -> Vec<BootRecord> {
-        self.lock().values().map(|known| known.record).collect()
+        self.0.known.lock().values().map(|known| known.record).collect()
     }
 
     /// Restart counter and per-process nonce of a member's latest known start.
     pub(super) fn newest_boot(&self, node: NodeId, incarnation: Incarnation) -> Option<(Boot, u64)> {
-        let known = self.lock();
+        let known = self.0.known.lock();
         let start = known.get(&(node, incarnation))?.record;
         Some((start.boot, start.process))
     }
@@ -157,7 +158,7 @@ impl KnownBoots {
     /// Returns the stored boot record of the connecting node if it has the same incarnation but belongs to a different
     /// process.
     fn conflicting_process(&self, start: BootRecord) -> Option<KnownBoot> {
-        let known = self.lock();
+        let known = self.0.known.lock();
         let known = known.get(&(start.node, start.incarnation))?;
         (known.record != start).then(|| KnownBoot {
             record: known.record,
@@ -170,7 +171,7 @@ impl KnownBoots {
     fn record(&self, visit: &Arc<InboundConnection>, caller: &Identity) {
         let record = BootRecord::from_identity(caller);
         let key = (record.node, record.incarnation);
-        let mut all = self.lock();
+        let mut all = self.0.known.lock();
         if all.len() >= BOOT_RECORDS_MAX && !all.contains_key(&key) {
             let oldest = all
                 .iter()
@@ -203,13 +204,6 @@ impl KnownBoots {
         if is_new {
             self.0.changes.send_modify(|changes| *changes += 1);
         }
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<(NodeId, Incarnation), KnownBoot>> {
-        self.0
-            .known
-            .lock()
-            .unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 }
 

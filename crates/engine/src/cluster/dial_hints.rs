@@ -2,7 +2,9 @@
 //! the first connection to a node therefore pays for a failed attempt.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// Maximum number of cached addresses. A cluster has at most 64 members. The cache is cleared when this limit is
 /// exceeded.
@@ -67,8 +69,8 @@ impl DialHints {
         change(places.entry(address.to_owned()).or_default());
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<String, DialHint>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> parking_lot::MutexGuard<'_, HashMap<String, DialHint>> {
+        self.0.lock()
     }
 }
 

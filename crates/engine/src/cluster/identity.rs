@@ -1,9 +1,10 @@
 //! Identities of nodes and CLI clients in the peer protocol.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, RwLock};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::RwLock;
 use raft::{Boot, Incarnation, NodeId};
 use storage::ClusterId;
 
@@ -87,15 +88,12 @@ impl LocalIdentity {
 
     /// The current identity.
     pub fn get(&self) -> Arc<Identity> {
-        self.0
-            .read()
-            .unwrap_or_else(|poisoned| poisoned.into_inner())
-            .clone()
+        self.0.read().clone()
     }
 
     /// Replaces the identity. Existing connections keep the identity sent in their handshake.
     pub fn set(&self, identity: Identity) {
-        *self.0.write().unwrap_or_else(|poisoned| poisoned.into_inner()) = Arc::new(identity);
+        *self.0.write() = Arc::new(identity);
     }
 }
 

@@ -11,13 +11,14 @@
 //!
 //! Each lane has its own connection, so a heartbeat never waits in a socket behind a snapshot chunk or a large append.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use h2::client::ResponseFuture;
 use h2::{Ping, PingPong, SendStream};
+use parking_lot::Mutex;
 use raft::{Body, Message};
 use rand::RngExt;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -31,7 +32,7 @@ use super::limits::{
     PING_TIMEOUT, REMOVED_MEMBER_DRAIN_TIMEOUT, SEND_BATCH_BYTES_MAX, SEND_BATCH_MESSAGES_MAX,
     SNAPSHOT_QUEUE_BYTES,
 };
-use super::peer::{Peer, lock};
+use super::peer::Peer;
 use super::queue::Queue;
 use super::server::RAFT_PATH;
 use super::stream::{StreamError, next_chunk, send_all, wait_for_send_capacity};
@@ -130,7 +131,7 @@ impl Lane {
             } => {}
         }
         self.connected.store(false, Ordering::Release);
-        *lock(&self.plaintext_reason) = None;
+        *self.plaintext_reason.lock() = None;
         self.queue.drop_all(false);
     }
 
@@ -224,10 +225,10 @@ impl Lane {
             }
         }
         peer.clear_failure();
-        lock(&self.plaintext_reason).clone_from(&dialled.plaintext_reason);
+        self.plaintext_reason.lock().clone_from(&dialled.plaintext_reason);
         let end = self.run_stream(peer, dialled, &mut renewal).await;
         self.connected.store(false, Ordering::Release);
-        *lock(&self.plaintext_reason) = None;
+        *self.plaintext_reason.lock() = None;
         match end {
             DisconnectReason::Finished => return true,
             DisconnectReason::Reconnect => {

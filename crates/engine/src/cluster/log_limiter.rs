@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 use std::hash::Hash;
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::limits::{FAILURE_LOG_INTERVAL, FAILURE_LOG_SOURCES_MAX};
@@ -30,7 +30,7 @@ impl<K: Eq + Hash> FailureLogLimiter<K> {
     /// Records a failure of `source`. Returns `Some` if it should be logged, with the number of failures suppressed
     /// since the last line, if any. (A `None` field does not appear in the log.)
     pub fn record(&self, source: K, now: Instant) -> Option<Option<u64>> {
-        let mut sources = self.0.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
+        let mut sources = self.0.lock();
         let mut key = Some(source);
         if sources.len() >= FAILURE_LOG_SOURCES_MAX && !sources.contains_key(&key) {
             // A scan that frees nothing is not repeated until the shared line is due again.

@@ -1,9 +1,10 @@
 //! A remote node to which this node sends messages: its address, its state and its lanes (one connection per message
 //! class).
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
+use parking_lot::Mutex;
 use raft::{Incarnation, Message, NodeId};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -198,13 +199,13 @@ impl Peer {
     }
 
     pub(super) fn address(&self) -> String {
-        lock(&self.address).clone()
+        self.address.lock().clone()
     }
 
     /// Sets a new address for the same node.
     pub(super) fn set_address(&self, address: &str) {
         {
-            let mut current = lock(&self.address);
+            let mut current = self.address.lock();
             if *current == address {
                 return;
             }
@@ -226,7 +227,7 @@ impl Peer {
 
     /// Records the properties of the peer's incoming connection.
     pub(super) fn record_inbound_security(&self, arrival: InboundSecurity) {
-        *lock(&self.inbound_security) = arrival;
+        *self.inbound_security.lock() = arrival;
     }
 
     /// Why connections with this peer do not use TLS, see [`PeerConnectionStatus::plaintext_reason`].
@@ -234,7 +235,7 @@ impl Peer {
         let called = self
             .lanes
             .iter()
-            .find_map(|lane| lock(&lane.plaintext_reason).clone());
+            .find_map(|lane| lane.plaintext_reason.lock().clone());
         let token = &self.credentials.token;
         let prefers = token.tls_connector().is_some_and(|tls| !tls.is_required());
         let calls = prefers && arrival.is_plaintext && token.dial_hints().get(&self.address()).uses_tls;
@@ -276,7 +277,7 @@ impl Peer {
     }
 
     pub(super) fn clear_failure(&self) {
-        *lock(&self.last_error) = None;
+        *self.last_error.lock() = None;
     }
 
     pub(super) fn record_failure(&self, error: DialError) {
@@ -289,7 +290,7 @@ impl Peer {
             }
             self.service.on_rejected_by_peer(self.id, rejected);
         }
-        *lock(&self.last_error) = Some(error.to_string());
+        *self.last_error.lock() = Some(error.to_string());
     }
 
     /// Logs a failed connection attempt, at most once per minute for each reason.
@@ -319,21 +320,17 @@ impl Peer {
             dropped: lane.queue.dropped_count(),
             queued_bytes: lane.queue.queued_bytes(),
         });
-        let arrival = *lock(&self.inbound_security);
+        let arrival = *self.inbound_security.lock();
         PeerConnectionStatus {
             id: self.id,
             incarnation: self.incarnation,
             address: self.address(),
             is_non_member: self.is_non_member,
-            last_error: lock(&self.last_error).clone(),
+            last_error: self.last_error.lock().clone(),
             failed_dials: self.failed_dials.load(Ordering::Relaxed),
             plaintext_reason: self.plaintext_reason(arrival),
             has_old_token: arrival.has_old_token,
             lanes: lanes.collect(),
         }
     }
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
 }

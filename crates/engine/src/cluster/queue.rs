@@ -1,9 +1,9 @@
 //! Bounded queue for one class of messages to one peer. Writers never block.
 
 use std::collections::VecDeque;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use parking_lot::Mutex;
 use raft::Message;
 use tokio::sync::Notify;
 
@@ -48,7 +48,7 @@ impl Queue {
     /// Appends a message. It is dropped if the queue is full or closed.
     pub(super) fn push(&self, message: Message, weight: usize) {
         let was_empty = {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             let was_empty = state.messages.is_empty();
             let fits = was_empty || state.bytes + weight <= self.bytes_max;
             if !state.open || !fits {
@@ -67,7 +67,7 @@ impl Queue {
     /// Moves messages from the front to `batch`, up to about `bytes` or `count` messages, but at least one if there is
     /// any.
     pub(super) fn take_batch(&self, batch: &mut Vec<Message>, bytes: usize, count: usize) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let mut taken = 0;
         while taken < bytes && batch.len() < count {
             let Some((weight, message)) = state.messages.pop_front() else {
@@ -99,13 +99,13 @@ impl Queue {
 
     /// Starts accepting messages.
     pub(super) fn open(&self) {
-        self.lock().open = true;
+        self.state.lock().open = true;
     }
 
     /// Drops all messages. With `keep_open`, new messages are accepted and wait for the next connection.
     pub(super) fn drop_all(&self, keep_open: bool) {
         let dropped = {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             state.open = keep_open;
             state.bytes = 0;
             std::mem::take(&mut state.messages).len() as u64
@@ -122,20 +122,16 @@ impl Queue {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.lock().messages.is_empty()
+        self.state.lock().messages.is_empty()
     }
 
     /// Estimated size of the queued messages, in bytes.
     pub(super) fn queued_bytes(&self) -> usize {
-        self.lock().bytes
+        self.state.lock().bytes
     }
 
     /// Total number of dropped messages.
     pub(super) fn dropped_count(&self) -> u64 {
         self.dropped.load(Ordering::Relaxed)
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, QueueState> {
-        self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 }

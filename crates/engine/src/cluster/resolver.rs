@@ -5,8 +5,9 @@
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 /// Maximum number of cached names. A cluster has at most 64 members. The cache is cleared when this is exceeded.
@@ -76,7 +77,7 @@ impl PeerResolver {
     }
 
     fn entry(&self, address: &str) -> watch::Sender<KnownAddresses> {
-        let mut names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut names = self.0.lock();
         if names.len() >= NAMES_MAX && !names.contains_key(address) {
             names.clear();
         }

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 use raft::{Body, Configuration, Member, Message, NodeId, Proposal};
 use tokio::time::Instant;
 use tracing::debug;
@@ -265,11 +266,7 @@ impl Transport {
     }
 
     fn update_routes(&self, change: impl FnOnce(&mut Routes)) {
-        let _one_at_a_time = self
-            .0
-            .change
-            .lock()
-            .unwrap_or_else(|poisoned| poisoned.into_inner());
+        let _one_at_a_time = self.0.change.lock();
         let mut routes = Routes::clone(&self.0.routes.load());
         change(&mut routes);
         self.0.routes.store(Arc::new(routes));

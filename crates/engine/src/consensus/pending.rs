@@ -5,9 +5,9 @@
 //! rejects it.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Mutex;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use raft::{Boot, Identity, Incarnation, ProposalId, RejectionReason, Term};
 use storage::RandomSeedHashBuilder;
 use tokio::sync::oneshot;
@@ -275,12 +275,10 @@ impl PendingOperations {
         (inner.operations.len(), inner.bytes)
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, PendingState> {
+    fn lock(&self) -> parking_lot::MutexGuard<'_, PendingState> {
         // A panic while the lock is held has already been reported as a bug. The map is still consistent, because no
         // method can panic halfway through a change.
-        self.inner
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner)
+        self.inner.lock()
     }
 }
 

@@ -6,10 +6,11 @@
 //! operation is also rejected if a newer record of the same instance exists.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use raft::NodeId;
 use tokio::sync::oneshot;
 
@@ -39,7 +40,7 @@ struct PendingForwardsState {
 
 impl PendingForwards {
     fn lock(&self) -> MutexGuard<'_, PendingForwardsState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn on_link_opened(&self, peer: NodeId, link: Link) {

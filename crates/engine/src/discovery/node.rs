@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use storage::WatermarkFile;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
@@ -706,7 +707,7 @@ impl Discovery {
 
     fn pending_watermark_update(&self) -> Option<SavedRegistryClock> {
         let known = self.restart_info();
-        self.lock_watermark().is_rewrite_due(known).then_some(known)
+        self.watermark.lock().is_rewrite_due(known).then_some(known)
     }
 
     fn restart_info(&self) -> SavedRegistryClock {
@@ -728,12 +729,12 @@ impl Discovery {
     /// Writes a higher upper bound for the logical timestamps to disk. Blocks.
     fn renew_watermark(&self, known: SavedRegistryClock) {
         self.in_use_recorded.store(known.in_use, Ordering::Relaxed);
-        self.lock_watermark().renew(known);
+        self.watermark.lock().renew(known);
     }
 
     /// Persists the registry state needed after a restart. Must be called when no more changes can happen. Blocks.
     pub fn close(&self) {
-        self.lock_watermark().lower_to_last_timestamp(self.restart_info());
+        self.watermark.lock().lower_to_last_timestamp(self.restart_info());
         self.save_records_now();
     }
 
@@ -774,11 +775,7 @@ impl Discovery {
     }
 
     pub(super) fn lock_record_writer(&self) -> MutexGuard<'_, RecordFileWriter> {
-        self.record_writer.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn lock_watermark(&self) -> MutexGuard<'_, TimestampWatermark> {
-        self.watermark.lock().unwrap_or_else(PoisonError::into_inner)
+        self.record_writer.lock()
     }
 }
 

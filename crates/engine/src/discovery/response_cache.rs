@@ -2,10 +2,11 @@
 //! and then shared by all readers.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use proto::nacos::naming as wire;
 use storage::RandomSeedHashBuilder;
 
@@ -131,7 +132,7 @@ impl CacheBuckets {
     fn bucket(&self, number: usize) -> MutexGuard<'_, Bucket> {
         // Cannot panic: there is one map for each bucket.
         let bucket = &self.buckets[number % BUCKET_COUNT];
-        bucket.lock().unwrap_or_else(PoisonError::into_inner)
+        bucket.lock()
     }
 
     /// The map of the bucket that contains a service.

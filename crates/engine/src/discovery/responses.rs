@@ -2,8 +2,6 @@
 //! instances. Rendering takes milliseconds for a large service and is done without the lock, so that it delays only its
 //! own reader.
 
-use std::sync::PoisonError;
-
 use bytes::Bytes;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
@@ -144,10 +142,7 @@ impl Discovery {
     /// Renders a large response, one at a time. Any number of clients that read large services with different filters
     /// thus occupy a single CPU, and the other worker threads remain free.
     fn render_response_under_lock(&self, job: RenderJob) -> SharedJson {
-        let _turn = self
-            .slow_render_lock
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let _turn = self.slow_render_lock.lock();
         let meanwhile = self.lock().response_cache.find_concurrently_rendered(&job);
         meanwhile.unwrap_or_else(|| {
             let json = job.render_response();

@@ -6,9 +6,11 @@
 
 use std::future::poll_fn;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
+
+use parking_lot::Mutex;
 
 /// The task is running.
 const RUNNING: u8 = 1;
@@ -55,7 +57,7 @@ impl CoalescingWaker {
 
     /// Must be called when the task starts running.
     pub(super) fn begin_poll(&self, task: &Waker) {
-        let mut known = self.task.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.task.lock();
         known.clone_from(task);
         drop(known);
         self.clear_wakeups();
@@ -90,7 +92,7 @@ impl Wake for CoalescingWaker {
         // Only a parked task needs a wake-up: a running task sees the flag, and an already woken task is
         // still scheduled.
         if self.state.fetch_or(WOKEN, Ordering::AcqRel) == 0 {
-            let task = self.task.lock().unwrap_or_else(PoisonError::into_inner);
+            let task = self.task.lock();
             task.wake_by_ref();
         }
     }

@@ -6,10 +6,11 @@
 use std::cell::Cell;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf as _, BytesMut};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Writes of at least this size bypass the buffer, because copying them costs about as much as a system call.
@@ -48,7 +49,7 @@ impl<S> CorkedStream<S> {
     }
 
     fn lock(&self) -> MutexGuard<'_, BufferedStream<S>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -173,7 +173,7 @@ async fn open_streams_finish_on_shutdown() {
     drop(send);
     assert!(server.shutdown.wait_for_tasks(TEST_TIMEOUT).await);
     assert!(server.clients.wait_for_tasks(TEST_TIMEOUT).await);
-    assert_eq!(*handler.closed.lock().unwrap(), 1);
+    assert_eq!(*handler.closed.lock(), 1);
     assert!(
         TcpStream::connect(server.address).await.is_err(),
         "nobody listens any more"
@@ -322,7 +322,7 @@ impl ConnectionHandler for BlockingHandler {
     }
 
     fn on_closed(&self) {
-        *self.closed.lock().unwrap() += 1;
+        *self.closed.lock() += 1;
     }
 }
 

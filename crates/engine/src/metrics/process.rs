@@ -1,7 +1,6 @@
 //! Metrics of this process and machine, as reported by the Linux kernel. They are omitted on other systems.
 
-use std::sync::{Mutex, PoisonError};
-
+use parking_lot::Mutex;
 use storage::platform::{FileLimit, exhausted_file_limit};
 
 use super::names;
@@ -55,7 +54,7 @@ impl CpuTimes {
     /// CPU utilization since the previous call, or since boot on the first call.
     fn utilization_since_last_call(self) -> f64 {
         static LAST_CPU_READING: Mutex<(CpuTimes, f64)> = Mutex::new((CpuTimes { total: 0, idle: 0 }, 0.0));
-        let mut last = LAST_CPU_READING.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = LAST_CPU_READING.lock();
         if let Some(share) = self.utilization_since_reading(last.0) {
             *last = (self, share);
         }

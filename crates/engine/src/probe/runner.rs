@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
@@ -117,7 +118,7 @@ impl ProbeRunner {
             change,
             ReplicatedNamingValue::Instance { .. } | ReplicatedNamingValue::Cluster { .. }
         ) {
-            self.lock().apply_change(self.now_ms(), change);
+            self.schedule.lock().apply_change(self.now_ms(), change);
             self.changed.notify_one();
             self.warn_about_mysql_checkers();
         }
@@ -129,13 +130,13 @@ impl ProbeRunner {
         if self.is_disabled() {
             return;
         }
-        self.lock().replace_all(self.now_ms(), rows);
+        self.schedule.lock().replace_all(self.now_ms(), rows);
         self.changed.notify_one();
         self.warn_about_mysql_checkers();
     }
 
     fn warn_about_mysql_checkers(&self) {
-        if self.lock().mysql_seen > 0 && !self.has_warned_of_mysql.swap(true, Ordering::Relaxed) {
+        if self.schedule.lock().mysql_seen > 0 && !self.has_warned_of_mysql.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 "health checks of type MYSQL are not supported: the health status of these instances changes only \
                  with PUT /v1/ns/health"
@@ -145,7 +146,7 @@ impl ProbeRunner {
 
     /// The latest health checks that this node ran for these instances, each with its age.
     pub fn last_checks(&self, places: &[InstanceKey]) -> Vec<Option<(Duration, LastCheck)>> {
-        let (now_ms, plan) = (self.now_ms(), self.lock());
+        let (now_ms, plan) = (self.now_ms(), self.schedule.lock());
         let last = places.iter().map(|place| {
             let last = plan.last_check(place)?;
             Some((Duration::from_millis(now_ms.saturating_sub(last.at_ms)), last))
@@ -189,7 +190,7 @@ impl ProbeRunner {
     /// Starts the health checks that are due, up to the concurrency limit. Returns when this function must be called
     /// again.
     fn start_due_checks(&self, work: &mut ProbeTasks) -> Instant {
-        let mut plan = self.lock();
+        let mut plan = self.schedule.lock();
         let now_ms = self.now_ms();
         while work.checks.len() < CONCURRENT_CHECKS_MAX {
             let Some(probe) = plan.take_due(now_ms, |service| (self.parts.is_responsible)(service)) else {
@@ -231,7 +232,7 @@ impl ProbeRunner {
                  once"
             );
         }
-        let changed = self.lock().record_result(self.now_ms(), probe, found);
+        let changed = self.schedule.lock().record_result(self.now_ms(), probe, found);
         if let Some((place, healthy)) = changed
             && (work.waiting.len() < PENDING_CHANGES_MAX || work.waiting.contains_key(&place))
         {
@@ -258,10 +259,6 @@ impl ProbeRunner {
 
     fn now_ms(&self) -> u64 {
         u64::try_from((clock::now() - self.started).as_millis()).unwrap_or(u64::MAX)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, ProbeSchedule> {
-        self.schedule.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,8 +1,9 @@
 //! A client that listens to configs, and the configs that have changed for it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::dirty_set::{DirtyItems, DirtySet};
@@ -73,7 +74,7 @@ impl ConfigWatcher {
 
     /// Changes the tag of the client.
     pub fn set_tag(&self, tag: Option<&str>) {
-        let mut own = self.lock_tag();
+        let mut own = self.tag.lock();
         if own.as_deref() != tag {
             *own = tag.map(Box::from);
         }
@@ -82,7 +83,7 @@ impl ConfigWatcher {
     /// Calls `read` with the properties of the client that decide which version of a config it sees. `read` must not
     /// block.
     pub fn with_client_properties<R>(&self, read: impl FnOnce(&Client<'_>) -> R) -> R {
-        let tag = self.lock_tag();
+        let tag = self.tag.lock();
         read(&Client {
             ip: &self.ip,
             tag: tag.as_deref(),
@@ -92,7 +93,7 @@ impl ConfigWatcher {
 
     /// Records the MD5 of a config that the client has fetched; `None` once it has sent that MD5 in a listen request.
     pub fn set_fetched_md5(&self, slot: Slot, md5: Option<Md5>) {
-        let mut received = self.lock_fetched_md5s();
+        let mut received = self.received.lock();
         match md5 {
             Some(md5) => received.insert(slot, md5),
             None => received.remove(&slot),
@@ -102,7 +103,8 @@ impl ConfigWatcher {
     /// Returns the MD5 of the content that the client has: the MD5 it last fetched if one is recorded, otherwise the
     /// one `reported` in its last listen request.
     pub(super) fn effective_version(&self, slot: Slot, reported: ClientConfigVersion) -> ClientConfigVersion {
-        self.lock_fetched_md5s()
+        self.received
+            .lock()
             .get(&slot)
             .map_or(reported, |md5| ClientConfigVersion::Md5(*md5))
     }
@@ -125,15 +127,5 @@ impl ConfigWatcher {
     /// Same as [`DirtySet::wait_for_changes`].
     pub async fn wait_for_changes(&self) -> DirtyItems<Slot> {
         self.marks.wait_for_changes().await
-    }
-
-    /// A poisoned lock is ignored: no code can panic while it is held.
-    fn lock_fetched_md5s(&self) -> MutexGuard<'_, BTreeMap<Slot, Md5>> {
-        self.received.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// A poisoned lock is ignored: no code can panic while it is held.
-    fn lock_tag(&self) -> MutexGuard<'_, Option<Box<str>>> {
-        self.tag.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

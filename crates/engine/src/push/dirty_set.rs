@@ -1,8 +1,8 @@
 //! Dirty flags that show a client's task which configs or services have changed.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -44,7 +44,7 @@ impl<K> Default for DirtySet<K> {
 impl<K: Ord> DirtySet<K> {
     /// Marks an item as dirty.
     pub fn mark_dirty(&self, what: K, since: Instant) {
-        let mut marks = self.lock();
+        let mut marks = self.due.lock();
         let due = marks.get_or_insert_with(|| DirtyItems {
             selection: ItemSelection::Some(BTreeSet::new()),
             since,
@@ -59,7 +59,7 @@ impl<K: Ord> DirtySet<K> {
 
     /// Marks all items as dirty.
     pub fn mark_all_dirty(&self, since: Instant) {
-        let mut marks = self.lock();
+        let mut marks = self.due.lock();
         let since = marks.as_ref().map_or(since, |due| due.since.min(since));
         *marks = Some(DirtyItems {
             selection: ItemSelection::All,
@@ -85,12 +85,7 @@ impl<K: Ord> DirtySet<K> {
 
     /// Returns and clears the set of dirty items.
     pub fn take(&self) -> Option<DirtyItems<K>> {
-        self.lock().take()
-    }
-
-    /// A poisoned lock is ignored: no code can panic while it is held.
-    fn lock(&self) -> MutexGuard<'_, Option<DirtyItems<K>>> {
-        self.due.lock().unwrap_or_else(PoisonError::into_inner)
+        self.due.lock().take()
     }
 }
 

@@ -1,9 +1,10 @@
 //! Notifies clients that watch patterns when configs or services with matching names are created or deleted.
 
 use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::patterns::{FuzzyIndex, FuzzyPattern, SearchId, TooManyPatterns};
@@ -99,7 +100,7 @@ impl<K: GroupedKey> FuzzyWatcher<K> {
     /// Nothing is lost if the future is dropped.
     pub async fn wait_for_changes(&self) -> FuzzyWatcherChanges<K> {
         loop {
-            let taken = std::mem::take(&mut *lock(&self.marks));
+            let taken = std::mem::take(&mut *self.marks.lock());
             if taken != FuzzyWatcherChanges::default() {
                 return taken;
             }
@@ -108,7 +109,7 @@ impl<K: GroupedKey> FuzzyWatcher<K> {
     }
 
     fn update_and_wake(&self, change: impl FnOnce(&mut FuzzyWatcherChanges<K>)) {
-        change(&mut lock(&self.marks));
+        change(&mut self.marks.lock());
         self.woken.notify_one();
     }
 }
@@ -120,7 +121,7 @@ impl<K: GroupedKey> FuzzyPush<K> {
         if self.watchers.load(Relaxed) == 0 || seeded::is_enabled(Bug::FuzzyNeverNotified) {
             return;
         }
-        let mut due = lock(&self.due);
+        let mut due = self.due.lock();
         due.keys.insert(key, exists);
         if due.keys.len() > PENDING_NAMES_MAX {
             due.keys.clear();
@@ -132,7 +133,7 @@ impl<K: GroupedKey> FuzzyPush<K> {
 
     /// Records that all configs or services were reloaded, so that all pattern matches must be recomputed.
     pub(super) fn on_reload(&self) {
-        lock(&self.due).everything = true;
+        self.due.lock().everything = true;
         self.changed.notify_one();
     }
 
@@ -145,7 +146,7 @@ impl<K: GroupedKey> FuzzyPush<K> {
     }
 
     fn dispatch_changes(&self) {
-        let PendingFuzzyChanges { keys, everything } = std::mem::take(&mut *lock(&self.due));
+        let PendingFuzzyChanges { keys, everything } = std::mem::take(&mut *self.due.lock());
         if everything {
             let mut index = self.lock_index();
             index.clear_matches();
@@ -208,11 +209,6 @@ impl<K: GroupedKey> FuzzyPush<K> {
     }
 
     fn lock_index(&self) -> MutexGuard<'_, FuzzyIndex<K, Arc<FuzzyWatcher<K>>>> {
-        lock(&self.index)
+        self.index.lock()
     }
-}
-
-/// A poisoned lock is ignored: no code can panic while it is held.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

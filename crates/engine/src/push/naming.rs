@@ -7,9 +7,10 @@
 //! ```
 
 use std::collections::HashMap;
-use std::sync::{Arc, MutexGuard, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::MutexGuard;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 

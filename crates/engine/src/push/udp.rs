@@ -10,9 +10,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -73,10 +73,7 @@ impl UdpPush {
         if self.count.load(Ordering::Acquire) == 0 || seeded::is_enabled(Bug::NeverNotified) {
             return;
         }
-        let mut noted = self
-            .changed_services
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut noted = self.changed_services.lock();
         for event in events {
             if let RegistryEvent::Changed { service, .. } = event {
                 noted.insert(service.clone());
@@ -143,12 +140,7 @@ impl UdpPush {
     /// Takes at most `limit` notifications to send, and the number of datagrams whose acknowledgement did not arrive in
     /// time.
     pub fn take_due(&self, now: Instant, limit: usize) -> (Vec<UdpNotification>, u64) {
-        let noted = std::mem::take(
-            &mut *self
-                .changed_services
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner),
-        );
+        let noted = std::mem::take(&mut *self.changed_services.lock());
         let mut subscribers = self.lock();
         for service in noted {
             subscribers.mark_service_changed(now, &service);
@@ -173,9 +165,8 @@ impl UdpPush {
         self.count.store(subscribers.count, Ordering::Release);
     }
 
-    /// A poisoned lock is ignored: no code can panic while it is held.
     fn lock(&self) -> MutexGuard<'_, Subscribers> {
-        self.subscribers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.subscribers.lock()
     }
 }
 

@@ -1,6 +1,8 @@
 //! The config listeners of one long poll or gRPC connection.
 
-use std::sync::{Arc, MutexGuard};
+use std::sync::Arc;
+
+use parking_lot::MutexGuard;
 
 use super::config::{ConfigListeners, ConfigPush, TooManyWatches, WATCHES_PER_LOCK};
 use super::config_watcher::ConfigWatcher;

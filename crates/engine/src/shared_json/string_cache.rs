@@ -1,10 +1,11 @@
 //! Cache of large strings encoded as JSON. A string is encoded for its first reader, and cached for later ones.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::OnceCell;
 
 use super::{SHARED_JSON_BYTES_MIN, SharedJson, run_cpu_bound};
@@ -64,9 +65,8 @@ impl JsonStringCache {
         }
     }
 
-    /// A poisoned lock is ignored: no code can panic while it is held.
     fn lock(&self) -> MutexGuard<'_, CachedStrings> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -6,10 +6,11 @@
 
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::{error, info};
 
@@ -90,7 +91,7 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
 
     /// Reason why the current files are not used; `None` if they are.
     pub fn failure(&self) -> Option<String> {
-        let failure = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        let failure = self.failure.lock();
         failure.clone()
     }
 
@@ -100,7 +101,7 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
     /// The files are invalid, and the previous value remains in use.
     pub fn reload(&self) -> Result<(), String> {
         let result = (self.read)().map(|value| self.current.store(Arc::new(value)));
-        let mut failure = self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut failure = self.failure.lock();
         *failure = result.clone().err();
         result
     }

@@ -7,7 +7,7 @@ use crate::console::files::Assets;
 use crate::dialect::Dialect;
 use crate::handler_output::HandlerOutput;
 use crate::reply::{self, JSON, Reply, TEXT_PLAIN_UTF8, with_result_code};
-use crate::routes::{Call, Policy, Route, RouteAccess, route_table};
+use crate::routes::{Call, Policy, Route, route_table};
 use engine::error::{Error, Result};
 use rnacos_service::api_code::truncate_input;
 

@@ -1,7 +1,7 @@
 //! Rejects naming requests early if an operator has restricted them, this node is still loading, or another node has
 //! forwarded them to the wrong node.
 
-use http::{Method, StatusCode};
+use http::StatusCode;
 
 use crate::request::Request;
 use crate::routes::{Policy, Route, Verb};

@@ -36,7 +36,7 @@ use crate::naming::admission::naming_rejection;
 use crate::reply::{self, JSON, Reply, TEXT_PLAIN_UTF8, with_result_code};
 use crate::request::Request;
 use crate::router::{self, RouteMatch};
-use crate::routes::{Call, RequiredData, Route, Verb};
+use crate::routes::{Call, RequiredData, Route};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::listener::coalesce_wakeups;

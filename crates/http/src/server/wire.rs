@@ -22,12 +22,13 @@ mod hyper_errors;
 use std::io;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
 use memchr::memmem::Finder;
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 
@@ -129,14 +130,11 @@ impl HttpConnectionState {
         if !self.has_long_query.swap(false, Relaxed) {
             return None;
         }
-        self.long_query
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take()
+        self.long_query.lock().take()
     }
 
     fn put_long_query(&self, query: LongQuery) {
-        *self.long_query.lock().unwrap_or_else(PoisonError::into_inner) = Some(query);
+        *self.long_query.lock() = Some(query);
         self.has_long_query.store(true, Relaxed);
     }
 

@@ -1,8 +1,9 @@
 //! Deduplicates identical LDAP queries: the first one queries the server, and the others find its result in the cache.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::MutexGuard;
 
 use super::cache::CacheKey;
@@ -23,7 +24,7 @@ pub(super) struct Waiter<'t> {
 impl SingleFlight {
     /// Registers as a waiter for this query.
     pub(super) fn join(&self, key: CacheKey) -> Waiter<'_> {
-        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locks = self.0.lock();
         Waiter {
             all: self,
             key,
@@ -41,7 +42,7 @@ impl Waiter<'_> {
 
 impl Drop for Waiter<'_> {
     fn drop(&mut self) {
-        let mut locks = self.all.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut locks = self.all.0.lock();
         // This is the last waiter if only the map holds another reference to the lock.
         if Arc::strong_count(&self.lock) == 2 {
             locks.remove(&self.key);

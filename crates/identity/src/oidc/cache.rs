@@ -1,8 +1,9 @@
 //! Cache for a document that the provider publishes: its metadata or its keys.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::provider::ProviderResult;
@@ -65,14 +66,14 @@ impl<T> CachedDocument<T> {
         suffices: impl Fn(&T) -> bool,
         ask: impl AsyncFnOnce() -> ProviderResult<T>,
     ) -> ProviderResult<Arc<T>> {
-        if let Some(settled) = self.lock_state().cached_outcome(&suffices) {
+        if let Some(settled) = self.state.lock().cached_outcome(&suffices) {
             return settled;
         }
         let _turn = match self.fetch_lock.try_lock() {
             Ok(turn) => turn,
             Err(_) => {
                 // Only callers without a usable value wait for the response.
-                let usable = self.lock_state().newest.clone().filter(|value| suffices(value));
+                let usable = self.state.lock().newest.clone().filter(|value| suffices(value));
                 if let Some(value) = usable {
                     return Ok(value);
                 }
@@ -80,11 +81,11 @@ impl<T> CachedDocument<T> {
             }
         };
         // The previous lock holder may have fetched the value.
-        if let Some(settled) = self.lock_state().cached_outcome(&suffices) {
+        if let Some(settled) = self.state.lock().cached_outcome(&suffices) {
             return settled;
         }
         self.fetch(&suffices, ask).await;
-        self.lock_state().outcome(&suffices)
+        self.state.lock().outcome(&suffices)
     }
 
     /// Fetches the current value. Fails if the provider does not respond, even if a value is cached.
@@ -98,16 +99,16 @@ impl<T> CachedDocument<T> {
         let started = clock::now();
         let _turn = self.fetch_lock.lock().await;
         // The previous lock holder may have fetched the value in the meantime.
-        if !self.lock_state().has_recent_fetch_result(started) {
+        if !self.state.lock().has_recent_fetch_result(started) {
             self.fetch(&|_: &T| true, ask).await;
         }
-        self.lock_state().outcome(|_| false)
+        self.state.lock().outcome(|_| false)
     }
 
     /// Queries the provider and caches the response. The caller must hold the lock.
     async fn fetch(&self, suffices: &impl Fn(&T) -> bool, ask: impl AsyncFnOnce() -> ProviderResult<T>) {
         let response = ask().await;
-        let mut state = self.lock_state();
+        let mut state = self.state.lock();
         let now = clock::now();
         state.requested_at = Some(now);
         match response {
@@ -121,10 +122,6 @@ impl<T> CachedDocument<T> {
             }
             Err(reason) => state.failure = Some(reason),
         }
-    }
-
-    fn lock_state(&self) -> MutexGuard<'_, CacheState<T>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

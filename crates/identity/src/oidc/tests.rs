@@ -267,7 +267,7 @@ async fn slow_or_endless_response_is_aborted() {
     let logins = test_authenticator(&provider, &[]);
     provider.set_behavior(ProviderBehavior::LargeResponse);
     assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Unavailable));
-    let reason = logins.failure.lock().unwrap().clone().unwrap();
+    let reason = logins.failure.lock().clone().unwrap();
     assert!(reason.contains("more than 1048576 bytes"), "{reason}");
 
     advance_time(6).await;
@@ -308,7 +308,7 @@ async fn issuer_mismatch_is_rejected() {
     };
     let logins = OidcAuthenticator::new(&settings, None).unwrap();
     assert_eq!(logins.begin_login(&KEY, "/").await, Err(OidcError::Unavailable));
-    let reason = logins.failure.lock().unwrap().clone().unwrap();
+    let reason = logins.failure.lock().clone().unwrap();
     assert!(reason.ends_with("set exactly that value"), "{reason}");
 }
 
@@ -328,7 +328,7 @@ async fn errors_contain_no_secret() {
         complete_login(&provider, &logins, &logins).await,
         Err(OidcError::Unavailable)
     );
-    let reason = logins.failure.lock().unwrap().clone().unwrap();
+    let reason = logins.failure.lock().clone().unwrap();
     assert!(
         reason.contains("rejected this server's client ID") && !reason.contains("hunter2"),
         "{reason}"
@@ -414,7 +414,7 @@ async fn wrong_client_secret_is_not_user_error() {
             complete_login(&provider, &logins, &logins).await,
             Err(OidcError::Unavailable)
         );
-        let reason = logins.failure.lock().unwrap().clone().unwrap();
+        let reason = logins.failure.lock().clone().unwrap();
         assert!(
             reason.ends_with(&format!("client secret ({error}: not ***)")),
             "{reason}"

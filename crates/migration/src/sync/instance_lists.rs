@@ -1,10 +1,11 @@
 //! The persistent instances of remote services. Nacos can only list a whole service, so concurrent readers share lists.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use client::{Client, ClientError, FullInstance, Product, Result};
 use domain::model::{Endpoint, ServiceKey};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::snapshot::Snapshot;
@@ -27,13 +28,7 @@ impl InstanceLists {
         service: &ServiceKey,
         since: Instant,
     ) -> Result<InstanceList> {
-        let latest = Arc::clone(
-            self.0
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .entry(service.clone())
-                .or_default(),
-        );
+        let latest = Arc::clone(self.0.lock().entry(service.clone()).or_default());
         let mut latest = latest.lock().await;
         if let Some((_, list)) = latest.as_ref().filter(|(at, _)| *at >= since) {
             return Ok(Arc::clone(list));

@@ -6,7 +6,9 @@
 
 use std::fmt;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{Access, AccessDenied, AccessRequirement, Credentials, Identity, tokens};
 use domain::access::{Directory, Kind, TokenError, TokenHash, User, VisibilityFilter};
@@ -133,9 +135,8 @@ impl ConnectionCredentials {
         shown.find(|one| one.token.as_deref() == Some(token)).cloned()
     }
 
-    /// A poisoned lock is ignored: no code can panic while it is held.
     fn lock(&self) -> MutexGuard<'_, Vec<PresentedCredential>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -7,11 +7,12 @@
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use identity::SetupError;
 use identity::ldap::{LdapAuthenticator, LdapOutcome};
 use identity::oidc::OidcAuthenticator;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
 use super::accounts::check_name;
@@ -78,9 +79,7 @@ impl ExternalAuthenticator {
     }
 
     fn unlinked_accounts(&self) -> MutexGuard<'_, VecDeque<UnlinkedAccount>> {
-        self.unlinked_accounts
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        self.unlinked_accounts.lock()
     }
 
     fn record_unlinked_account(&self, login: &ExternalLogin) {

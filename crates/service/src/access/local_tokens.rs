@@ -1,9 +1,9 @@
 //! Tokens for CLI commands on this node's machine. They are issued to any user who can write to the data directory, are
 //! stored only in memory, and are valid only on this node.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use domain::access::constant_time_eq;
@@ -32,7 +32,7 @@ impl LocalTokens {
     /// Issues a token.
     pub(super) fn issue(&self) -> String {
         let ticket = format!("{LOCAL_TOKEN_PREFIX}{:032x}", rand::random::<u128>());
-        let mut given = self.lock_tokens();
+        let mut given = self.0.lock();
         if given.len() == LOCAL_TOKENS_MAX {
             given.remove(0);
         }
@@ -43,15 +43,11 @@ impl LocalTokens {
     /// True for a valid token.
     pub(super) fn is_valid(&self, token: &str) -> bool {
         token.starts_with(LOCAL_TOKEN_PREFIX) && {
-            let mut given = self.lock_tokens();
+            let mut given = self.0.lock();
             let now = clock::now();
             given.retain(|(_, until)| *until > now);
             given.iter().any(|(ticket, _)| constant_time_eq(ticket, token))
         }
-    }
-
-    fn lock_tokens(&self) -> MutexGuard<'_, Vec<(String, Instant)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

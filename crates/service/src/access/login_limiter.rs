@@ -5,9 +5,9 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::passwords::PasswordFingerprint;
@@ -77,7 +77,7 @@ impl LoginFailureLimiter {
     /// True if this attempt must be rejected without checking the password.
     pub(super) fn is_blocked(&self, from: IpAddr, user: &str, password: &PasswordFingerprint) -> bool {
         let (now, from) = (clock::now(), rate_limit_address(from));
-        let counted = self.counters.lock().unwrap_or_else(PoisonError::into_inner);
+        let counted = self.counters.lock();
         let current = |key| {
             counted
                 .get(&key)
@@ -95,7 +95,7 @@ impl LoginFailureLimiter {
     /// Counts a wrong password.
     pub(super) fn record_failure(&self, from: IpAddr, user: &str, password: PasswordFingerprint) {
         let (now, from) = (clock::now(), rate_limit_address(from));
-        let mut counted = self.counters.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counted = self.counters.lock();
         if counted.len() >= COUNTERS_MAX {
             self.evict(&mut counted, now);
         }
@@ -187,7 +187,7 @@ mod tests {
             );
         }
         assert!(blocks_new_password(&failures, rejected, "ann"));
-        assert!(failures.counters.lock().unwrap().len() <= COUNTERS_MAX + 1);
+        assert!(failures.counters.lock().len() <= COUNTERS_MAX + 1);
     }
 
     #[tokio::test(start_paused = true)]

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 
 use super::Access;
@@ -66,7 +66,7 @@ impl LoginHistory {
             LoginResult::LoggedIn => &self.successes,
             LoginResult::Refused | LoginResult::LockedOut => &self.failures,
         };
-        rows.lock().unwrap_or_else(PoisonError::into_inner)
+        rows.lock()
     }
 
     pub(super) fn record(&self, event: LoginResult, user: &str, from: IpAddr) {

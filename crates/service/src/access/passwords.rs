@@ -2,9 +2,9 @@
 //! are cached, because some SDKs send the user name and password with every request.
 
 use std::collections::HashSet;
-use std::sync::{Mutex, PoisonError};
 
 use hmac::{Hmac, KeyInit, Mac};
+use parking_lot::Mutex;
 use sha2::Sha256;
 use tokio::sync::Semaphore;
 
@@ -48,7 +48,9 @@ impl PasswordVerifier {
 
     /// True if this password has already been verified against this hash.
     pub(super) fn is_cached(&self, hash: &PasswordHash, password: &str) -> bool {
-        self.lock().contains(&self.fingerprint(Some(hash), password))
+        self.verified
+            .lock()
+            .contains(&self.fingerprint(Some(hash), password))
     }
 
     /// True if the password matches the hash. Pass `None` for an unknown user: the call takes the same time and returns
@@ -69,17 +71,13 @@ impl PasswordVerifier {
             .unwrap_or(false);
         if exists && matches {
             let mark = self.fingerprint(Some(&hash), password);
-            let mut right = self.lock();
+            let mut right = self.verified.lock();
             if right.len() >= CACHED_PASSWORDS_MAX {
                 right.clear();
             }
             right.insert(mark);
         }
         exists && matches
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashSet<PasswordFingerprint>> {
-        self.verified.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Computes the cache key for a password. It covers the hash, which changes with the password, so an old password

@@ -1,8 +1,9 @@
 //! Signs login tokens and caches verified ones.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
 
+use parking_lot::{Mutex, RwLock};
 use storage::RandomSeedHashBuilder;
 
 use super::{Access, AccessDenied};
@@ -41,17 +42,9 @@ impl TokenCache {
         }
     }
 
-    fn read_keys(&self) -> RwLockReadGuard<'_, Option<CachedTokenKeys>> {
-        self.cached_keys.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn write_keys(&self) -> RwLockWriteGuard<'_, Option<CachedTokenKeys>> {
-        self.cached_keys.write().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Finds a token that the current keys have verified.
     fn find(&self, token: &str, directory: &Directory) -> Option<VerifiedToken> {
-        let kept = self.read_keys();
+        let kept = self.cached_keys.read();
         let kept = kept.as_ref().filter(|kept| kept.is_derived_from(directory))?;
         kept.verified.get(token).cloned()
     }
@@ -144,7 +137,7 @@ impl Access {
             created: claims.created,
             issued: claims.issued.min(latest),
         };
-        let mut kept = self.tokens.write_keys();
+        let mut kept = self.tokens.cached_keys.write();
         if let Some(kept) = kept.as_mut().filter(|kept| Arc::ptr_eq(&kept.keys, &keys)) {
             if kept.verified.len() >= CACHED_TOKENS_MAX {
                 kept.verified.clear();
@@ -196,7 +189,7 @@ impl Access {
         let claims = keys.verify_token(token, now_s).ok()?;
         if claims
             .console
-            .is_some_and(|login| self.lock_logouts().is_revoked(login))
+            .is_some_and(|login| self.tokens.revoked_sessions.lock().is_revoked(login))
         {
             return None;
         }
@@ -219,7 +212,7 @@ impl Access {
 
     /// Records console logouts: this node no longer renews the tokens of those sessions.
     pub(crate) fn record_logouts(&self, logins: &[(u64, u64)]) {
-        let (mut ended, now_s) = (self.lock_logouts(), self.now_s());
+        let (mut ended, now_s) = (self.tokens.revoked_sessions.lock(), self.now_s());
         for (login, until_s) in logins {
             ended.record_logout(*login, *until_s, now_s);
         }
@@ -227,21 +220,14 @@ impl Access {
 
     /// Console sessions that were logged out, for reporting to another node.
     pub(crate) fn logouts(&self) -> Vec<(u64, u64)> {
-        self.lock_logouts().session_expiries().collect()
-    }
-
-    fn lock_logouts(&self) -> MutexGuard<'_, RevokedSessions> {
-        self.tokens
-            .revoked_sessions
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        self.tokens.revoked_sessions.lock().session_expiries().collect()
     }
 
     /// The keys that sign and verify tokens; `None` while there is no signing secret. When the signing secrets in the
     /// replicated state change, new keys are derived and the token cache is cleared.
     pub(super) fn current_token_keys(&self) -> Option<Arc<TokenKeys>> {
         let directory = self.user_directory();
-        let kept = self.tokens.read_keys();
+        let kept = self.tokens.cached_keys.read();
         if let Some(kept) = kept.as_ref().filter(|kept| kept.is_derived_from(&directory)) {
             return Some(Arc::clone(&kept.keys));
         }
@@ -250,7 +236,7 @@ impl Access {
             self.settings.token_keys.as_deref(),
             &directory,
         )?);
-        *self.tokens.write_keys() = Some(CachedTokenKeys {
+        *self.tokens.cached_keys.write() = Some(CachedTokenKeys {
             secret: directory.generated_signing_secret().cloned(),
             secrets: Arc::clone(directory.secrets()),
             keys: Arc::clone(&keys),

@@ -4,9 +4,9 @@
 use std::hash::BuildHasher as _;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use lru::LruCache;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use storage::RandomSeedHashBuilder;
 
@@ -192,9 +192,7 @@ impl UnauthorizedRequestLog {
         let key = self
             .hasher
             .hash_one((from, client, application, user, operation, answered));
-        let mut rows = self.shards[(key % SHARDS as u64) as usize]
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut rows = self.shards[(key % SHARDS as u64) as usize].lock();
         if let Some(seen) = rows.get_mut(&key) {
             seen.count += more;
             seen.last_ms = now_ms;
@@ -225,7 +223,7 @@ impl UnauthorizedRequestLog {
     fn list(&self, now_ms: i64) -> Vec<UnauthorizedRequestSummary> {
         let mut list = Vec::new();
         for shard in &self.shards {
-            let mut rows = shard.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut rows = shard.lock();
             while rows
                 .peek_lru()
                 .is_some_and(|(_, seen)| now_ms - seen.last_ms >= RETENTION_MS)
@@ -361,10 +359,7 @@ mod tests {
                 .eq((19_000..20_000).rev())
         );
         assert_eq!(
-            log.shards
-                .iter()
-                .map(|it| it.lock().unwrap().len())
-                .sum::<usize>(),
+            log.shards.iter().map(|it| it.lock().len()).sum::<usize>(),
             UNAUTHORIZED_ENTRIES_MAX
         );
     }

@@ -1,9 +1,9 @@
 //! Cache of the endpoints of clients that send heartbeats over HTTP, by client ID.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::naming::ServiceRegistry;
@@ -42,7 +42,7 @@ struct EndpointScan {
 
 impl ClientEndpointCache {
     pub(super) fn endpoints(&self, registry: &ServiceRegistry, client: &str) -> Vec<ClientEndpoint> {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.0.lock();
         let pause = if seen.by_client.contains_key(client) {
             RESCAN_INTERVAL_MS
         } else {
@@ -62,7 +62,7 @@ impl ClientEndpointCache {
     /// Adds an endpoint that was just registered on this node, because its first heartbeat may arrive before the next
     /// scan.
     pub(super) fn add(&self, client: &str, place: ClientEndpoint) {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.0.lock();
         let places = seen.by_client.entry(client.into()).or_default();
         if !places.contains(&place) {
             places.push(place);
@@ -70,7 +70,7 @@ impl ClientEndpointCache {
     }
 
     pub(super) fn remove(&self, client: &str, place: &ClientEndpoint) {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.0.lock();
         if let Some(places) = seen.by_client.get_mut(client) {
             places.retain(|known| known != place);
         }
@@ -78,7 +78,7 @@ impl ClientEndpointCache {
 
     /// Evicts a client whose cached endpoints are stale.
     pub(super) fn evict(&self, client: &str) {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.0.lock();
         seen.by_client.remove(client);
     }
 }

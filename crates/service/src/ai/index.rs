@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Bound;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
+
+use parking_lot::RwLock;
 
 use domain::access::VisibilityFilter;
 use domain::ai::mcp::{self, McpServerSummary};
@@ -104,7 +106,7 @@ impl McpIndex {
                     names.set(&entry.key, server_name_from_summary(&entry))
                 });
         }
-        *self.write() = names;
+        *self.names.write() = names;
     }
 
     fn reindex(&self, key: &ConfigKey) {
@@ -112,12 +114,12 @@ impl McpIndex {
             .state
             .get(key)
             .and_then(|entry| server_name_from_summary(&entry));
-        self.write().set(key, name);
+        self.names.write().set(key, name);
     }
 
     fn reindex_version(&self, key: &ConfigKey) {
         let deleted = mcp::parse_version_data_id(key.data_id()).filter(|_| self.state.get(key).is_none());
-        let mut names = self.write();
+        let mut names = self.names.write();
         names.changes += 1;
         if let Some((id, version)) = deleted.filter(|_| names.deleted.len() < DELETED_VERSIONS_MAX) {
             let summary = ConfigKey::new(
@@ -134,7 +136,7 @@ impl McpIndex {
 
     /// A counter that increases with each change of an MCP server.
     pub(super) fn change_count(&self) -> u64 {
-        self.read().changes
+        self.names.read().changes
     }
 
     /// Calls `left` for each deleted MCP server version and collects the results. Versions for which `left` returns
@@ -143,18 +145,18 @@ impl McpIndex {
         &self,
         left: impl Fn(&NamespaceId, &str, &str) -> Option<T>,
     ) -> Vec<T> {
-        let mut deleted = std::mem::take(&mut self.write().deleted);
+        let mut deleted = std::mem::take(&mut self.names.write().deleted);
         let mut found = Vec::new();
         deleted.retain(|(namespace, name, version)| {
             left(namespace, name, version).map(|it| found.push(it)).is_some()
         });
-        self.write().deleted.append(&mut deleted);
+        self.names.write().deleted.append(&mut deleted);
         found
     }
 
     /// Namespace and name of all MCP servers.
     pub(super) fn names(&self) -> Vec<(NamespaceId, Box<str>)> {
-        let names = self.read();
+        let names = self.names.read();
         names
             .by_name
             .iter()
@@ -165,7 +167,7 @@ impl McpIndex {
     /// The summary (version list) of an MCP server, with the config in which it is stored.
     pub(super) fn find(&self, namespace: &NamespaceId, name: &str) -> Option<IndexedMcpServer> {
         let data_id = {
-            let names = self.read();
+            let names = self.names.read();
             let from = (namespace.clone(), Box::from(name), Box::default());
             let (of_namespace, found, data_id) = names.by_name.range(from..).next()?;
             (of_namespace == namespace && &**found == name).then(|| data_id.clone())?
@@ -192,7 +194,7 @@ impl McpIndex {
         namespace: &NamespaceId,
         pattern: &Pattern,
     ) -> Vec<(Box<str>, Box<str>)> {
-        let names = self.read();
+        let names = self.names.read();
         let from = Bound::Included((namespace.clone(), Box::default(), Box::default()));
         let all = names.by_name.range((from, Bound::Unbounded));
         let all = all.take_while(|(of_namespace, ..)| of_namespace == namespace);
@@ -200,15 +202,6 @@ impl McpIndex {
         found
             .map(|(_, name, data_id)| (name.clone(), data_id.clone()))
             .collect()
-    }
-
-    /// A poisoned lock is ignored: no code panics while it holds the lock.
-    fn read(&self) -> RwLockReadGuard<'_, McpNameIndex> {
-        self.names.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, McpNameIndex> {
-        self.names.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

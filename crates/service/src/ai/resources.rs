@@ -1,9 +1,10 @@
 //! Prompts and skills: the in-memory version index, and write operations. Contents stay on disk.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::{Mutex, RwLock};
 use tokio::sync::Semaphore;
 
 use super::store::{AiStore, retry_on_conflict};
@@ -49,7 +50,7 @@ impl AiResourceIndex {
         for event in events {
             match event {
                 Event::ResourceChanged { key, resource, .. } => {
-                    let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
+                    let mut known = self.known.write();
                     match resource {
                         Some(resource) => drop(known.insert(key.clone(), Arc::clone(resource))),
                         None => drop(known.remove(key)),
@@ -69,13 +70,13 @@ impl AiResourceIndex {
         let mut found = BTreeMap::new();
         self.state
             .for_each_resource(|key, resource| drop(found.insert(key, Arc::new(resource))))?;
-        *self.known.write().unwrap_or_else(PoisonError::into_inner) = found;
+        *self.known.write() = found;
         Ok(())
     }
 
     /// Looks up a prompt or a skill by key.
     pub(super) fn find(&self, key: &Key) -> Option<Arc<Resource>> {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.known.read();
         known.get(key).cloned()
     }
 
@@ -85,7 +86,7 @@ impl AiResourceIndex {
         kind: Kind,
         namespace: &NamespaceId,
     ) -> Vec<(Box<str>, Arc<Resource>)> {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
+        let known = self.known.read();
         let from = Key {
             kind,
             namespace: namespace.clone(),
@@ -135,7 +136,7 @@ impl AiResourceIndex {
     }
 
     fn is_full(&self) -> bool {
-        self.known.read().unwrap_or_else(PoisonError::into_inner).len() >= RESOURCES_MAX
+        self.known.read().len() >= RESOURCES_MAX
     }
 }
 

@@ -1,6 +1,6 @@
 //! Creates versions of prompts and skills from client input.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use serde_json::Value;
@@ -374,7 +374,7 @@ impl AiResources {
     /// # Errors
     /// The skill cannot be read.
     pub fn skill_digest(&self, key: &Key, stored: &StoredVersion) -> Result<String> {
-        let known = self.digests.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.digests.lock();
         if let Some(digest) = known.get(&stored.md5.0) {
             return Ok(digest.clone());
         }
@@ -385,7 +385,7 @@ impl AiResources {
             .iter()
             .map(|byte| format!("{byte:02x}"))
             .collect();
-        let mut known = self.digests.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.digests.lock();
         if known.len() >= CACHED_DIGESTS_MAX {
             known.clear();
         }

@@ -3,10 +3,12 @@
 mod authorization;
 
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::authorization::{Authorization, LoginRequirement};
+use parking_lot::Mutex;
+
 use super::release_options::ReleaseOptions;
 use domain::access::{ADMINISTRATOR_ROLE, Account, Directory};
 use domain::follow::SyncGuard;

@@ -1,7 +1,7 @@
 //! The replicated log, as used by the parts of [`Services`](crate::Services). All their writes go through
 //! `ReplicatedLog::propose`, which rejects changes to read-only namespaces that are synced from another site.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::caller::{Caller, Identity};
@@ -87,10 +87,7 @@ impl ReplicatedLog {
         // progress.
         let left = self.write_timeout.saturating_sub(caller.queue_time);
         let deadline = clock::now() + left.max(self.write_timeout / 5);
-        let guard = caller
-            .sync_guard
-            .as_ref()
-            .and_then(|it| it.lock().unwrap_or_else(PoisonError::into_inner).take());
+        let guard = caller.sync_guard.as_ref().and_then(|it| it.lock().take());
         let guarded = guard.map(|guard| Box::new(Command::SyncWrite(Box::new((guard, command.clone())))));
         loop {
             self.readiness.check_not_lagging()?;

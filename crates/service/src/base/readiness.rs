@@ -21,9 +21,9 @@ pub mod split;
 pub mod staleness;
 
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use raft::Index;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
@@ -154,12 +154,12 @@ impl Readiness {
 
     /// For how long this node has been isolated while a majority may exist without it.
     pub(crate) fn possibly_partitioned_for(&self) -> Option<Duration> {
-        self.lock_partitioned_since().map(|since| clock::now() - since)
+        self.partitioned_since.lock().map(|since| clock::now() - since)
     }
 
     /// Records whether this node is isolated while a majority may exist without it.
     pub(crate) fn set_possibly_partitioned(&self, is_possible: bool) {
-        let mut since = self.lock_partitioned_since();
+        let mut since = self.partitioned_since.lock();
         *since = is_possible.then(|| since.unwrap_or_else(clock::now));
     }
 
@@ -182,12 +182,6 @@ impl Readiness {
                 None => notified.await,
             }
         }
-    }
-
-    fn lock_partitioned_since(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.partitioned_since
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn has_staleness(&self, staleness: Staleness) -> bool {

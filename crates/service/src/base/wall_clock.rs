@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use raft::{Configuration, NodeId};
 use tokio::time::Instant;
 
@@ -94,7 +94,7 @@ impl WallClock {
 
     /// Stores the members' clock readings from one round of peer queries.
     pub(crate) fn record(&self, readings: impl Iterator<Item = (NodeId, ClockReading)>) {
-        self.history().members.extend(readings);
+        self.history.lock().members.extend(readings);
     }
 
     /// The current result of the clock comparison.
@@ -145,7 +145,7 @@ impl WallClock {
 
     fn check(&self) -> ClockCheck {
         let status = self.consensus.status();
-        let mut history = self.history();
+        let mut history = self.history.lock();
         let now = ClockReading::local();
         if seeded::is_enabled(Bug::ClockTrusted) {
             let (verdict, trusted_ms) = (ClockStatus::Confirmed, Some(now.wall_ms));
@@ -160,10 +160,6 @@ impl WallClock {
         let check = history.check(now, &status.raft.configuration);
         self.is_doubtful.store(check.status.severity() > 0, Relaxed);
         check
-    }
-
-    fn history(&self) -> MutexGuard<'_, ClockHistory> {
-        self.history.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -6,11 +6,12 @@
 //! Requests of one connection start in arrival order, so once one is delayed, later ones queue behind it. A delayed
 //! write holds its permit until it completes, because two concurrent writes may be stored in either order.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::task::coop::unconstrained;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
@@ -164,7 +165,7 @@ impl Admission {
             return Ok(());
         }
         let (address, place) = (slot.counted.address(), slot.counted.rank());
-        let verdict = self.lock_controller().admit_connection(address, place);
+        let verdict = self.controller.lock().admit_connection(address, place);
         if verdict != AdmissionDecision::Admit {
             self.record_decision(verdict, tally());
         }
@@ -180,7 +181,7 @@ impl Admission {
     /// True if the request is treated as exempt, because its connection has not exceeded the quota for this second.
     pub fn try_exempt(&self, slot: &ConnectionSlot, exempt: ExemptRequest) -> bool {
         let second = self.elapsed(clock::now()).as_secs();
-        let mut counted = slot.exempt_counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counted = slot.exempt_counts.lock();
         if counted.0 != second {
             *counted = (second, [0; 2]);
         }
@@ -212,7 +213,8 @@ impl Admission {
             Some(_) => return Ok(AdmissionPermit::default()),
         }
         let verdict = self
-            .lock_controller()
+            .controller
+            .lock()
             .admit_request(&arrival.request, self.elapsed(arrived));
         self.record_decision(verdict, arrival.counter_key);
         let (wait, reason) = match verdict {
@@ -264,7 +266,8 @@ impl Admission {
         let (cost, now) = (u32::try_from(cost).unwrap_or(u32::MAX), clock::now());
         self.request_stats.add_request_cost(tally, cost, now);
         if self.is_overloaded() {
-            self.lock_controller()
+            self.controller
+                .lock()
                 .charge_extra_cost(client, cost, self.elapsed(now));
         }
     }
@@ -293,7 +296,7 @@ impl Admission {
     }
 
     fn update_controller(&self, change: impl FnOnce(&mut AdmissionController)) {
-        let mut gate = self.lock_controller();
+        let mut gate = self.controller.lock();
         change(&mut gate);
         self.is_needed.store(gate.may_throttle(), Relaxed);
         self.has_pressure.store(gate.is_under_pressure(), Relaxed);
@@ -335,10 +338,6 @@ impl Admission {
 
     fn elapsed(&self, now: Instant) -> Duration {
         now.saturating_duration_since(self.started)
-    }
-
-    fn lock_controller(&self) -> MutexGuard<'_, AdmissionController> {
-        self.controller.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

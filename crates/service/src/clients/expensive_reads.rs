@@ -6,10 +6,11 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -101,7 +102,7 @@ impl ExpensiveReadLimiter {
     /// Updates the limiter state, and starts the queued reads for which a slot and memory are now free.
     fn update_state(self: &Arc<Self>, change: impl FnOnce(&mut LimiterState)) {
         let mut granted = Vec::new();
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.waiting.retain(|(.., grant)| !grant.is_closed());
         change(&mut state);
         while let Some((address, bytes, grant)) = self
@@ -144,10 +145,6 @@ impl ExpensiveReadLimiter {
                 fits.then_some((held, at))
             });
         fitting.min().map(|(_, at)| at)
-    }
-
-    fn state(&self) -> MutexGuard<'_, LimiterState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -230,7 +227,7 @@ mod tests {
         let others: Vec<_> = (2..10).filter_map(unread).collect();
         assert_eq!((greedy.len(), others.len()), (3, 1));
         drop((greedy, others));
-        let state = expensive.state();
+        let state = expensive.state.lock();
         assert!(state.all == ReadUsage::default() && state.held.is_empty() && state.waiting.is_empty());
     }
 }

@@ -2,7 +2,9 @@
 //! enforces them independently.
 
 use std::ops::Range;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::admission::Admission;
 use crate::base::caller::Caller;
@@ -97,7 +99,7 @@ impl ClientRateLimits {
 
     /// Passes the current rate limits to admission control, if they may have changed.
     pub(super) fn reload_if_changed(&self) {
-        let mut enforced = self.enforced.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut enforced = self.enforced.lock();
         let documents = self.state.documents();
         if Arc::ptr_eq(&enforced.0, &documents) && enforced.1.contains(&clock::wall_ms()) {
             return;

@@ -2,8 +2,8 @@
 //! operators first look for the config that caused the crash.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::Clients;
@@ -56,7 +56,7 @@ impl RecentDisconnects {
         configs.truncate(NAMES_PER_CONNECTION_MAX);
         services.shrink_to_fit();
         configs.shrink_to_fit();
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         if all.len() == DISCONNECTS_MAX {
             all.pop_front();
         }
@@ -75,7 +75,7 @@ impl RecentDisconnects {
         service: Option<&ServiceKey>,
         ip: &str,
     ) -> Vec<DisconnectReport> {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         let near = all
             .iter()
             .rev()

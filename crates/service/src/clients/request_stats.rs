@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::hash::BuildHasher as _;
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use storage::RandomSeedHashBuilder;
 use tokio::time::Instant;
@@ -250,7 +250,7 @@ impl ClientRequestStats {
     }
 
     fn lock_shard(part: &Mutex<Shard>) -> MutexGuard<'_, Shard> {
-        part.lock().unwrap_or_else(PoisonError::into_inner)
+        part.lock()
     }
 
     /// Counts a request.

@@ -4,9 +4,9 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
@@ -72,19 +72,15 @@ struct LoadHistorySeries {
 }
 
 impl Trends {
-    fn series(&self) -> MutexGuard<'_, LoadHistorySeries> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Load samples of the last day or hour, oldest first.
     pub(crate) fn points(&self, day: bool) -> Vec<LoadSample> {
-        let kept = self.series();
+        let kept = self.0.lock();
         let points = if day { &kept.day } else { &kept.hour };
         points.iter().copied().collect()
     }
 
     fn add(&self, point: LoadSample) {
-        let mut kept = self.series();
+        let mut kept = self.0.lock();
         push_bounded(&mut kept.hour, point, POINTS_PER_HOUR);
         kept.since += 1;
         if kept.since == DOWNSAMPLE_FACTOR {

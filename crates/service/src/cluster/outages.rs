@@ -2,9 +2,9 @@
 //! partitioned node sees all others as unreachable, and a restart clears the history.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::Cluster;
@@ -35,11 +35,11 @@ pub(super) struct MemberOutages(Mutex<BTreeMap<u64, Vec<MemberOutage>>>);
 
 impl MemberOutages {
     pub(super) fn for_member(&self, member: u64) -> Vec<MemberOutage> {
-        self.lock_outages().get(&member).cloned().unwrap_or_default()
+        self.0.lock().get(&member).cloned().unwrap_or_default()
     }
 
     fn record(&self, members: &BTreeSet<u64>, connected: &BTreeSet<u64>, now_ms: i64) {
-        let mut all = self.lock_outages();
+        let mut all = self.0.lock();
         all.retain(|id, _| members.contains(id));
         for id in members {
             let may_be_older = !all.contains_key(id);
@@ -60,10 +60,6 @@ impl MemberOutages {
                 kept.remove(0);
             }
         }
-    }
-
-    fn lock_outages(&self) -> MutexGuard<'_, BTreeMap<u64, Vec<MemberOutage>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -5,9 +5,9 @@
 //! that they know of other members, so that a freshly started node can list a member that is down.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use raft::Member;
 use serde::{Deserialize, Serialize};
 
@@ -62,7 +62,7 @@ impl ServerList {
     /// Merges the addresses that a member has reported. Its own address replaces the known one; addresses of
     /// other members only fill gaps.
     fn merge_response(&self, from: &Member, response: Vec<ClientAddress>, others: &[Member]) {
-        let mut known = self.lock_peer_addresses();
+        let mut known = self.peer_addresses.lock();
         known.retain(|old| others.iter().any(|member| old.belongs_to_member(member)));
         for new in response {
             let Some(member) = others.iter().find(|member| new.belongs_to_member(member)) else {
@@ -74,11 +74,6 @@ impl ServerList {
                 None => known.push(new),
             }
         }
-    }
-
-    /// A poisoned lock is ignored: no code can panic while it is held.
-    fn lock_peer_addresses(&self) -> MutexGuard<'_, Vec<ClientAddress>> {
-        self.peer_addresses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -114,7 +109,7 @@ impl Cluster {
     /// The client-facing addresses of this node and of the peers whose address is known.
     pub(crate) fn client_addresses(&self) -> Vec<ClientAddress> {
         let status = self.log.consensus().status();
-        let mut known = self.server_list.lock_peer_addresses().clone();
+        let mut known = self.server_list.peer_addresses.lock().clone();
         known.push(ClientAddress {
             node: status.identity.id.0,
             incarnation: status.identity.incarnation.0,

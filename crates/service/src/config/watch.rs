@@ -27,10 +27,11 @@
 //!    every change in its namespace (`rust_sdk`).
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -282,7 +283,7 @@ impl ConfigWatch {
         // The lock is taken for each config separately: a request may name 10,000, and notifications must not wait for
         // all of them.
         for key in keys {
-            self.lock_state().remove(key);
+            self.inner.lock().remove(key);
         }
     }
 
@@ -290,7 +291,7 @@ impl ConfigWatch {
     /// Returns whether [`Self::record_received`] must be called: the client was notified, and may report its
     /// new version only minutes later.
     pub fn record_read(&self, key: &ConfigKey) -> bool {
-        let mut inner = self.lock_state();
+        let mut inner = self.inner.lock();
         let Some(watched) = inner.watched_mut(key) else {
             return false;
         };
@@ -300,26 +301,27 @@ impl ConfigWatch {
 
     /// Records that the client has received this version of a config.
     pub fn record_received(&self, key: &ConfigKey, md5: Md5) {
-        if let Some(slot) = self.lock_state().by_key.get(key) {
+        if let Some(slot) = self.inner.lock().by_key.get(key) {
             self.watcher.set_fetched_md5(*slot, Some(md5));
         }
     }
 
     /// True if the client was notified of this config and has not refreshed it since.
     fn is_refresh_pending(&self, key: &ConfigKey) -> bool {
-        self.lock_state()
+        self.inner
+            .lock()
             .watched_mut(key)
             .is_some_and(|watched| watched.is_refresh_pending)
     }
 
     /// The configs that the connection listens to.
     pub fn keys(&self) -> Vec<ConfigKey> {
-        self.lock_state().by_key.keys().cloned().collect()
+        self.inner.lock().by_key.keys().cloned().collect()
     }
 
     /// Number of watches.
     pub fn len(&self) -> usize {
-        self.lock_state().by_key.len()
+        self.inner.lock().by_key.len()
     }
 
     /// True if there are no watches.
@@ -331,7 +333,7 @@ impl ConfigWatch {
     /// SDK).
     fn notify_if_response_ignored(&self, key: &ConfigKey) {
         if self.ignores_listen_response
-            && let Some(slot) = self.lock_state().by_key.get(key).copied()
+            && let Some(slot) = self.inner.lock().by_key.get(key).copied()
         {
             self.watcher.mark_changed(slot, clock::now());
         }
@@ -343,17 +345,12 @@ impl ConfigWatch {
         key: &ConfigKey,
         pusher: &C,
     ) -> Option<impl Future<Output = bool> + Send + 'static + use<C>> {
-        let mut inner = self.lock_state();
+        let mut inner = self.inner.lock();
         let namespace = match inner.watched_mut(key) {
             Some(watched) => watched.spelling.as_sent(&watched.key),
             None => self.unreported.as_ref()?.client_namespace_id(key)?,
         };
         Some(pusher.send_notification(ConfigNotification { key, namespace }))
-    }
-
-    fn lock_state(&self) -> MutexGuard<'_, ConfigWatchState> {
-        // A poisoned lock is ignored: only failed assertions can panic while it is held.
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -500,7 +497,8 @@ async fn listen(
     let mut anything_differs = false;
     for step in entries.chunks_mut(KEYS_PER_YIELD) {
         watch
-            .lock_state()
+            .inner
+            .lock()
             .upsert_watches(truth, step, asked)
             .map_err(|full| Error::Overloaded(full.to_string()))?;
         anything_differs |= !changed_entries(truth, watch, step, false).is_empty();
@@ -512,7 +510,7 @@ async fn listen(
     if let [only] = &*entries {
         watch.notify_if_response_ignored(&only.key);
     }
-    let asked = watch.lock_state().read_point.unwrap_or(asked);
+    let asked = watch.inner.lock().read_point.unwrap_or(asked);
     truth.wait_until_caught_up(asked, deadline).await?;
     // Compare again to include changes that were applied during the ReadIndex wait. Their notifications are
     // redundant but harmless.
@@ -531,7 +529,7 @@ fn changed_entries<'a>(
     entries: &'a [ListenedConfig],
     marks_notified: bool,
 ) -> Vec<&'a ListenedConfig> {
-    let mut inner = watch.lock_state();
+    let mut inner = watch.inner.lock();
     let differ = entries
         .iter()
         .filter(|entry| !inner.client_is_current(truth, entry));
@@ -591,7 +589,7 @@ async fn deliver_notifications(
                 if taken {
                     outbox.on_ack(&key);
                     reminders.on_ack(&key, clock::now());
-                } else if !watch.lock_state().by_key.contains_key(&key) {
+                } else if !watch.inner.lock().by_key.contains_key(&key) {
                     outbox.cancel_sent_push(&key);
                 } else if outbox.on_failure(&key, clock::now()) == PushFailureAction::GiveUp {
                     pushes.abandoned.fetch_add(1, Relaxed);
@@ -630,13 +628,13 @@ fn resend_due_notification(
 /// Waits until this node is at least as up to date as every version that the client has reported.
 async fn wait_for_read_index(truth: &impl ConfigStateSource, watch: &ConfigWatch) {
     loop {
-        let Some(asked) = watch.lock_state().read_point else {
+        let Some(asked) = watch.inner.lock().read_point else {
             return;
         };
         let deadline = clock::now() + READ_INDEX_TIMEOUT;
         match truth.wait_until_caught_up(asked, deadline).await {
             // If another listen request has set a newer read point in the meantime, wait again.
-            Ok(()) if watch.lock_state().read_point == Some(asked) => return,
+            Ok(()) if watch.inner.lock().read_point == Some(asked) => return,
             Ok(()) => {}
             Err(_not_now) => tokio::time::sleep(READ_INDEX_BACKOFF).await,
         }
@@ -653,7 +651,7 @@ async fn enqueue_changes(
 ) {
     match due.selection {
         ItemSelection::Some(slots) => {
-            let mut inner = watch.lock_state();
+            let mut inner = watch.inner.lock();
             for slot in slots {
                 if !inner.has_resolved_content(truth, slot)
                     && let Some(key) = inner.mark_notified(slot.0)
@@ -667,7 +665,7 @@ async fn enqueue_changes(
             let (mut from, mut end) = (0, 1);
             while from < end {
                 {
-                    let mut inner = watch.lock_state();
+                    let mut inner = watch.inner.lock();
                     end = inner.watched.len();
                     for slot in from..end.min(from + KEYS_PER_YIELD) {
                         if let Some(key) = inner.mark_if_possibly_stale(truth, slot) {

@@ -1,7 +1,9 @@
 //! Reads and writes the bases of one registry, at any feature level.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::registries::{RegistryAddress, Selection};
 use super::{RegistrySync, SyncEdit, SyncKey, SyncTask};
@@ -25,10 +27,6 @@ pub(crate) struct Bases {
     registry: Mutex<KnownRegistry>,
     /// Below feature level 6, the log has only MD5s. The complete bases are kept here, until the leader changes.
     unstored: Mutex<BTreeMap<SyncKey, ItemBase>>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Bases {
@@ -63,7 +61,7 @@ impl Bases {
 
     /// The registry, as of the last read.
     pub(crate) fn registry(&self) -> MutexGuard<'_, KnownRegistry> {
-        lock(&self.registry)
+        self.registry.lock()
     }
 
     /// Calls `found` for each item in the ranges that has a base. Blocks the thread.
@@ -84,7 +82,7 @@ impl Bases {
         state.for_each_sync_base(ranges, |key, all| {
             bases.extend(self.level_5_base(&key, all).map(|it| (key, it)))
         })?;
-        let unstored = lock(&self.unstored);
+        let unstored = self.unstored.lock();
         for range in ranges {
             let entries = match range {
                 SyncKeyRange::One(key) => unstored.range(key..=key),
@@ -170,8 +168,8 @@ impl Bases {
                 records.push((key.clone(), base.to_level_5(owner)));
             }
             match base.is_tombstone() {
-                true => lock(&self.unstored).remove(&key),
-                false => lock(&self.unstored).insert(key, base),
+                true => self.unstored.lock().remove(&key),
+                false => self.unstored.lock().insert(key, base),
             };
         }
         if self.task.is_some() {

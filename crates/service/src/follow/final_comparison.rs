@@ -1,8 +1,10 @@
 //! The comparison on which `rnacos follow finish` rests. It reads every config and persistent instance on both sides.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::error::Result;
 use super::item_sync::{Attempt, Permit};
@@ -62,13 +64,10 @@ pub(super) async fn differences(parts: &Arc<SyncDependencies>, task: &SyncTask) 
                 |error| Some(error.to_string()),
                 |it| it.difference.map(str::to_owned),
             );
-            found
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .extend(reason.map(|reason| (key.clone(), reason)));
+            found.lock().extend(reason.map(|reason| (key.clone(), reason)));
         };
         worker.sync_items(&mut context.pool, work, &record).await?;
-        differing = found.into_inner().unwrap_or_else(PoisonError::into_inner);
+        differing = found.into_inner();
         if round == ROUNDS_MAX || !(1..=RECHECKED_ITEMS_MAX).contains(&differing.len()) {
             break;
         }

@@ -3,8 +3,8 @@
 use std::collections::HashSet;
 use std::hash::Hash;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use domain::model::{ConfigKey, ServiceKey};
@@ -91,12 +91,8 @@ impl<K> Default for ChangedKeySet<K> {
 }
 
 impl<K: Eq + Hash> ChangedKeySet<K> {
-    fn lock_changed_keys(&self) -> MutexGuard<'_, HashSet<K>> {
-        self.names.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn add(&self, names: impl IntoIterator<Item = K>) {
-        let mut all = self.lock_changed_keys();
+        let mut all = self.names.lock();
         for name in names {
             if all.len() < QUEUED_CHANGED_KEYS_MAX {
                 all.insert(name);
@@ -120,7 +116,7 @@ impl<K: Eq + Hash> ChangedKeySet<K> {
 
     /// Takes the changed config or service keys that were added since the last call; `None` if some may be missing.
     pub(super) fn take(&self) -> Option<HashSet<K>> {
-        let names = std::mem::take(&mut *self.lock_changed_keys());
+        let names = std::mem::take(&mut *self.names.lock());
         (!self.is_incomplete.swap(false, Ordering::AcqRel)).then_some(names)
     }
 }

@@ -3,7 +3,8 @@
 //! A list of the remote registry can be outdated, so it only selects items. Each is read again before it is written.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::error::Result;
 use super::gray_versions::keep_config;
@@ -135,7 +136,7 @@ impl SyncWorker {
         work.retain(|(key, _)| !self.lock_sync_state().is_in_retry_backoff(key, md5s[key]));
         let results = Mutex::new((backlog, Vec::new()));
         let record = |key: &SyncKey, result: Result<Attempt>| {
-            let (backlog, remote) = &mut *results.lock().unwrap_or_else(PoisonError::into_inner);
+            let (backlog, remote) = &mut *results.lock();
             match result {
                 Err(error) => self
                     .lock_sync_state()
@@ -156,7 +157,7 @@ impl SyncWorker {
             }
         };
         self.sync_items(pool, work, &record).await?;
-        Ok(results.into_inner().unwrap_or_else(PoisonError::into_inner).1)
+        Ok(results.into_inner().1)
     }
 
     /// Stops tracking the unfinished items that no longer exist or are no longer synced.

@@ -4,11 +4,12 @@
 use std::collections::HashMap;
 use std::convert::Infallible;
 use std::hash::Hash;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -91,12 +92,8 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
     /// Requests change notifications for these configs or services. For a config, also reports the MD5 that was last
     /// read, because some servers repeat the notification until they receive the current MD5.
     pub(super) fn request_watches(&self, wishes: impl IntoIterator<Item = WatchRequest<K>>) {
-        self.watch_requests().extend(wishes);
+        self.requests.lock().extend(wishes);
         self.request_added.notify_one();
-    }
-
-    fn watch_requests(&self) -> MutexGuard<'_, HashMap<K, Option<Md5>>> {
-        self.requests.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether the remote registry is sending notifications.
@@ -159,7 +156,7 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
         connections: &mut WatchConnections<K>,
     ) -> Result<Infallible> {
         loop {
-            let wishes = std::mem::take(&mut *self.watch_requests());
+            let wishes = std::mem::take(&mut *self.requests.lock());
             let changed = self.subscribe_requested(client, connections, wishes).await?;
             self.is_connected.store(true, Ordering::Release);
             if !changed.is_empty() {

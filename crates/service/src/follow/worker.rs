@@ -1,8 +1,9 @@
 //! State shared by the registry sync loops.
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, RwLock};
 
 use super::RegistrySync;
@@ -131,17 +132,16 @@ impl SyncWorker {
         }))
     }
 
-    /// A poisoned lock is ignored: no code can panic while it is held.
     pub(super) fn lock_sync_state(&self) -> MutexGuard<'_, SyncState> {
-        self.sync_state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.sync_state.lock()
     }
 
     pub(super) fn lock_report(&self) -> MutexGuard<'_, SyncReport> {
-        self.report.lock().unwrap_or_else(PoisonError::into_inner)
+        self.report.lock()
     }
 
     pub(super) fn lock_progress(&self) -> MutexGuard<'_, SyncProgress> {
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+        self.progress.lock()
     }
 
     /// Monotonic time, in milliseconds.

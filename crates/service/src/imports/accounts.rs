@@ -1,10 +1,10 @@
 //! Imports users, roles and permissions.
 
 use std::collections::HashSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use migration::item::{Permission, Role, User};
 use migration::report::PUBLIC_PASSWORD_REASON;
+use parking_lot::Mutex;
 
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::access::Access;
@@ -23,10 +23,6 @@ const PUBLIC_PASSWORDS: [&str; 2] = ["nacos", "123456"];
 pub struct DryRunAccounts {
     users: Mutex<HashSet<String>>,
     roles: Mutex<HashSet<String>>,
-}
-
-fn lock(names: &Mutex<HashSet<String>>) -> MutexGuard<'_, HashSet<String>> {
-    names.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Access {
@@ -87,7 +83,7 @@ impl Access {
         let write = self.accounts.apply_edit(edit, &options.caller);
         let mut done = options.write_unless_dry_run(outcome, write).await?;
         if options.caller.release_options.is_dry_run {
-            lock(&options.dry_run_accounts.users).insert(it.user.clone());
+            options.dry_run_accounts.users.lock().insert(it.user.clone());
         }
         if is_public {
             PUBLIC_PASSWORD_REASON.clone_into(&mut done.why);
@@ -102,11 +98,11 @@ impl Access {
         if directory.has_binding(&it.user, &it.role) {
             return Ok(Outcome::Equal.into());
         }
-        if directory.user(&it.user).is_none() && !lock(&options.dry_run_accounts.users).contains(&it.user) {
+        if directory.user(&it.user).is_none() && !options.dry_run_accounts.users.lock().contains(&it.user) {
             return Err(Error::Invalid(DirectoryError::NoUser.to_string()));
         }
         if options.caller.release_options.is_dry_run {
-            lock(&options.dry_run_accounts.roles).insert(it.role.clone());
+            options.dry_run_accounts.roles.lock().insert(it.role.clone());
         }
         let edit = DirectoryEdit::Bind {
             role: it.role.as_str().into(),
@@ -137,7 +133,7 @@ impl Access {
             return Ok(Outcome::Equal.into());
         }
         let has_users = self.user_directory().users_with_role(&it.role).next().is_some();
-        if !has_users && !lock(&options.dry_run_accounts.roles).contains(&it.role) {
+        if !has_users && !options.dry_run_accounts.roles.lock().contains(&it.role) {
             return Err(Error::Invalid(DirectoryError::NoRole.to_string()));
         }
         let edit = DirectoryEdit::Grant {

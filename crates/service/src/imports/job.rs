@@ -7,9 +7,10 @@ use std::fs;
 use std::io::ErrorKind;
 use std::io::Write as _;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::mpsc::{self, Receiver};
@@ -125,13 +126,9 @@ impl ImportJobs {
         }
     }
 
-    fn lock_latest_job(&self) -> MutexGuard<'_, Option<Arc<ImportJob>>> {
-        self.newest.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records `job` as the latest job, unless another job is running.
     fn set_latest_job(&self, job: &Arc<ImportJob>) -> Result<()> {
-        let mut newest = self.lock_latest_job();
+        let mut newest = self.newest.lock();
         if newest.as_ref().is_some_and(|before| before.is_running()) {
             return Err(already_running_error());
         }
@@ -141,7 +138,7 @@ impl ImportJobs {
 
     /// Cancels the import job on this node. Returns whether one was running.
     pub(crate) fn cancel_local(&self) -> bool {
-        let newest = self.lock_latest_job();
+        let newest = self.newest.lock();
         let running = newest.as_ref().filter(|job| job.is_running());
         running.inspect(|job| job.cancelled.begin()).is_some()
     }
@@ -183,7 +180,7 @@ impl ImportJobs {
     ) -> Result<Report> {
         let (job, running) = self.create_job(source, ImportFilter::default(), options)?;
         running.await;
-        let progress = job.progress();
+        let progress = job.progress.lock();
         match progress.state {
             JobState::Done => Ok(progress.batcher.report.clone()),
             _ => Err(Error::Unavailable(SourceError::Stopped.to_string())),
@@ -236,7 +233,7 @@ impl ImportJobs {
 
     /// Status of this node's import job, as reported to other nodes.
     pub(crate) fn local_status(&self) -> Option<JobStatus> {
-        match self.lock_latest_job().clone() {
+        match self.newest.lock().clone() {
             Some(job) => Some(job.status(self.node.id())),
             None => self.persisted_status.clone(),
         }
@@ -266,12 +263,8 @@ impl ImportJobs {
 }
 
 impl ImportJob {
-    fn progress(&self) -> MutexGuard<'_, JobProgress> {
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn is_running(&self) -> bool {
-        self.progress().state == JobState::Running
+        self.progress.lock().state == JobState::Running
     }
 
     /// Reads the source and writes its items, then compares the configs.
@@ -291,7 +284,8 @@ impl ImportJob {
         let reading = Box::pin(source.read(wanted, node, sender));
         let taking = Box::pin(self.receive_items(importer, receiver, options));
         let (read, taken) = tokio::join!(reading, taking);
-        self.progress()
+        self.progress
+            .lock()
             .batcher
             .report
             .notices
@@ -342,7 +336,7 @@ impl ImportJob {
             Some(selected) => {
                 options.since = Some(selected.revision);
                 if let Some(notice) = selected.notice {
-                    self.progress().batcher.report.add_skipped(SkippedItem {
+                    self.progress.lock().batcher.report.add_skipped(SkippedItem {
                         what: "sync base".to_owned(),
                         why: notice,
                         is_failure: false,
@@ -359,7 +353,7 @@ impl ImportJob {
     async fn report_local_only_configs(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
         let ids: BTreeSet<_> = {
-            let progress = self.progress();
+            let progress = self.progress.lock();
             let ids: BTreeSet<_> = progress
                 .batcher
                 .report
@@ -371,20 +365,20 @@ impl ImportJob {
         };
         let here = tokio::task::spawn_blocking(move || importer.sync.configs.list_config_names(&ids));
         let here = here.await.map_err(|error| error.to_string())?;
-        self.progress().batcher.report.add_target_only_configs(here);
+        self.progress.lock().batcher.report.add_target_only_configs(here);
         Ok(())
     }
 
     /// Compares the content of all source configs with the current local content.
     async fn compare_config_contents(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
-        let mut report = self.progress().batcher.report.clone_for_comparison();
+        let mut report = self.progress.lock().batcher.report.clone_for_comparison();
         let compared = tokio::task::spawn_blocking(move || {
             report.compare_with_target(|name| importer.sync.configs.content_md5_hex(name));
             report.differing.unwrap_or_default()
         });
         let mut differing = compared.await.map_err(|error| error.to_string())?;
-        let mut progress = self.progress();
+        let mut progress = self.progress.lock();
         progress.differing = differing.len();
         differing.truncate(ITEMS_PER_OUTCOME_MAX);
         progress.batcher.report.differing = Some(differing);
@@ -399,7 +393,7 @@ impl ImportJob {
     ) -> std::result::Result<(), String> {
         while let Some(found) = found.recv().await {
             let (batch, taken) = {
-                let intake = &mut self.progress().batcher;
+                let intake = &mut self.progress.lock().batcher;
                 (intake.push_event(found), intake.received)
             };
             if taken > ITEMS_MAX {
@@ -411,7 +405,7 @@ impl ImportJob {
                 self.import_batch(importer, batch, options).await?;
             }
         }
-        let rest = self.progress().batcher.flush_remaining();
+        let rest = self.progress.lock().batcher.flush_remaining();
         for batch in rest {
             self.import_batch(importer, batch, options).await?;
         }
@@ -427,13 +421,13 @@ impl ImportJob {
         let (items, shown) = batch.into_parts();
         let results = import_with_retry(importer, items, options).await;
         let results = results.map_err(|error| error.to_string())?;
-        self.progress().batcher.record_results(shown, results);
+        self.progress.lock().batcher.record_results(shown, results);
         Ok(())
     }
 
     /// Records the result of the import job; `None` means that the job was cancelled.
     fn record_job_result(&self, done: Option<std::result::Result<(), String>>) {
-        let mut progress = self.progress();
+        let mut progress = self.progress.lock();
         progress.ended_ms = clock::wall_ms();
         progress.state = if done.is_some() {
             JobState::Done
@@ -446,7 +440,7 @@ impl ImportJob {
     }
 
     fn status(&self, node: u64) -> JobStatus {
-        let progress = self.progress();
+        let progress = self.progress.lock();
         let intake = &progress.batcher;
         let report = if progress.state == JobState::Running {
             intake.report.counts_json(self.dry_run)

@@ -1,9 +1,10 @@
 //! Imports the items of a registry that have a sync base, with the protocol of [`migration::sync`].
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use migration::item::{Item, ItemName};
 use migration::sync::{CHANGED_CONCURRENTLY, Comparison, Snapshot, sync_key};
+use parking_lot::Mutex;
 
 use super::{ImportOptions, Importer, ItemImportResult, Outcome};
 use crate::follow::{Bases, BasesByItem};
@@ -25,17 +26,11 @@ pub(super) struct Tracking {
 
 impl Tracking {
     fn store_later(&self, base: Option<(SyncKey, ItemBase)>) {
-        self.unstored
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .extend(base);
+        self.unstored.lock().extend(base);
     }
 
     pub(super) async fn finish(self) -> Result<()> {
-        self.bases
-            .store(self.unstored.into_inner().unwrap_or_else(PoisonError::into_inner))
-            .await
-            .map(drop)
+        self.bases.store(self.unstored.into_inner()).await.map(drop)
     }
 
     /// Whether another command may have synced the item after this import began to read its source.

@@ -7,11 +7,12 @@ mod registrations;
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU32};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use storage::RandomSeedHashBuilder;
 use tokio::time::Instant;
 
@@ -174,7 +175,7 @@ impl NamingClient {
         let needs_push = !SDKS_USING_SUBSCRIBE_RESPONSE
             .iter()
             .any(|sdk| agent.starts_with(sdk));
-        if let Some(subscription) = self.subscriptions().get_mut(service) {
+        if let Some(subscription) = self.subscriptions.lock().get_mut(service) {
             subscription.known = state.filter(|_| !needs_push).unwrap_or_default();
             subscription.held_until_us = self.earliest_push_us();
         }
@@ -186,7 +187,7 @@ impl NamingClient {
 
     /// Pushes the instance list of a subscribed service, even if the client should already have the current version.
     pub fn push(&self, service: &ServiceKey) {
-        if let Some(subscription) = self.subscriptions().get_mut(service) {
+        if let Some(subscription) = self.subscriptions.lock().get_mut(service) {
             subscription.known = Timestamp::default();
         }
         self.mark_changed(service.clone());
@@ -215,7 +216,7 @@ impl NamingClient {
         self.discovery
             .update_registry(|registry, now_ms| registry.extend_reconnect_window(now_ms, &self.id));
         let full = || Error::Overloaded(TooManySubscriptions.to_string());
-        let mut subscriptions = self.subscriptions();
+        let mut subscriptions = self.subscriptions.lock();
         let is_full = subscriptions.len() >= SUBSCRIPTIONS_PER_CONNECTION_MAX;
         // Share the filter, because most clients request the same clusters in all their subscriptions.
         let filter = match subscriptions.values().next() {
@@ -261,14 +262,14 @@ impl NamingClient {
     }
 
     fn take_subscription(&self, service: &ServiceKey) -> Option<Filter> {
-        let subscription = self.subscriptions().remove(service)?;
+        let subscription = self.subscriptions.lock().remove(service)?;
         self.watch.remove(&[subscription.slot]);
         Some(Arc::unwrap_or_clone(subscription.filter))
     }
 
     /// Services that the connection subscribes to.
     pub fn subscribed_services(&self) -> Vec<ServiceKey> {
-        self.subscriptions().keys().cloned().collect()
+        self.subscriptions.lock().keys().cloned().collect()
     }
 
     /// Services in which the connection has registered instances.
@@ -279,7 +280,7 @@ impl NamingClient {
 
     /// Number of subscriptions.
     pub fn subscription_count(&self) -> usize {
-        self.subscriptions().len()
+        self.subscriptions.lock().len()
     }
 
     /// Removes the subscriptions and instances of a closed connection.
@@ -331,7 +332,7 @@ impl NamingClient {
     }
 
     fn end_subscriptions(&self) {
-        let subscriptions = std::mem::take(&mut *self.subscriptions());
+        let subscriptions = std::mem::take(&mut *self.subscriptions.lock());
         let slots: Vec<Slot> = subscriptions
             .values()
             .map(|subscription| subscription.slot)
@@ -377,7 +378,7 @@ impl NamingClient {
 
     /// The earliest time at which a change of the service may be pushed; `None` without a subscription.
     pub(crate) fn earliest_push_time(&self, service: &ServiceKey) -> Option<Instant> {
-        let held_until_us = self.subscriptions().get(service)?.held_until_us;
+        let held_until_us = self.subscriptions.lock().get(service)?.held_until_us;
         Some(self.opened + Duration::from_micros(held_until_us))
     }
 
@@ -385,7 +386,7 @@ impl NamingClient {
     /// subscribed.
     pub(crate) fn pending_push(&self, service: &ServiceKey) -> Option<(Timestamp, SharedJson)> {
         let (filter, known) = {
-            let subscriptions = self.subscriptions();
+            let subscriptions = self.subscriptions.lock();
             let subscription = subscriptions.get(service)?;
             (Arc::clone(&subscription.filter), subscription.known)
         };
@@ -395,13 +396,8 @@ impl NamingClient {
 
     /// Records that the client has this version of the service's instance list.
     pub(crate) fn record_known_version(&self, service: &ServiceKey, state: Timestamp) {
-        if let Some(subscription) = self.subscriptions().get_mut(service) {
+        if let Some(subscription) = self.subscriptions.lock().get_mut(service) {
             subscription.known = subscription.known.max(state);
         }
-    }
-
-    /// A poisoned lock is ignored: no code can panic while it is held.
-    fn subscriptions(&self) -> MutexGuard<'_, HashMap<ServiceKey, Subscription, RandomSeedHashBuilder>> {
-        self.subscriptions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -10,8 +10,9 @@
 //! report that all is healthy, and an application also deregisters if a bad config makes it shut down.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::subscribers::Subscribers;
 use crate::clients::Clients;
@@ -210,11 +211,13 @@ impl UnavailableServices {
                     } else {
                         &self.list
                     };
-                    lock(list).add(service.clone(), last.clone(), clock::wall_ms());
+                    list.lock().add(service.clone(), last.clone(), clock::wall_ms());
                 }
                 RegistryEvent::Appeared(service) => {
-                    lock(&self.deregistered).remove(service);
-                    lock(&self.list).resolve_outage(service, clock::wall_ms(), OutageResolution::Recovered);
+                    self.deregistered.lock().remove(service);
+                    self.list
+                        .lock()
+                        .resolve_outage(service, clock::wall_ms(), OutageResolution::Recovered);
                 }
                 _ => {}
             }
@@ -239,8 +242,8 @@ impl UnavailableServices {
             shown.take(SHOWN_SERVICES_MAX).cloned().collect()
         };
         let now_ms = clock::wall_ms();
-        let deregistered = latest_since(&lock(&self.deregistered), now_ms - DEREGISTERED_RETENTION_MS);
-        let list = lock(&self.list);
+        let deregistered = latest_since(&self.deregistered.lock(), now_ms - DEREGISTERED_RETENTION_MS);
+        let list = self.list.lock();
         let mut older = list.unrecovered_services(now_ms).filter(is_shown);
         let lost: Vec<_> = older.by_ref().take(SHOWN_SERVICES_MAX).cloned().collect();
         EmptyServices {
@@ -254,7 +257,7 @@ impl UnavailableServices {
     /// Lost-service events since the given time that the caller may see, newest first, including resolved
     /// ones. Limited to one day and `LISTED_OUTAGES_MAX`.
     pub fn outages_since(&self, from_ms: i64, visible: &VisibilityFilter) -> Vec<ServiceOutage> {
-        let mut all = lock(&self.list).outages_since(from_ms, clock::wall_ms());
+        let mut all = self.list.lock().outages_since(from_ms, clock::wall_ms());
         all.retain(|loss| visible.is_visible(&Resource::service(&loss.lost.service)));
         all.truncate(LISTED_OUTAGES_MAX);
         all
@@ -262,20 +265,18 @@ impl UnavailableServices {
 
     /// The lost services that have not recovered.
     pub fn unrecovered_service_keys(&self) -> Vec<ServiceKey> {
-        let list = lock(&self.list);
+        let list = self.list.lock();
         let lost = list.unrecovered_services(clock::wall_ms());
         lost.map(|lost| lost.service.clone()).collect()
     }
 
     /// Removes a service from the lists of this node.
     pub(crate) fn dismiss(&self, service: &ServiceKey) {
-        lock(&self.deregistered).remove(service);
-        lock(&self.list).resolve_outage(service, clock::wall_ms(), OutageResolution::Dismissed);
+        self.deregistered.lock().remove(service);
+        self.list
+            .lock()
+            .resolve_outage(service, clock::wall_ms(), OutageResolution::Dismissed);
     }
-}
-
-fn lock(list: &Mutex<UnavailableServiceList>) -> MutexGuard<'_, UnavailableServiceList> {
-    list.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Subscribers {
@@ -303,7 +304,7 @@ impl Subscribers {
                     let configs = clients
                         .last_read_configs(&lost.service, &lost.last.ip, lost.at_ms)
                         .await;
-                    lock(list).set_outage_details(&lost.service, count, configs);
+                    list.lock().set_outage_details(&lost.service, count, configs);
                 }
             }
         }
@@ -315,7 +316,7 @@ fn next_outage_without_details(
     list: &Mutex<UnavailableServiceList>,
     age: Duration,
 ) -> Option<UnavailableService> {
-    let (list, until_ms) = (lock(list), clock::wall_ms() - age.as_millis() as i64);
+    let (list, until_ms) = (list.lock(), clock::wall_ms() - age.as_millis() as i64);
     let old_enough = list.services.values().rev().filter(|one| one.at_ms <= until_ms);
     let mut shown = old_enough.take(SHOWN_SERVICES_MAX);
     shown.find(|lost| lost.subscribers.is_none()).cloned()
@@ -430,7 +431,7 @@ mod tests {
         };
         lost.on_events(&[vanished("a", false), vanished("b", true), vanished("c", false)]);
         lost.on_events(&[RegistryEvent::Appeared(service("a"))]);
-        let left: Vec<_> = lock(&lost.list).numbers.keys().cloned().collect();
+        let left: Vec<_> = lost.list.lock().numbers.keys().cloned().collect();
         assert_eq!(left, [service("c")]);
         let empty = lost.list_visible(&VisibilityFilter::allow_all(), &[NamespaceId::default()], |_| {
             true
@@ -439,7 +440,7 @@ mod tests {
         let listed = listed.map(|all| all.into_iter().map(|one| one.service).collect::<Vec<_>>());
         assert_eq!(listed, [vec![], vec![service("c")], vec![service("b")]]);
         lost.dismiss(&service("c"));
-        assert!(lock(&lost.list).services.is_empty());
+        assert!(lost.list.lock().services.is_empty());
     }
 
     #[test]
@@ -447,7 +448,9 @@ mod tests {
         let lost = UnavailableServices::default();
         let longer_ago = clock::wall_ms() - RECONNECT_GRACE_MS;
         for number in 0..SHOWN_SERVICES_MAX + 3 {
-            lock(&lost.list).add(service(&number.to_string()), last_endpoint(), longer_ago);
+            lost.list
+                .lock()
+                .add(service(&number.to_string()), last_endpoint(), longer_ago);
         }
         let EmptyServices {
             lost: latest,

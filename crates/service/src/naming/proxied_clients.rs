@@ -5,8 +5,10 @@
 //! its client registers or deregisters it on any node.
 
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::ServiceRegistry;
 use crate::base::dependencies::SharedDependencies;
@@ -47,7 +49,7 @@ impl ProxiedClients {
     pub fn on_connection_opened(&self, address: IpAddr) -> bool {
         let is_proxy = self.networks.iter().any(|network| network.contains(address));
         if is_proxy {
-            self.lock_detector().on_connection_opened(address);
+            self.proxies.lock().on_connection_opened(address);
         }
         is_proxy
     }
@@ -59,7 +61,7 @@ impl ProxiedClients {
             self.discovery
                 .update_registry(|registry, now_ms| registry.retain_connection_instances(now_ms, connection));
         }
-        self.lock_detector().on_connection_closed(proxy, lost.cloned());
+        self.proxies.lock().on_connection_closed(proxy, lost.cloned());
     }
 
     /// Removes instances whose retention after a proxy failure has expired. Runs until its task is cancelled,
@@ -68,10 +70,10 @@ impl ProxiedClients {
         while !self.networks.is_empty() {
             let before = clock::now();
             tokio::time::sleep(CHECK_INTERVAL).await;
-            if self.lock_detector().needs_confirmation() {
+            if self.proxies.lock().needs_confirmation() {
                 self.confirm_failures_with_peers().await;
             }
-            let over = self.lock_detector().advance_time(clock::now() - before);
+            let over = self.proxies.lock().advance_time(clock::now() - before);
             self.release_instances(&over);
         }
     }
@@ -85,19 +87,19 @@ impl ProxiedClients {
             .await
             .unwrap_or_default();
         for proxy in responses.into_iter().flatten() {
-            self.lock_detector().confirm_failure(proxy);
+            self.proxies.lock().confirm_failure(proxy);
         }
     }
 
     /// Number of instances that this node keeps because their proxy has failed.
     pub(crate) fn retained_instance_count(&self) -> usize {
-        let kept: Vec<_> = self.lock_detector().retained_connections().cloned().collect();
+        let kept: Vec<_> = self.proxies.lock().retained_connections().cloned().collect();
         self.count_instances(&kept)
     }
 
     /// The proxies that have failed within the last minute.
     pub(crate) fn failed_proxies(&self) -> Vec<IpAddr> {
-        self.lock_detector().failed_proxies().collect()
+        self.proxies.lock().failed_proxies().collect()
     }
 
     /// Removes the instances retained after a proxy failure, on all connected nodes. Returns their number.
@@ -108,7 +110,7 @@ impl ProxiedClients {
     }
 
     pub(crate) fn drop_retained_instances_locally(&self) -> usize {
-        let kept = self.lock_detector().release_retained_connections();
+        let kept = self.proxies.lock().release_retained_connections();
         let count = self.count_instances(&kept);
         self.release_instances(&kept);
         count
@@ -130,9 +132,5 @@ impl ProxiedClients {
             {
             }
         }
-    }
-
-    fn lock_detector(&self) -> MutexGuard<'_, ProxyFailureDetector> {
-        self.proxies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

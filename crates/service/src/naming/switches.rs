@@ -16,9 +16,10 @@
 //! | `pushVersion` | lowest versions of SDKs that are notified over UDP |
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
@@ -315,7 +316,7 @@ impl SwitchStore {
         for event in events {
             match event {
                 Event::NamingSwitched { name, value, .. } if is_switch(name) => {
-                    let mut values = self.lock();
+                    let mut values = self.values.lock();
                     values.local.remove(name);
                     values.cluster_wide.insert(name.clone(), value.clone());
                     tracing::warn!(
@@ -338,7 +339,7 @@ impl SwitchStore {
     fn reload(&self) -> Result<()> {
         let read = self.state.naming_switches();
         let read = read.map_err(|error| Error::Internal(error.to_string()))?;
-        let mut values = self.lock();
+        let mut values = self.values.lock();
         values.cluster_wide = read.into_iter().filter(|(name, _)| is_switch(name)).collect();
         self.publish(&values);
         Ok(())
@@ -346,7 +347,7 @@ impl SwitchStore {
 
     fn set_local(&self, name: Box<str>, value: &str) {
         tracing::warn!(name = &*name, value, "changed a naming switch on this node");
-        let mut values = self.lock();
+        let mut values = self.values.lock();
         values.local.insert(name, value.into());
         self.publish(&values);
     }
@@ -357,11 +358,6 @@ impl SwitchStore {
         let switches = values.switches();
         self.discovery.set_expiry_enabled(switches.health_check_enabled);
         self.current.store(Arc::new(switches));
-    }
-
-    /// A poisoned lock is ignored: no code can panic while it is held.
-    fn lock(&self) -> MutexGuard<'_, SwitchOverrides> {
-        self.values.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

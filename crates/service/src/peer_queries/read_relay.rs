@@ -1,8 +1,8 @@
 //! The connections over which a lagging node sends the reads of its clients to a current peer.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use raft::Member;
 use serde::de::DeserializeOwned;
 use tokio::sync::Semaphore;
@@ -33,7 +33,7 @@ impl ReadRelay {
 
     /// Selects one of these peers, preferring the present one.
     pub(crate) fn set_sources<'a>(&self, members: impl Iterator<Item = &'a Member>) {
-        let mut source = self.lock();
+        let mut source = self.source.lock();
         let present = source.as_ref().map(|(known, _)| known);
         let member = members.max_by_key(|member| Some(*member) == present);
         if present != member {
@@ -54,6 +54,7 @@ impl ReadRelay {
         let _slot = self.slots.acquire().await.ok()?;
         loop {
             let (member, idle) = self
+                .source
                 .lock()
                 .as_mut()
                 .map(|(member, idle)| (member.clone(), idle.pop()))?;
@@ -68,14 +69,10 @@ impl ReadRelay {
                 Err(_) if is_reused => continue,
                 reply => reply.ok()?,
             };
-            if let Some((_, idle)) = self.lock().as_mut().filter(|(known, _)| *known == member) {
+            if let Some((_, idle)) = self.source.lock().as_mut().filter(|(known, _)| *known == member) {
                 idle.push(connection);
             }
             return Some(reply);
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<(Member, Vec<PeerClient>)>> {
-        self.source.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

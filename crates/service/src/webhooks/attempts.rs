@@ -1,8 +1,8 @@
 //! The latest delivery attempts of this node for each webhook, kept in memory.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::{HOOKS_MAX, Webhooks};
@@ -37,7 +37,7 @@ pub(crate) struct DeliveryAttemptLog(Mutex<[(String, VecDeque<DeliveryAttempt>);
 
 impl DeliveryAttemptLog {
     pub(super) fn record(&self, number: u32, hook: &str, attempt: DeliveryAttempt) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         let (id, kept) = &mut all[(number % HOOKS_MAX) as usize];
         if id != hook {
             hook.clone_into(id);
@@ -51,7 +51,7 @@ impl DeliveryAttemptLog {
 
     /// Returns this node's delivery attempts for a webhook, for [`PeerQuery::Deliveries`].
     pub(crate) fn for_webhook(&self, hook: &str) -> Vec<DeliveryAttempt> {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         let found = all.iter().filter(|(id, _)| id == hook);
         found.flat_map(|(_, kept)| kept.iter().cloned()).collect()
     }

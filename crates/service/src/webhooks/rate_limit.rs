@@ -4,10 +4,10 @@
 //! therefore share its limit.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use http::Uri;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use super::format::Format;
@@ -66,7 +66,7 @@ impl WebhookRateLimiter {
     }
 
     fn lock_recent_windows(&self, now: Instant) -> MutexGuard<'_, HashMap<String, ReceiverWindow>> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         all.retain(|_, sent| {
             sent.times.retain(|time| now < *time + RATE_WINDOW);
             sent.not_before.take_if(|time| *time <= now);

@@ -1,9 +1,9 @@
 //! Warnings about other nodes, which `rnacos cluster status` and the console show.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use raft::{Boot, NodeId};
 use tokio::time::Instant;
 
@@ -39,15 +39,12 @@ struct Warning {
 impl PeerWarnings {
     /// Sets or clears the warning that the settings name nodes of another cluster.
     pub(crate) fn set_cluster_mismatch(&self, sentence: Option<String>) {
-        *self
-            .cluster_mismatch
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner) = sentence;
+        *self.cluster_mismatch.lock() = sentence;
     }
 
     /// Adds or renews a warning about a rejected node.
     pub(super) fn add(&self, node: NodeId, message: String, reason: &HandshakeRejection) {
-        let mut warnings = self.by_node.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warnings = self.by_node.lock();
         let now = clock::now();
         warnings.retain(|_, warning| now < warning.seen + WARNING_TTL);
         if warnings.len() < WARNINGS_MAX || warnings.contains_key(&node) {
@@ -66,13 +63,10 @@ impl PeerWarnings {
 
     /// The messages of all current warnings.
     pub(super) fn active_messages(&self) -> Vec<String> {
-        let mut warnings = self.by_node.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warnings = self.by_node.lock();
         let now = clock::now();
         warnings.retain(|_, warning| now < warning.seen + WARNING_TTL);
-        let misled = self
-            .cluster_mismatch
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let misled = self.cluster_mismatch.lock();
         let of_nodes = warnings.values().map(|warning| &warning.message);
         of_nodes.chain(misled.iter()).cloned().collect()
     }
@@ -80,7 +74,7 @@ impl PeerWarnings {
     /// Records that a node has connected with this boot number. If it ran on a stale copy of its data directory, it has
     /// now restarted, and the warning about its previous boot no longer applies.
     pub(super) fn record_boot(&self, node: NodeId, boot: Boot) {
-        let mut warnings = self.by_node.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warnings = self.by_node.lock();
         let rejected = warnings.get(&node).and_then(|warning| warning.until_after);
         if rejected.is_some_and(|seen| boot > seen) {
             warnings.remove(&node);

@@ -152,6 +152,9 @@ fn level_6_commands(key: &ConfigKey) -> Vec<(&'static str, Command)> {
     use crate::follow::*;
     let [local, remote] = ["a", "b"].map(|name| Fingerprint::of_namespace(name, "d"));
     let base = ItemBase {
+        is_registered: true,
+        is_distrusted: true,
+        held_deletion: Some(crate::follow::SyncSide::Remote),
         revision: 7,
         synced: Some(Sides {
             local: local.clone(),

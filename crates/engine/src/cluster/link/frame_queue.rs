@@ -1,9 +1,9 @@
 //! Send queue of one bidirectional peer stream (link).
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::super::limits::LINK_FRAME_BYTES_MAX;
@@ -38,7 +38,7 @@ impl FrameQueue {
     }
 
     pub(super) fn push(&self, frame: Bytes) -> Result<(), FrameRejected> {
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         let bytes = waiting.bytes + frame_memory_bytes(&frame);
         if waiting.closed || bytes > self.bytes_max || frame.len() > LINK_FRAME_BYTES_MAX {
             return Err(FrameRejected);
@@ -56,7 +56,7 @@ impl FrameQueue {
     /// Cancel safe.
     pub(super) async fn wait_non_empty(&self) {
         // The notification may come from an earlier push whose frame was already taken.
-        while self.lock().frames.is_empty() {
+        while self.waiting.lock().frames.is_empty() {
             self.filled.notified().await;
         }
     }
@@ -64,7 +64,7 @@ impl FrameQueue {
     /// Dequeues frames up to a total of `bytes`, or a single larger frame. Returns their size, which counts towards the
     /// queue's size limit until [`FrameQueue::release_capacity`] is called.
     pub(super) fn take_batch(&self, out: &mut Vec<Bytes>, bytes: usize) -> usize {
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         let mut taken = 0;
         while let Some(frame) = waiting.frames.front() {
             let weight = frame_memory_bytes(frame);
@@ -79,30 +79,24 @@ impl FrameQueue {
 
     /// Releases the capacity of dequeued frames after they were written to the connection.
     pub(super) fn release_capacity(&self, taken: usize) {
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         waiting.bytes = waiting.bytes.saturating_sub(taken);
     }
 
     pub(super) fn queued_bytes(&self) -> usize {
-        self.lock().bytes
+        self.waiting.lock().bytes
     }
 
     /// Drops all queued frames and rejects new ones.
     pub(super) fn close(&self) {
         let dropped = {
-            let mut waiting = self.lock();
+            let mut waiting = self.waiting.lock();
             waiting.closed = true;
             waiting.bytes = 0;
             std::mem::take(&mut waiting.frames)
         };
         // The frames are freed after the lock is released, because there may be many of them.
         drop(dropped);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, QueuedFrames> {
-        self.waiting
-            .lock()
-            .unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 }
 

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use h2::server::SendResponse;
 use h2::{Reason, RecvStream, SendStream};
 use http::{Response, StatusCode};
+use parking_lot::Mutex;
 use raft::NodeId;
 use tracing::{debug, warn};
 
@@ -132,7 +133,7 @@ impl Links {
     /// reset count from before its peer could send anything. If the count has changed, the link is not established.
     pub fn reset(&self, kind: LinkKind) {
         self.0.link_reset_counter(kind).fetch_add(1, Ordering::SeqCst);
-        let open = self.0.lock_open_links();
+        let open = self.0.open.lock();
         for link in open.values().filter(|link| link.kind() == kind) {
             self.0
                 .counts
@@ -149,7 +150,7 @@ impl Links {
 
     /// The established links, by kind and peer.
     pub fn link_statuses(&self) -> Vec<LinkStatus> {
-        let open = self.0.lock_open_links();
+        let open = self.0.open.lock();
         open.values()
             .map(|link| LinkStatus {
                 kind: link.kind(),
@@ -306,7 +307,7 @@ impl LinkManager {
     #[expect(clippy::option_option, reason = "private helper with a single caller")]
     fn try_register(&self, link: &Link) -> Option<Option<Link>> {
         let place = (link.kind(), link.peer());
-        let mut open = self.lock_open_links();
+        let mut open = self.open.lock();
         // Check the reset count under the lock, so that any later reset finds this link among the open links.
         if self.reset_count(link.kind()) != link.0.epoch {
             return None;
@@ -420,10 +421,6 @@ impl LinkManager {
             }
         }
     }
-
-    fn lock_open_links(&self) -> MutexGuard<'_, BTreeMap<(LinkKind, NodeId), Link>> {
-        self.open.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
-    }
 }
 
 /// Guard for an established link. Dropping it notifies the service that the link has closed, regardless of how the task
@@ -441,7 +438,7 @@ impl Drop for EstablishedLink<'_> {
             .service
             .on_link_closed(link.kind(), link.peer(), link.id());
         // The link is removed last, so that its `on_link_closed` precedes `on_link_opened` of the next link.
-        self.hub.lock_open_links().remove(&(link.kind(), link.peer()));
+        self.hub.open.lock().remove(&(link.kind(), link.peer()));
         link.0.ended.cancel();
     }
 }

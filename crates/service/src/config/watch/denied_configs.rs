@@ -42,16 +42,16 @@ pub(super) fn recheck_permissions(
     let mut reviewed = PermissionRecheckCounts::default();
     let mut lost = watch.keys();
     lost.retain(|key| !may_read(key));
-    let mut gained: Vec<_> = watch.lock_state().withheld.keys().cloned().collect();
+    let mut gained: Vec<_> = watch.inner.lock().withheld.keys().cloned().collect();
     gained.retain(|key| may_read(key));
     // The lock is taken for each config separately, because notifications must not wait for all of them.
     for key in &lost {
-        reviewed.suspended += usize::from(watch.lock_state().suspend_watch(key));
+        reviewed.suspended += usize::from(watch.inner.lock().suspend_watch(key));
     }
     for key in gained {
-        reviewed.resumed += usize::from(watch.lock_state().resume_watch(truth, key, asked));
+        reviewed.resumed += usize::from(watch.inner.lock().resume_watch(truth, key, asked));
     }
-    reviewed.withheld = watch.lock_state().withheld.len();
+    reviewed.withheld = watch.inner.lock().withheld.len();
     reviewed
 }
 
@@ -62,7 +62,7 @@ impl ConfigWatch {
     /// There are too many watches.
     pub fn record_denied_configs(&self, entries: Vec<ListenedConfig>) -> Result<(), TooManyWatches> {
         for entry in entries {
-            let mut inner = self.lock_state();
+            let mut inner = self.inner.lock();
             inner.remove(&entry.key);
             if inner.len() >= WATCHED_CONFIGS_MAX {
                 return Err(TooManyWatches);

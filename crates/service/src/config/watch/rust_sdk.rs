@@ -9,9 +9,10 @@
 //!   notified of one of its configs just before the connection is closed. It tries to read that config, finds the
 //!   connection closed, and reconnects two seconds later.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
 use super::ConfigWatch;
@@ -106,7 +107,7 @@ impl UnreportedListens {
 
     /// The stream of changes to notify the client of; `None` on the second call.
     pub(super) fn take_speculative_changes(&self) -> Option<SpeculativeChanges> {
-        let mut newcomer = self.subscription.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newcomer = self.subscription.lock();
         Some(SpeculativeChanges {
             subscription: newcomer.take()?,
             until: self.until,
@@ -152,7 +153,7 @@ pub(super) fn enqueue_speculative(
     outbox: &mut Outbox<ConfigKey>,
 ) {
     let now = clock::now();
-    let mut inner = watch.lock_state();
+    let mut inner = watch.inner.lock();
     for key in changed {
         if inner.watched_mut(&key).is_none() {
             outbox.enqueue(key, now);
@@ -165,7 +166,7 @@ impl ConfigWatch {
     /// for it, sent just before the connection is closed, makes the client reconnect.
     pub fn reconnect_trigger_key(&self) -> Option<ConfigKey> {
         let silence = self.unreported.as_ref()?;
-        let inner = self.lock_state();
+        let inner = self.inner.lock();
         let mut keys = inner.by_key.keys();
         keys.find(|key| silence.is_in_client_namespace(key)).cloned()
     }

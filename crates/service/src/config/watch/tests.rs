@@ -93,12 +93,12 @@ struct FakeClient {
 
 impl FakeClient {
     fn notified_data_ids(&self) -> Vec<String> {
-        let notified = std::mem::take(&mut *self.notified.lock().unwrap());
+        let notified = std::mem::take(&mut *self.notified.lock());
         notified.into_iter().map(|(_, name, _)| name).collect()
     }
 
     fn release_acks(&self) {
-        let held = std::mem::take(&mut *self.held.lock().unwrap());
+        let held = std::mem::take(&mut *self.held.lock());
         held.into_iter()
             .for_each(|(_, ack)| ack.send(true).expect("it waits"));
     }
@@ -118,9 +118,8 @@ impl ConfigPusher for FakeClient {
         let name = notice.key.data_id();
         self.notified
             .lock()
-            .unwrap()
             .push((at, name.to_owned(), notice.namespace.to_owned()));
-        let mut held = self.held.lock().unwrap();
+        let mut held = self.held.lock();
         assert!(held.iter().all(|(key, _)| key != notice.key), "two outstanding");
         let (ack, acked) = oneshot::channel();
         let deaf = self.never_acked.contains(&name);
@@ -193,7 +192,7 @@ async fn listen_returns_changes_in_order_and_later_changes_notify() {
 async fn change_right_after_comparison_notifies() {
     let node = ScriptedNode::new(&[("a", "1")]);
     let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
-    *node.after_next_read.lock().unwrap() = Some(("a", "2"));
+    *node.after_next_read.lock() = Some(("a", "2"));
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
@@ -240,7 +239,7 @@ async fn lagging_node_does_not_notify_until_caught_up() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
     let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     node.leader.send_replace(false);
-    *node.lag.lock().unwrap() = vec![("a", "2"), ("a", "3")];
+    *node.lag.lock() = vec![("a", "2"), ("a", "3")];
     run_with_pusher(&node, &watch, &client, async {
         // The client happens to have the same content as this node. Even so, the next version applied here may be older
         // than the client's.
@@ -265,7 +264,7 @@ async fn lagging_node_does_not_notify_until_caught_up() {
             send_listen_request(&node, &watch, &[("a", "3")]).await,
             ok_with_data_ids(&[])
         );
-        let rounds = *node.rounds.lock().unwrap();
+        let rounds = *node.rounds.lock();
         node.publish("a", "4");
         wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["a"]);
@@ -281,7 +280,7 @@ async fn lagging_node_does_not_notify_until_caught_up() {
         wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["a"]);
         assert_eq!(
-            *node.rounds.lock().unwrap(),
+            *node.rounds.lock(),
             rounds,
             "what this node told itself needs no proof"
         );
@@ -290,7 +289,7 @@ async fn lagging_node_does_not_notify_until_caught_up() {
             ok_with_data_ids(&["a"])
         );
         assert_eq!(
-            *node.rounds.lock().unwrap(),
+            *node.rounds.lock(),
             rounds + 1,
             "what it could not have told does"
         );
@@ -420,7 +419,7 @@ async fn unacknowledged_notification_does_not_block_other_configs() {
         );
         tokio::time::sleep(Duration::from_secs(40)).await;
         let mut notified: BTreeMap<String, Vec<u64>> = BTreeMap::new();
-        for (at, name, _) in client.notified.lock().unwrap().drain(..) {
+        for (at, name, _) in client.notified.lock().drain(..) {
             notified.entry(name).or_default().push(at);
         }
         assert_eq!(notified["b"], [0, 0, 0]);
@@ -458,7 +457,7 @@ async fn unresponsive_client_is_dropped_after_fifty_retries() {
         ClientUnresponsive = deliver_notifications(&*node, &watch, &client, &node.push.metrics, &client.counts) => {}
         () = Arc::clone(&node.push).run() => unreachable!("the pusher does not end"),
     }
-    let notified = client.notified.lock().unwrap();
+    let notified = client.notified.lock();
     assert_eq!(notified.len(), 51);
     // 50 timeouts of 3 s, and pauses of 2 + 4 + … + 100 s.
     assert_eq!(notified.last().map(|(at, _, _)| *at), Some(150 + 2_550));
@@ -488,7 +487,7 @@ async fn notifications_echo_client_namespace_id() {
             wait_for_notification_delay().await;
             node.publish("a", "1");
             wait_for_notification_delay().await;
-            let notified = client.notified.lock().unwrap();
+            let notified = client.notified.lock();
             let spelling = spelling.unwrap_or_default().to_owned();
             assert_eq!(notified[0], (0, "a".to_owned(), spelling));
         })
@@ -543,10 +542,10 @@ async fn snapshot_install_notifies_possibly_stale_configs() {
         node.publish("c", "2");
         wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["c"]);
-        node.state.lock().unwrap().insert(key("b"), md5("2"));
+        node.state.lock().insert(key("b"), md5("2"));
         // Config `c` returns to the version that the client reported. The client is notified anyway, because it may
         // have read another version after the previous notification.
-        node.state.lock().unwrap().insert(key("c"), md5("1"));
+        node.state.lock().insert(key("c"), md5("1"));
         node.push.on_change(vec![Event::Reloaded { index: Index(7) }]);
         wait_for_notification_delay().await;
         let mut notified = client.notified_data_ids();

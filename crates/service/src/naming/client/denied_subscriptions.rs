@@ -3,7 +3,8 @@
 //! is renewed.
 
 use std::collections::HashMap;
-use std::sync::{MutexGuard, PoisonError};
+
+use parking_lot::MutexGuard;
 
 use super::{NamingClient, SUBSCRIPTIONS_PER_CONNECTION_MAX};
 use crate::access::permission_recheck::PermissionRecheckCounts;
@@ -62,8 +63,7 @@ impl NamingClient {
         reviewed
     }
 
-    /// A poisoned lock is ignored: no code can panic while it is held.
     pub(super) fn lock_denied_subscriptions(&self) -> MutexGuard<'_, HashMap<ServiceKey, Filter>> {
-        self.withheld.lock().unwrap_or_else(PoisonError::into_inner)
+        self.withheld.lock()
     }
 }

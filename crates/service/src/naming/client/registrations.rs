@@ -1,8 +1,6 @@
 //! The ephemeral instances that a gRPC connection registers and deregisters.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{MutexGuard, PoisonError};
 
 use super::{BATCH_INSTANCES_MAX, INSTANCES_PER_CONNECTION_MAX, NamingClient};
 use crate::base::bugs;
@@ -36,7 +34,7 @@ impl NamingClient {
     pub fn register(&self, service: &ServiceKey, instance: RegisteredInstance) -> Result<()> {
         self.discovery.update_registry(|registry, now_ms| {
             let replaced = self.replace_instances(registry, now_ms, service, vec![instance])?;
-            let mut rules = self.address_rules();
+            let mut rules = self.address_rules.lock();
             if replaced.len() > REPLACED_ADDRESSES_MAX {
                 rules.insert(service.clone(), AddressRule::Batch);
             } else if !replaced.is_empty() {
@@ -62,9 +60,11 @@ impl NamingClient {
         self.discovery.update_registry(|registry, now_ms| {
             self.replace_instances(registry, now_ms, service, instances)?;
             if count == 0 {
-                self.address_rules().remove(service);
+                self.address_rules.lock().remove(service);
             } else {
-                self.address_rules().insert(service.clone(), AddressRule::Batch);
+                self.address_rules
+                    .lock()
+                    .insert(service.clone(), AddressRule::Batch);
             }
             Ok(())
         })
@@ -101,7 +101,7 @@ impl NamingClient {
     /// Deregisters the instance that the client means; see [`Registry::deregistration_targets`].
     pub fn deregister(&self, service: &ServiceKey, named: Endpoint) {
         let is_named = |old: &Endpoint| old.port == named.port && address::same_host(&old.ip, &named.ip);
-        let accepts_other_address = match self.address_rules().get(service) {
+        let accepts_other_address = match self.address_rules.lock().get(service) {
             None => true,
             Some(AddressRule::Batch) => false,
             Some(AddressRule::Replaced(replaced)) => !replaced.iter().any(is_named),
@@ -122,14 +122,10 @@ impl NamingClient {
                 bugs::inject_deregistration_bug(&mut target);
                 registry.deregister_via_grpc(now_ms, &self.id, service, &target);
             }
-            let mut rules = self.address_rules();
+            let mut rules = self.address_rules.lock();
             if rules.contains_key(service) && !registry.has_instance_of_connection(&self.id, service) {
                 rules.remove(service);
             }
         });
-    }
-
-    fn address_rules(&self) -> MutexGuard<'_, BTreeMap<ServiceKey, AddressRule>> {
-        self.address_rules.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -3,7 +3,7 @@
 use super::*;
 
 fn notification_times_s(client: &FakeClient) -> Vec<u64> {
-    let notified = std::mem::take(&mut *client.notified.lock().unwrap());
+    let notified = std::mem::take(&mut *client.notified.lock());
     notified.into_iter().map(|(at, ..)| at).collect()
 }
 

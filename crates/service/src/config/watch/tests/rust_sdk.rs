@@ -73,7 +73,7 @@ async fn unreported_configs_notify_after_reconnect() {
     );
     run_with_pusher(&node, &watch, &client, async {
         sleep_seconds(1).await;
-        let notified = std::mem::take(&mut *client.notified.lock().unwrap());
+        let notified = std::mem::take(&mut *client.notified.lock());
         let expected = (0, "a".to_owned(), "public".to_owned());
         assert_eq!(notified, [expected], "while it was away, in its own spelling");
         node.publish("b", "2");
@@ -148,7 +148,7 @@ async fn lagging_node_sends_no_speculative_notifications() {
     let node = ScriptedNode::new(&[("a", "1")]);
     node.publish("a", "2");
     node.leader.send_replace(false);
-    *node.lag.lock().unwrap() = vec![("a", "3")];
+    *node.lag.lock() = vec![("a", "3")];
     let (watch, client) = (
         open_watch_for_client(&node, &rust_sdk_listener("config", "")),
         FakeClient::default(),
